@@ -1,13 +1,13 @@
 /**
- * Checks that the consensus core is pure: `src/raft` type-checks alone with the ES library only (no
- * types of browsers, Node or Deno) and imports nothing outside itself.
+ * Checks that `src/raft` type-checks against the ES library alone, so that it uses no global of a
+ * browser, Node or Deno. `deno task check:imports` covers its imports.
  *
  * @module
  */
 
-import { join, posix, relative } from "node:path";
+import { join, relative } from "node:path";
 import ts from "typescript";
-import { conclude, importsOf, PROJECT_ROOT, readSource, sourceFiles } from "./project_files.ts";
+import { conclude, PROJECT_ROOT, sourceFiles } from "./project_files.ts";
 
 const CORE = "src/raft";
 
@@ -26,16 +26,6 @@ const OPTIONS: ts.CompilerOptions = {
   isolatedModules: true,
 };
 
-/** What a core file imports from outside the core. */
-export function importViolations(path: string, text: string): string[] {
-  return importsOf(text)
-    .filter(({ specifier }) =>
-      !specifier.startsWith(".") ||
-      !posix.join(posix.dirname(path), specifier).startsWith(CORE + "/")
-    )
-    .map(({ specifier, line }) => `${path}:${line}: the core imports ${specifier}`);
-}
-
 /** The type errors of these files (absolute paths) when only the ES library is known. */
 export function typeErrors(absolutePaths: readonly string[]): string[] {
   const program = ts.createProgram(absolutePaths, OPTIONS);
@@ -50,11 +40,7 @@ export function typeErrors(absolutePaths: readonly string[]): string[] {
 
 /** All violations of the core's purity. */
 export function purityViolations(): string[] {
-  const files = sourceFiles(CORE);
-  return [
-    ...files.flatMap((path) => importViolations(path, readSource(path))),
-    ...typeErrors(files.map((path) => join(PROJECT_ROOT, path))),
-  ];
+  return typeErrors(sourceFiles(CORE).map((path) => join(PROJECT_ROOT, path)));
 }
 
 if (import.meta.main) conclude("purity of the core", purityViolations());

@@ -4,17 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { importViolations, purityViolations, typeErrors } from "../../scripts/check_purity.ts";
+import { purityViolations, typeErrors } from "../../scripts/check_purity.ts";
 
-test("the core type-checks alone with the ES library only and imports nothing outside itself", () => {
+test("the core type-checks alone with the ES library only", () => {
   assert.deepEqual(purityViolations(), []);
-});
-
-test("an import from outside the core is found", () => {
-  const text = `import { a } from "../wire/mod.ts";\nimport { b } from "./log/mod.ts";\n`;
-  assert.deepEqual(importViolations("src/raft/a.ts", text), [
-    "src/raft/a.ts:1: the core imports ../wire/mod.ts",
-  ]);
 });
 
 test("a global of a browser, of Node or of Deno is a type error", () => {

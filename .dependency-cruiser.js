@@ -1,0 +1,141 @@
+/**
+ * Import rules for `src/`, enforced by `deno task check:imports`. A module is a directory directly
+ * below `src/`, including its subdirectories. Type-only and dynamic imports count.
+ *
+ * @module
+ */
+
+/**
+ * Modules, lowest layer first.
+ *
+ * - `imports`: the modules, or single files, that it may import.
+ * - `packages`: the npm packages that it may import.
+ * - `portable`: true if it must not import `node:` built-ins.
+ */
+const MODULES = {
+  raft: { imports: [], portable: true },
+  proto: { imports: ["raft"], packages: ["protobufjs"], portable: true },
+  base: { imports: ["raft", "proto"] },
+  wire: {
+    imports: ["raft", "proto", "base/protobuf/mod.ts"],
+    packages: ["protobufjs"],
+    portable: true,
+  },
+  storage: { imports: ["raft", "proto", "base", "wire"] },
+  tls: { imports: ["raft", "base/message_of.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
+  grpc: { imports: ["raft", "proto", "base/churn_map.ts", "tls"], packages: ["@grpc/grpc-js"] },
+  transport: {
+    imports: ["raft", "proto", "base/message_of.ts", "base/free_bytes.ts", "wire", "tls", "grpc"],
+    packages: ["@grpc/grpc-js"],
+  },
+  node: {
+    imports: [
+      "raft",
+      "proto",
+      "base",
+      "storage/contract.ts",
+      "transport/contract.ts",
+      "transport/address.ts",
+    ],
+  },
+  embed: { imports: ["raft", "storage", "tls", "transport", "node"], portable: true },
+  sim: {
+    imports: ["raft", "proto", "wire", "storage", "transport", "node"],
+    packages: ["tinyqueue"],
+  },
+  kv: {
+    imports: ["raft", "proto", "base", "node/state_machine.ts", "node/clock.ts"],
+    packages: ["lru-cache"],
+  },
+  etcd: {
+    imports: ["raft", "proto", "base", "tls", "grpc", "transport/address.ts", "node", "kv"],
+    packages: ["@grpc/grpc-js", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
+  },
+  cli: {
+    imports: [
+      "raft",
+      "proto",
+      "base",
+      "wire",
+      "storage",
+      "tls",
+      "transport",
+      "node",
+      "sim",
+      "kv",
+      "etcd",
+    ],
+    packages: ["@opentelemetry/api", "commander"],
+  },
+  ui: { imports: ["cli/member_reports.ts"], packages: ["diff", "preact"], portable: true },
+};
+
+/** Entry points besides each module's `mod.ts`. A directory stands for all of its files. */
+const ENTRY_POINTS = [
+  "raft/errors.ts",
+  "raft/logger.ts",
+  "proto",
+  "base",
+  "storage/contract.ts",
+  "storage/log_image.ts",
+  "storage/conformance/mod.ts",
+  "storage/sqlite/mod.ts",
+  "tls/authority.ts",
+  "grpc/bytes/mod.ts",
+  "grpc/channel.ts",
+  "grpc/status.ts",
+  "transport/address.ts",
+  "transport/contract.ts",
+  "transport/grpc/mod.ts",
+  "node/clock.ts",
+  "node/sessions/sequence_numbers.ts",
+  "node/simulation.ts",
+  "node/state_machine.ts",
+  "kv/messages.ts",
+  "etcd/clients.ts",
+  "cli/member_reports.ts",
+];
+
+const literal = (text) => text.replaceAll(".", "\\.");
+const inSource = (path) => `^src/${literal(path)}(/|$)`;
+const inPackage = (name) => `node_modules/${literal(name)}/`;
+const rule = (name, comment, from, to) => ({ name, comment, severity: "error", from, to });
+
+function moduleRules([name, { imports, packages = [], portable = false }]) {
+  const from = { path: inSource(name) };
+  return [
+    rule(`${name}-imports`, `Allowed: ${[name, ...imports, ...packages].join(", ")}.`, from, {
+      dependencyTypesNot: ["core"],
+      pathNot: [...[name, ...imports].map(inSource), ...packages.map(inPackage)],
+    }),
+    ...portable
+      ? [
+        rule(`${name}-builtins`, "Built-ins are not allowed.", from, { dependencyTypes: ["core"] }),
+      ]
+      : [],
+  ];
+}
+
+export default {
+  forbidden: [
+    ...Object.entries(MODULES).flatMap(moduleRules),
+    rule("entry-point", "Import another module through its mod.ts.", { path: "^src/([^/]+)/" }, {
+      path: "^src/",
+      pathNot: ["^src/$1/", "^src/[^/]+/mod\\.ts$", ...ENTRY_POINTS.map(inSource)],
+    }),
+    rule("unknown-module", "Add the module to MODULES.", {
+      path: "^src/",
+      pathNot: Object.keys(MODULES).map(inSource),
+    }, {}),
+    rule("no-cycles", "Imports must not form a cycle.", {}, { circular: true }),
+  ],
+  options: {
+    doNotFollow: { path: ["node_modules", "^src/cli/page\\.js$"] },
+    tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
+    enhancedResolveOptions: {
+      exportsFields: ["exports"],
+      conditionNames: ["import", "node", "default"],
+    },
+  },
+};

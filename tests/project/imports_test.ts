@@ -1,0 +1,46 @@
+/** The rules of `deno task check:imports` detect each kind of violation. */
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { cruise, type IConfiguration, type ICruiseResult } from "dependency-cruiser";
+import configuration from "../../.dependency-cruiser.js";
+
+/** Path, contents, and the rule that the file violates, if any. */
+const FILES: readonly (readonly [string, string, string?])[] = [
+  ["node_modules/jose/index.js", ""],
+  ["scripts/tool.ts", ""],
+  ["src/raft/mod.ts", ""],
+  ["src/raft/log/mod.ts", ""],
+  ["src/node/mod.ts", ""],
+  ["src/etcd/auth/valid.ts", `import "jose"; import "node:fs"; import "../../raft/mod.ts";`],
+  ["src/storage/upward.ts", `import type { Node } from "../node/mod.ts";`, "storage-imports"],
+  ["src/wire/internal.ts", `export { x } from "../raft/log/mod.ts";`, "entry-point"],
+  ["src/raft/builtin.ts", `await import("node:fs");`, "raft-builtins"],
+  ["src/raft/package.ts", `import "jose";`, "raft-imports"],
+  ["src/raft/unresolved.ts", `import "missing";`, "raft-imports"],
+  ["src/node/outside.ts", `import "../../scripts/tool.ts";`, "node-imports"],
+  ["src/other/mod.ts", `import "../raft/mod.ts";`, "unknown-module"],
+  ["src/kv/a.ts", `import type { B } from "./deep/b.ts";`, "no-cycles"],
+  ["src/kv/deep/b.ts", `export * from "../a.ts";`],
+];
+
+test("the import rules report every violation and no valid import", async () => {
+  const baseDir = realpathSync(mkdtempSync(join(tmpdir(), "flaredb-imports-")));
+  try {
+    for (const [path, contents] of FILES) {
+      mkdirSync(dirname(join(baseDir, path)), { recursive: true });
+      writeFileSync(join(baseDir, path), contents);
+    }
+    const { options, ...ruleSet } = configuration as IConfiguration;
+    const { output } = await cruise(["src"], { ...options, baseDir, ruleSet, validate: true });
+    const { violations } = (output as ICruiseResult).summary;
+    assert.deepEqual(
+      violations.map(({ from, rule }) => `${from}: ${rule.name}`).sort(),
+      FILES.flatMap(([path, , rule]) => rule === undefined ? [] : [`${path}: ${rule}`]).sort(),
+    );
+  } finally {
+    rmSync(baseDir, { recursive: true });
+  }
+});
