@@ -1,0 +1,92 @@
+/**
+ * Channel options and credentials shared by all grpc-js clients.
+ *
+ * @module
+ */
+
+import {
+  CallCredentials,
+  ChannelCredentials,
+  type ChannelOptions,
+  type experimental,
+} from "@grpc/grpc-js";
+import type { Socket } from "node:net";
+import { connect, type ConnectionOptions } from "node:tls";
+
+/**
+ * Options for a direct, unshared connection without retries. Proxy environment variables and service
+ * configs in DNS are ignored.
+ */
+export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = {
+  "grpc.enable_channelz": 0,
+  "grpc.enable_http_proxy": 0,
+  "grpc.enable_retries": 0,
+  "grpc.service_config_disable_resolution": 1,
+  "grpc.use_local_subchannel_pool": 1,
+};
+
+/** Returns the target for `host:port`. Without the scheme, a host named `unix` would be one. */
+export function channelTarget(address: string): string {
+  return `dns:${address}`;
+}
+
+/**
+ * Credentials for one channel that can close its sockets. `Client.close()` alone leaves the
+ * connection to an unresponsive server open.
+ */
+export class ClosableCredentials extends ChannelCredentials {
+  /** The most recent socket error after the TCP handshake, such as a rejected certificate. */
+  lastError: Error | undefined;
+  readonly #tls: ConnectionOptions | undefined;
+  readonly #sockets = new Set<Socket>();
+  #isClosed = false;
+
+  /** @param tls Options for `tls.connect`, with `host` or `servername`; undefined for plaintext. */
+  constructor(tls: ConnectionOptions | undefined) {
+    super();
+    this.#tls = tls;
+  }
+
+  /** Destroys all sockets, including those that connect later. Call it after `Client.close()`. */
+  close(): void {
+    this.#isClosed = true;
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  override _isSecure(): boolean {
+    return this.#tls !== undefined;
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return other === this;
+  }
+
+  override _createSecureConnector(): experimental.SecureConnector {
+    return {
+      connect: (socket) => this.#connect(socket),
+      waitForReady: () => Promise.resolve(),
+      getCallCredentials: () => CallCredentials.createEmpty(),
+      destroy() {},
+    };
+  }
+
+  #connect(tcp: Socket): Promise<experimental.SecureConnectResult> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) return reject(new Error("the channel is closed"));
+      const secure = this._isSecure();
+      const socket = secure ? connect({ ...this.#tls, socket: tcp, ALPNProtocols: ["h2"] }) : tcp;
+      this.#sockets.add(socket);
+      socket.on("error", (error) => {
+        this.lastError = error;
+        reject(error);
+        socket.destroy();
+      });
+      socket.once("close", () => {
+        this.#sockets.delete(socket);
+        reject(new Error("the connection closed during the TLS handshake"));
+      });
+      if (secure) socket.once("secureConnect", () => resolve({ socket, secure }));
+      else resolve({ socket, secure });
+    });
+  }
+}
