@@ -1,0 +1,207 @@
+/**
+ * Generates `src/proto/generated/` from `proto/`: descriptors, TypeScript types, codecs and
+ * method tables.
+ *
+ * @module
+ */
+
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import protobuf from "protobufjs";
+import { type FieldRule, fieldRule } from "../../src/proto/mod.ts";
+import { PROJECT_ROOT } from "../project_files.ts";
+
+/** Exceptions to the default mapping, by full field name. `name` renames the property. */
+const FIELD_RULES: Readonly<
+  Record<string, { name?: string } & Partial<Pick<FieldRule, "overflow" | "always">>>
+> = {
+  "eraftpb.Entry.entry_type": { name: "type" },
+  "eraftpb.Message.msg_type": { name: "type" },
+  "eraftpb.Message.priority": { overflow: "reject" },
+  "flaredb.kv.SnapshotHeader.purged_links": { overflow: "reject" },
+};
+
+/** Type names that would otherwise collide within a bundle. */
+const TYPE_NAMES: Readonly<Record<string, string>> = {
+  "authpb.User": "AuthpbUser",
+  "authpb.Role": "AuthpbRole",
+};
+
+/** Files of the etcd bundle, which embedders do not load. All others form the raft bundle. */
+const ETCD_FILES = /^(etcd[\\/]|sessions\.|health\.|diagnostics\.)/;
+
+/** Scalar types that `src/proto` supports. */
+const SCALARS: Readonly<Record<string, string>> = {
+  bool: "boolean",
+  bytes: "Uint8Array",
+  string: "string",
+  double: "number",
+  int32: "number",
+  uint32: "number",
+  int64: "number",
+  uint64: "number",
+};
+
+/** Returns the contents of the generated files, by path relative to the project root. */
+export function generateProto(): Map<string, string> {
+  const directory = join(PROJECT_ROOT, "proto");
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".proto")).sort();
+  const unusedRules = new Set(Object.keys(FIELD_RULES));
+  const generated = new Map<string, string>();
+  for (const name of ["raft", "etcd"]) {
+    const paths = files.filter((file) => ETCD_FILES.test(file) === (name === "etcd"))
+      .map((file) => join(directory, file));
+    const root = new protobuf.Root().loadSync(paths, {
+      keepCase: true,
+      alternateCommentMode: true,
+    });
+    root.resolveAll();
+    for (const rule of unusedRules) if (root.lookup(`.${rule}`)) unusedRules.delete(rule);
+    generated.set(`src/proto/generated/${name}.ts`, bundleSource(definitions(root)));
+  }
+  if (unusedRules.size > 0) throw new Error(`Unknown fields in FIELD_RULES: ${[...unusedRules]}`);
+  return generated;
+}
+
+type Definition = protobuf.Type | protobuf.Enum | protobuf.Service;
+
+function definitions(space: protobuf.Namespace): Definition[] {
+  return space.nestedArray.flatMap((child) =>
+    child.constructor === protobuf.Namespace ? definitions(child) : child as Definition
+  );
+}
+
+function bundleSource(all: Definition[]): string {
+  const services = all.filter((one) => one instanceof protobuf.Service);
+  const descriptors = all.filter((one) => !(one instanceof protobuf.Service)).map((one) => {
+    const json = one instanceof protobuf.Type ? descriptor(one) : one.toJSON();
+    return `  "${fullName(one)}": ${JSON.stringify(json)},`;
+  });
+  return [
+    "// Generated from proto/ by `deno task generate`. Do not edit.",
+    "// deno-lint-ignore-file no-empty-interface",
+    "",
+    'import { bundle, type Codec, type Method } from "../codec.ts";',
+    "",
+    "const codec = /* @__PURE__ */ bundle(() => ({",
+    ...descriptors,
+    "}));",
+    "",
+    ...all.filter((one) => one instanceof protobuf.Type).flatMap(messageSource),
+    ...services.flatMap(serviceSource),
+    "/** Method tables by full service name. */",
+    "export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {",
+    ...services.map((service) => `  "${fullName(service)}": ${serviceName(service)},`),
+    "};",
+    "",
+  ].join("\n");
+}
+
+function descriptor(type: protobuf.Type): object {
+  const fields = type.fieldsArray.map((field) => {
+    const { name: _, ...rule } = FIELD_RULES[fullName(field)] ?? {};
+    const name = propertyName(field);
+    const options = {
+      ...(name !== field.name && { protoName: field.name }),
+      ...(field.options?.jstype && { jstype: field.options.jstype }),
+      ...(field.options?.packed === false && { features: { repeated_field_encoding: "EXPANDED" } }),
+      ...rule,
+    };
+    return [name, {
+      id: field.id,
+      type: field.resolvedType?.fullName ?? field.type,
+      ...(field.repeated && { rule: "repeated" }),
+      ...(Object.keys(options).length > 0 && { options }),
+    }];
+  });
+  const oneofs = type.oneofsArray.map((oneof) => {
+    return [propertyName(oneof), { oneof: oneof.fieldsArray.map(propertyName) }];
+  });
+  return {
+    fields: Object.fromEntries(fields),
+    ...(oneofs.length > 0 && { oneofs: Object.fromEntries(oneofs) }),
+    nested: type.toJSON().nested,
+  };
+}
+
+function messageSource(type: protobuf.Type): string[] {
+  const name = typeName(type);
+  return [
+    docComment(type),
+    `export interface ${name} {`,
+    ...type.fieldsArray.flatMap((field) => [`  ${docComment(field)}`, propertySource(field)]),
+    ...type.oneofsArray.map((oneof) => {
+      const members = oneof.fieldsArray.map((field) => `"${propertyName(field)}"`);
+      return `  /** Name of the field that is set. Ignored when encoding. */\n` +
+        `  readonly ${propertyName(oneof)}?: ${members.join(" | ")};`;
+    }),
+    "}",
+    `/** Codec of \`${fullName(type)}\`. */`,
+    `export const ${name}: Codec<${name}> = /* @__PURE__ */ codec("${type.fullName}");`,
+    "",
+  ];
+}
+
+function propertySource(field: protobuf.Field): string {
+  const { resolvedType } = field;
+  const isMessage = resolvedType instanceof protobuf.Type;
+  const scalar = fieldRule(field).bigint ? "bigint" : SCALARS[resolvedType ? "int32" : field.type];
+  const type = isMessage ? typeName(resolvedType) : scalar;
+  if (type === undefined || field.map || (field.repeated && /^(bool|uint32)$/.test(field.type))) {
+    throw new Error(`Unsupported type of ${fullName(field)}: add it to src/proto/writer.ts first`);
+  }
+  if (field.repeated) return `  readonly ${propertyName(field)}: readonly ${type}[];`;
+  const optional = field.partOf !== null || (isMessage && !FIELD_RULES[fullName(field)]?.always);
+  return `  readonly ${propertyName(field)}${optional ? "?" : ""}: ${type};`;
+}
+
+function serviceSource(service: protobuf.Service): string[] {
+  const types: string[] = [];
+  const values: string[] = [];
+  for (const method of service.methodsArray) {
+    const request = typeName(method.resolvedRequestType!);
+    const response = typeName(method.resolvedResponseType!);
+    types.push(`  readonly ${method.name}: Method<${request}, ${response}>;`);
+    values.push(
+      `  ${method.name}: { path: "/${fullName(service)}/${method.name}", request: ${request}, ` +
+        `response: ${response}, requestStream: ${method.requestStream === true}, ` +
+        `responseStream: ${method.responseStream === true} },`,
+    );
+  }
+  return [
+    `/** Methods of \`${fullName(service)}\`. */`,
+    `export const ${serviceName(service)}: {`,
+    ...types,
+    "} = {",
+    ...values,
+    "};",
+    "",
+  ];
+}
+
+function docComment(object: protobuf.ReflectionObject): string {
+  return `/** ${object.comment?.replace(/\s+/g, " ") ?? `\`${fullName(object)}\`.`} */`;
+}
+
+function fullName(object: protobuf.ReflectionObject): string {
+  return object.fullName.slice(1);
+}
+
+function typeName(type: protobuf.Type): string {
+  return TYPE_NAMES[fullName(type)] ?? type.name;
+}
+
+function serviceName(service: protobuf.Service): string {
+  return `${service.name.replace(/Service$/, "")}Service`;
+}
+
+/** Converts to camelCase, acronyms included: `peerURLs` becomes `peerUrls`. */
+function propertyName(field: protobuf.Field | protobuf.OneOf): string {
+  const words = field.name.replace(/([a-z])([A-Z])/g, "$1_$2").toLowerCase();
+  return FIELD_RULES[fullName(field)]?.name ?? protobuf.util.camelCase(words);
+}
+
+if (import.meta.main) {
+  for (const [path, source] of generateProto()) writeFileSync(join(PROJECT_ROOT, path), source);
+}

@@ -1,0 +1,1880 @@
+// Generated from proto/ by `deno task generate`. Do not edit.
+// deno-lint-ignore-file no-empty-interface
+
+import { bundle, type Codec, type Method } from "../codec.ts";
+
+const codec = /* @__PURE__ */ bundle(() => ({
+  "flaredb.v1.CountersRequest": {"fields":{}},
+  "flaredb.v1.Counter": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"uint64"}}},
+  "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
+  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms"}}}},
+  "flaredb.v1.SessionOpenResponse": {"fields":{"session":{"id":1,"type":"string"}}},
+  "flaredb.v1.SessionCloseRequest": {"fields":{"session":{"id":1,"type":"string"}}},
+  "flaredb.v1.SessionCloseResponse": {"fields":{}},
+  "flaredb.v1.SessionPosition": {"fields":{"session":{"id":1,"type":"string"},"sequence":{"id":2,"type":"uint64"},"acknowledged":{"id":3,"type":"uint64"}}},
+  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.PutRequest"}}},
+  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest"}}},
+  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.TxnRequest"}}},
+  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"leaseRenewal":{"id":21,"type":".flaredb.kv.LeaseRenewal","options":{"protoName":"lease_renewal"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","leaseRenewal","hash","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
+  "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
+  "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
+  "flaredb.kv.LeaseRenewal": {"fields":{"ids":{"id":1,"type":"int64","rule":"repeated","options":{"protoName":"IDs","jstype":"JS_STRING","features":{"repeated_field_encoding":"EXPANDED"}}}}},
+  "flaredb.kv.HistoryHash": {"fields":{"hash":{"id":1,"type":"uint32"},"revision":{"id":2,"type":"int64"},"compactedRevision":{"id":3,"type":"int64","options":{"protoName":"compacted_revision"}}}},
+  "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"version":{"id":3,"type":".flaredb.kv.Version"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","version","end","lease","alarm","auth"]}}},
+  "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"},"purgedSequence":{"id":6,"type":"uint64","options":{"protoName":"purged_sequence"}},"purgedLinks":{"id":7,"type":"int64","options":{"protoName":"purged_links","overflow":"reject"}}}},
+  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"renewedIndex":{"id":3,"type":"uint64","options":{"protoName":"renewed_index"}}}},
+  "flaredb.kv.Alarm": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"type":{"id":2,"type":"int64"}}},
+  "flaredb.kv.AuthState": {"fields":{"isEnabled":{"id":1,"type":"bool","options":{"protoName":"is_enabled"}},"revision":{"id":2,"type":"int64"},"since":{"id":3,"type":"int64"}}},
+  "flaredb.kv.User": {"fields":{"password":{"id":1,"type":"string"},"roles":{"id":2,"type":"string","rule":"repeated"},"since":{"id":3,"type":"int64"}}},
+  "flaredb.kv.Role": {"fields":{"permissions":{"id":1,"type":".authpb.Permission","rule":"repeated"}}},
+  "flaredb.kv.NodeState": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
+  "flaredb.kv.Version": {"fields":{"sequence":{"id":1,"type":"uint64"},"key":{"id":2,"type":"bytes"},"revision":{"id":3,"type":"int64"},"createRevision":{"id":4,"type":"int64","options":{"protoName":"create_revision"}},"version":{"id":5,"type":"int64"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":7,"type":"bytes"},"previous":{"id":8,"type":"uint64"},"jump":{"id":9,"type":"uint64"},"ordinal":{"id":10,"type":"uint64"}}},
+  "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"sha256":{"id":2,"type":"bytes"}}},
+  "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
+  "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
+  "authpb.Permission": {"fields":{"permType":{"id":1,"type":".authpb.Permission.Type"},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
+  "authpb.Role": {"fields":{"name":{"id":1,"type":"bytes"},"keyPermission":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
+  "etcdserverpb.ResponseHeader": {"fields":{"clusterId":{"id":1,"type":"uint64","options":{"protoName":"cluster_id","jstype":"JS_STRING"}},"memberId":{"id":2,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"revision":{"id":3,"type":"int64"},"raftTerm":{"id":4,"type":"uint64","options":{"protoName":"raft_term"}}}},
+  "etcdserverpb.RangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"limit":{"id":3,"type":"int64"},"revision":{"id":4,"type":"int64"},"sortOrder":{"id":5,"type":".etcdserverpb.RangeRequest.SortOrder","options":{"protoName":"sort_order"}},"sortTarget":{"id":6,"type":".etcdserverpb.RangeRequest.SortTarget","options":{"protoName":"sort_target"}},"serializable":{"id":7,"type":"bool"},"keysOnly":{"id":8,"type":"bool","options":{"protoName":"keys_only"}},"countOnly":{"id":9,"type":"bool","options":{"protoName":"count_only"}},"minModRevision":{"id":10,"type":"int64","options":{"protoName":"min_mod_revision"}},"maxModRevision":{"id":11,"type":"int64","options":{"protoName":"max_mod_revision"}},"minCreateRevision":{"id":12,"type":"int64","options":{"protoName":"min_create_revision"}},"maxCreateRevision":{"id":13,"type":"int64","options":{"protoName":"max_create_revision"}}},"nested":{"SortOrder":{"values":{"NONE":0,"ASCEND":1,"DESCEND":2}},"SortTarget":{"values":{"KEY":0,"VERSION":1,"CREATE":2,"MOD":3,"VALUE":4}}}},
+  "etcdserverpb.RangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"kvs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"},"more":{"id":3,"type":"bool"},"count":{"id":4,"type":"int64"}}},
+  "etcdserverpb.RangeStreamResponse": {"fields":{"rangeResponse":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"range_response"}}}},
+  "etcdserverpb.PutRequest": {"fields":{"key":{"id":1,"type":"bytes"},"value":{"id":2,"type":"bytes"},"lease":{"id":3,"type":"int64","options":{"jstype":"JS_STRING"}},"prevKv":{"id":4,"type":"bool","options":{"protoName":"prev_kv"}},"ignoreValue":{"id":5,"type":"bool","options":{"protoName":"ignore_value"}},"ignoreLease":{"id":6,"type":"bool","options":{"protoName":"ignore_lease"}}}},
+  "etcdserverpb.PutResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"prevKv":{"id":2,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}}},
+  "etcdserverpb.DeleteRangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"prevKv":{"id":3,"type":"bool","options":{"protoName":"prev_kv"}}}},
+  "etcdserverpb.DeleteRangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"deleted":{"id":2,"type":"int64"},"prevKvs":{"id":3,"type":".mvccpb.KeyValue","rule":"repeated","options":{"protoName":"prev_kvs"}}}},
+  "etcdserverpb.RequestOp": {"fields":{"requestRange":{"id":1,"type":".etcdserverpb.RangeRequest","options":{"protoName":"request_range"}},"requestPut":{"id":2,"type":".etcdserverpb.PutRequest","options":{"protoName":"request_put"}},"requestDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"request_delete_range"}},"requestTxn":{"id":4,"type":".etcdserverpb.TxnRequest","options":{"protoName":"request_txn"}}},"oneofs":{"request":{"oneof":["requestRange","requestPut","requestDeleteRange","requestTxn"]}}},
+  "etcdserverpb.ResponseOp": {"fields":{"responseRange":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"response_range"}},"responsePut":{"id":2,"type":".etcdserverpb.PutResponse","options":{"protoName":"response_put"}},"responseDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeResponse","options":{"protoName":"response_delete_range"}},"responseTxn":{"id":4,"type":".etcdserverpb.TxnResponse","options":{"protoName":"response_txn"}}},"oneofs":{"response":{"oneof":["responseRange","responsePut","responseDeleteRange","responseTxn"]}}},
+  "etcdserverpb.Compare": {"fields":{"result":{"id":1,"type":".etcdserverpb.Compare.CompareResult"},"target":{"id":2,"type":".etcdserverpb.Compare.CompareTarget"},"key":{"id":3,"type":"bytes"},"version":{"id":4,"type":"int64"},"createRevision":{"id":5,"type":"int64","options":{"protoName":"create_revision"}},"modRevision":{"id":6,"type":"int64","options":{"protoName":"mod_revision"}},"value":{"id":7,"type":"bytes"},"lease":{"id":8,"type":"int64","options":{"jstype":"JS_STRING"}},"rangeEnd":{"id":64,"type":"bytes","options":{"protoName":"range_end"}}},"oneofs":{"targetUnion":{"oneof":["version","createRevision","modRevision","value","lease"]}},"nested":{"CompareResult":{"values":{"EQUAL":0,"GREATER":1,"LESS":2,"NOT_EQUAL":3}},"CompareTarget":{"values":{"VERSION":0,"CREATE":1,"MOD":2,"VALUE":3,"LEASE":4}}}},
+  "etcdserverpb.TxnRequest": {"fields":{"compare":{"id":1,"type":".etcdserverpb.Compare","rule":"repeated"},"success":{"id":2,"type":".etcdserverpb.RequestOp","rule":"repeated"},"failure":{"id":3,"type":".etcdserverpb.RequestOp","rule":"repeated"}}},
+  "etcdserverpb.TxnResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"succeeded":{"id":2,"type":"bool"},"responses":{"id":3,"type":".etcdserverpb.ResponseOp","rule":"repeated"}}},
+  "etcdserverpb.CompactionRequest": {"fields":{"revision":{"id":1,"type":"int64"},"physical":{"id":2,"type":"bool"}}},
+  "etcdserverpb.CompactionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.WatchRequest": {"fields":{"createRequest":{"id":1,"type":".etcdserverpb.WatchCreateRequest","options":{"protoName":"create_request"}},"cancelRequest":{"id":2,"type":".etcdserverpb.WatchCancelRequest","options":{"protoName":"cancel_request"}},"progressRequest":{"id":3,"type":".etcdserverpb.WatchProgressRequest","options":{"protoName":"progress_request"}}},"oneofs":{"requestUnion":{"oneof":["createRequest","cancelRequest","progressRequest"]}}},
+  "etcdserverpb.WatchCreateRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"startRevision":{"id":3,"type":"int64","options":{"protoName":"start_revision"}},"progressNotify":{"id":4,"type":"bool","options":{"protoName":"progress_notify"}},"filters":{"id":5,"type":".etcdserverpb.WatchCreateRequest.FilterType","rule":"repeated"},"prevKv":{"id":6,"type":"bool","options":{"protoName":"prev_kv"}},"watchId":{"id":7,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"fragment":{"id":8,"type":"bool"}},"nested":{"FilterType":{"values":{"NOPUT":0,"NODELETE":1}}}},
+  "etcdserverpb.WatchCancelRequest": {"fields":{"watchId":{"id":1,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}}}},
+  "etcdserverpb.WatchProgressRequest": {"fields":{}},
+  "etcdserverpb.WatchResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"watchId":{"id":2,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"created":{"id":3,"type":"bool"},"canceled":{"id":4,"type":"bool"},"compactRevision":{"id":5,"type":"int64","options":{"protoName":"compact_revision"}},"cancelReason":{"id":6,"type":"string","options":{"protoName":"cancel_reason"}},"fragment":{"id":7,"type":"bool"},"events":{"id":11,"type":".mvccpb.Event","rule":"repeated"}}},
+  "etcdserverpb.LeaseGrantRequest": {"fields":{"ttl":{"id":1,"type":"int64","options":{"protoName":"TTL"}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseGrantResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"error":{"id":4,"type":"string"}}},
+  "etcdserverpb.LeaseRevokeRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseRevokeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.LeaseKeepAliveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseKeepAliveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}}}},
+  "etcdserverpb.LeaseTimeToLiveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"keys":{"id":2,"type":"bool"}}},
+  "etcdserverpb.LeaseTimeToLiveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"grantedTtl":{"id":4,"type":"int64","options":{"protoName":"grantedTTL"}},"keys":{"id":5,"type":"bytes","rule":"repeated"}}},
+  "etcdserverpb.LeaseLeasesRequest": {"fields":{}},
+  "etcdserverpb.LeaseStatus": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseLeasesResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"leases":{"id":2,"type":".etcdserverpb.LeaseStatus","rule":"repeated"}}},
+  "etcdserverpb.Member": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"name":{"id":2,"type":"string"},"peerUrls":{"id":3,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"clientUrls":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"clientURLs"}},"isLearner":{"id":5,"type":"bool"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"votesOnlyAmong":{"id":1002,"type":"string"}}},
+  "etcdserverpb.MemberAddRequest": {"fields":{"peerUrls":{"id":1,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"isLearner":{"id":2,"type":"bool"},"replaces":{"id":1001,"type":"uint64","options":{"jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"member":{"id":2,"type":".etcdserverpb.Member"},"members":{"id":3,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberRemoveRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberRemoveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberUpdateRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"peerUrls":{"id":2,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}}}},
+  "etcdserverpb.MemberUpdateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberListRequest": {"fields":{"linearizable":{"id":1,"type":"bool"}}},
+  "etcdserverpb.MemberListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberPromoteRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberPromoteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.AlarmType": {"values":{"NONE":0,"NOSPACE":1,"CORRUPT":2}},
+  "etcdserverpb.AlarmRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.AlarmRequest.AlarmAction"},"memberId":{"id":2,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"alarm":{"id":3,"type":".etcdserverpb.AlarmType"}},"nested":{"AlarmAction":{"values":{"GET":0,"ACTIVATE":1,"DEACTIVATE":2}}}},
+  "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"alarm":{"id":2,"type":".etcdserverpb.AlarmType"}}},
+  "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
+  "etcdserverpb.StatusRequest": {"fields":{}},
+  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"version":{"id":2,"type":"string"},"dbSize":{"id":3,"type":"int64"},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUse":{"id":9,"type":"int64"},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuota":{"id":12,"type":"int64"},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}}}},
+  "etcdserverpb.DowngradeInfo": {"fields":{"enabled":{"id":1,"type":"bool"},"targetVersion":{"id":2,"type":"string"}}},
+  "etcdserverpb.DefragmentRequest": {"fields":{}},
+  "etcdserverpb.DefragmentResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.HashRequest": {"fields":{}},
+  "etcdserverpb.HashResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"hash":{"id":2,"type":"uint32"}}},
+  "etcdserverpb.HashKVRequest": {"fields":{"revision":{"id":1,"type":"int64"}}},
+  "etcdserverpb.HashKVResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"hash":{"id":2,"type":"uint32"},"compactRevision":{"id":3,"type":"int64","options":{"protoName":"compact_revision"}},"hashRevision":{"id":4,"type":"int64","options":{"protoName":"hash_revision"}}}},
+  "etcdserverpb.SnapshotRequest": {"fields":{}},
+  "etcdserverpb.SnapshotResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"remainingBytes":{"id":2,"type":"uint64","options":{"protoName":"remaining_bytes"}},"blob":{"id":3,"type":"bytes"},"version":{"id":4,"type":"string"}}},
+  "etcdserverpb.MoveLeaderRequest": {"fields":{"targetId":{"id":1,"type":"uint64","options":{"protoName":"targetID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MoveLeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.DowngradeRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.DowngradeRequest.DowngradeAction"},"version":{"id":2,"type":"string"}},"nested":{"DowngradeAction":{"values":{"VALIDATE":0,"ENABLE":1,"CANCEL":2}}}},
+  "etcdserverpb.DowngradeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"version":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthEnableRequest": {"fields":{}},
+  "etcdserverpb.AuthEnableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthDisableRequest": {"fields":{}},
+  "etcdserverpb.AuthDisableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthStatusRequest": {"fields":{}},
+  "etcdserverpb.AuthStatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"enabled":{"id":2,"type":"bool"},"authRevision":{"id":3,"type":"uint64"}}},
+  "etcdserverpb.AuthenticateRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthenticateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"token":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserAddRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"options":{"id":3,"type":".authpb.UserAddOptions"},"hashedPassword":{"id":4,"type":"string"}}},
+  "etcdserverpb.AuthUserAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserGetRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthUserGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserListRequest": {"fields":{}},
+  "etcdserverpb.AuthUserListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"users":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserDeleteRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthUserDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserChangePasswordRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"hashedPassword":{"id":3,"type":"string"}}},
+  "etcdserverpb.AuthUserChangePasswordResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserGrantRoleRequest": {"fields":{"user":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserGrantRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserRevokeRoleRequest": {"fields":{"name":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserRevokeRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleAddRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleGetRequest": {"fields":{"role":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"perm":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
+  "etcdserverpb.AuthRoleListRequest": {"fields":{}},
+  "etcdserverpb.AuthRoleListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthRoleDeleteRequest": {"fields":{"role":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleGrantPermissionRequest": {"fields":{"name":{"id":1,"type":"string"},"perm":{"id":2,"type":".authpb.Permission"}}},
+  "etcdserverpb.AuthRoleGrantPermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleRevokePermissionRequest": {"fields":{"role":{"id":1,"type":"string"},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}}},
+  "etcdserverpb.AuthRoleRevokePermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "mvccpb.KeyValue": {"fields":{"key":{"id":1,"type":"bytes"},"createRevision":{"id":2,"type":"int64","options":{"protoName":"create_revision"}},"modRevision":{"id":3,"type":"int64","options":{"protoName":"mod_revision"}},"version":{"id":4,"type":"int64"},"value":{"id":5,"type":"bytes"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "mvccpb.Event": {"fields":{"type":{"id":1,"type":".mvccpb.Event.EventType"},"kv":{"id":2,"type":".mvccpb.KeyValue"},"prevKv":{"id":3,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}},"nested":{"EventType":{"values":{"PUT":0,"DELETE":1}}}},
+  "v3electionpb.CampaignRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":3,"type":"bytes"}}},
+  "v3electionpb.CampaignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"leader":{"id":2,"type":".v3electionpb.LeaderKey"}}},
+  "v3electionpb.LeaderKey": {"fields":{"name":{"id":1,"type":"bytes"},"key":{"id":2,"type":"bytes"},"rev":{"id":3,"type":"int64"},"lease":{"id":4,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "v3electionpb.LeaderRequest": {"fields":{"name":{"id":1,"type":"bytes"}}},
+  "v3electionpb.LeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"kv":{"id":2,"type":".mvccpb.KeyValue"}}},
+  "v3electionpb.ResignRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"}}},
+  "v3electionpb.ResignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "v3electionpb.ProclaimRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"},"value":{"id":2,"type":"bytes"}}},
+  "v3electionpb.ProclaimResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "v3lockpb.LockRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "v3lockpb.LockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"key":{"id":2,"type":"bytes"}}},
+  "v3lockpb.UnlockRequest": {"fields":{"key":{"id":1,"type":"bytes"}}},
+  "v3lockpb.UnlockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+}));
+
+/** `flaredb.v1.CountersRequest`. */
+export interface CountersRequest {
+}
+/** Codec of `flaredb.v1.CountersRequest`. */
+export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(".flaredb.v1.CountersRequest");
+
+/** `flaredb.v1.Counter`. */
+export interface Counter {
+  /** such as `peer.proposalEntries`: the part that counts, and what it counts */
+  readonly name: string;
+  /** `flaredb.v1.Counter.value`. */
+  readonly value: number;
+}
+/** Codec of `flaredb.v1.Counter`. */
+export const Counter: Codec<Counter> = /* @__PURE__ */ codec(".flaredb.v1.Counter");
+
+/** `flaredb.v1.CountersResponse`. */
+export interface CountersResponse {
+  /** `flaredb.v1.CountersResponse.counters`. */
+  readonly counters: readonly Counter[];
+}
+/** Codec of `flaredb.v1.CountersResponse`. */
+export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(".flaredb.v1.CountersResponse");
+
+/** `flaredb.v1.SessionOpenRequest`. */
+export interface SessionOpenRequest {
+  /** how long it lives unused; 0: the server's default */
+  readonly timeoutMs: number;
+}
+/** Codec of `flaredb.v1.SessionOpenRequest`. */
+export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenRequest");
+
+/** `flaredb.v1.SessionOpenResponse`. */
+export interface SessionOpenResponse {
+  /** `flaredb.v1.SessionOpenResponse.session`. */
+  readonly session: string;
+}
+/** Codec of `flaredb.v1.SessionOpenResponse`. */
+export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenResponse");
+
+/** `flaredb.v1.SessionCloseRequest`. */
+export interface SessionCloseRequest {
+  /** `flaredb.v1.SessionCloseRequest.session`. */
+  readonly session: string;
+}
+/** Codec of `flaredb.v1.SessionCloseRequest`. */
+export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseRequest");
+
+/** `flaredb.v1.SessionCloseResponse`. */
+export interface SessionCloseResponse {
+}
+/** Codec of `flaredb.v1.SessionCloseResponse`. */
+export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseResponse");
+
+/** Which write of a session it is. */
+export interface SessionPosition {
+  /** `flaredb.v1.SessionPosition.session`. */
+  readonly session: string;
+  /** from 1, above acknowledged */
+  readonly sequence: number;
+  /** the client waits for no answer to a number up to this one */
+  readonly acknowledged: number;
+}
+/** Codec of `flaredb.v1.SessionPosition`. */
+export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(".flaredb.v1.SessionPosition");
+
+/** `flaredb.v1.SessionPutRequest`. */
+export interface SessionPutRequest {
+  /** `flaredb.v1.SessionPutRequest.position`. */
+  readonly position?: SessionPosition;
+  /** `flaredb.v1.SessionPutRequest.request`. */
+  readonly request?: PutRequest;
+}
+/** Codec of `flaredb.v1.SessionPutRequest`. */
+export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionPutRequest");
+
+/** `flaredb.v1.SessionDeleteRangeRequest`. */
+export interface SessionDeleteRangeRequest {
+  /** `flaredb.v1.SessionDeleteRangeRequest.position`. */
+  readonly position?: SessionPosition;
+  /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
+  readonly request?: DeleteRangeRequest;
+}
+/** Codec of `flaredb.v1.SessionDeleteRangeRequest`. */
+export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionDeleteRangeRequest");
+
+/** `flaredb.v1.SessionTxnRequest`. */
+export interface SessionTxnRequest {
+  /** `flaredb.v1.SessionTxnRequest.position`. */
+  readonly position?: SessionPosition;
+  /** `flaredb.v1.SessionTxnRequest.request`. */
+  readonly request?: TxnRequest;
+}
+/** Codec of `flaredb.v1.SessionTxnRequest`. */
+export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionTxnRequest");
+
+/** `flaredb.kv.Command`. */
+export interface Command {
+  /** of this envelope: 1 */
+  readonly version: number;
+  /** absent: nobody */
+  readonly caller?: Caller;
+  /** `flaredb.kv.Command.put`. */
+  readonly put?: PutRequest;
+  /** `flaredb.kv.Command.delete_range`. */
+  readonly deleteRange?: DeleteRangeRequest;
+  /** `flaredb.kv.Command.txn`. */
+  readonly txn?: TxnRequest;
+  /** `flaredb.kv.Command.compaction`. */
+  readonly compaction?: CompactionRequest;
+  /** `flaredb.kv.Command.lease_grant`. */
+  readonly leaseGrant?: LeaseGrantRequest;
+  /** `flaredb.kv.Command.lease_revoke`. */
+  readonly leaseRevoke?: LeaseRevokeRequest;
+  /** `flaredb.kv.Command.alarm`. */
+  readonly alarm?: AlarmRequest;
+  /** `flaredb.kv.Command.lease_expiry`. */
+  readonly leaseExpiry?: LeaseExpiry;
+  /** `flaredb.kv.Command.lease_renewal`. */
+  readonly leaseRenewal?: LeaseRenewal;
+  /** `flaredb.kv.Command.hash`. */
+  readonly hash?: HistoryHash;
+  /** `flaredb.kv.Command.auth_enable`. */
+  readonly authEnable?: AuthEnableRequest;
+  /** `flaredb.kv.Command.auth_disable`. */
+  readonly authDisable?: AuthDisableRequest;
+  /** `flaredb.kv.Command.login`. */
+  readonly login?: Login;
+  /** `flaredb.kv.Command.auth_user_add`. */
+  readonly authUserAdd?: AuthUserAddRequest;
+  /** `flaredb.kv.Command.auth_user_delete`. */
+  readonly authUserDelete?: AuthUserDeleteRequest;
+  /** `flaredb.kv.Command.auth_user_change_password`. */
+  readonly authUserChangePassword?: AuthUserChangePasswordRequest;
+  /** `flaredb.kv.Command.auth_user_grant_role`. */
+  readonly authUserGrantRole?: AuthUserGrantRoleRequest;
+  /** `flaredb.kv.Command.auth_user_revoke_role`. */
+  readonly authUserRevokeRole?: AuthUserRevokeRoleRequest;
+  /** `flaredb.kv.Command.auth_role_add`. */
+  readonly authRoleAdd?: AuthRoleAddRequest;
+  /** `flaredb.kv.Command.auth_role_delete`. */
+  readonly authRoleDelete?: AuthRoleDeleteRequest;
+  /** `flaredb.kv.Command.auth_role_grant_permission`. */
+  readonly authRoleGrantPermission?: AuthRoleGrantPermissionRequest;
+  /** `flaredb.kv.Command.auth_role_revoke_permission`. */
+  readonly authRoleRevokePermission?: AuthRoleRevokePermissionRequest;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "leaseRenewal" | "hash" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
+}
+/** Codec of `flaredb.kv.Command`. */
+export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
+
+/** On whose behalf a command is applied, as the member found out that was asked. */
+export interface Caller {
+  /** `flaredb.kv.Caller.user`. */
+  readonly user: string;
+  /** of users and roles, as of which the user logged in */
+  readonly revision: number;
+  /** a member itself, which may do everything */
+  readonly isMember: boolean;
+}
+/** Codec of `flaredb.kv.Caller`. */
+export const Caller: Codec<Caller> = /* @__PURE__ */ codec(".flaredb.kv.Caller");
+
+/** A user has logged in: every member knows the token from then on. */
+export interface Login {
+  /** `flaredb.kv.Login.user`. */
+  readonly user: string;
+  /** of users and roles, as of which the password was checked */
+  readonly revision: number;
+  /** SHA-256, in base64 */
+  readonly tokenHash: string;
+}
+/** Codec of `flaredb.kv.Login`. */
+export const Login: Codec<Login> = /* @__PURE__ */ codec(".flaredb.kv.Login");
+
+/** The leader of a term found a lease to be over, having applied everything up to an index. In an entry of another term it means nothing, as the next leader begins the time anew, nor when the lease was renewed after that index. */
+export interface LeaseExpiry {
+  /** `flaredb.kv.LeaseExpiry.ID`. */
+  readonly id: bigint;
+  /** `flaredb.kv.LeaseExpiry.term`. */
+  readonly term: number;
+  /** `flaredb.kv.LeaseExpiry.index`. */
+  readonly index: number;
+}
+/** Codec of `flaredb.kv.LeaseExpiry`. */
+export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
+
+/** The time of leases begins anew. */
+export interface LeaseRenewal {
+  /** `flaredb.kv.LeaseRenewal.IDs`. */
+  readonly ids: readonly bigint[];
+}
+/** Codec of `flaredb.kv.LeaseRenewal`. */
+export const LeaseRenewal: Codec<LeaseRenewal> = /* @__PURE__ */ codec(".flaredb.kv.LeaseRenewal");
+
+/** What the leader's history hashes to: every member compares its own. */
+export interface HistoryHash {
+  /** `flaredb.kv.HistoryHash.hash`. */
+  readonly hash: number;
+  /** up to which it goes */
+  readonly revision: number;
+  /** -1: not compacted */
+  readonly compactedRevision: number;
+}
+/** Codec of `flaredb.kv.HistoryHash`. */
+export const HistoryHash: Codec<HistoryHash> = /* @__PURE__ */ codec(".flaredb.kv.HistoryHash");
+
+/** `flaredb.kv.SnapshotRecord`. */
+export interface SnapshotRecord {
+  /** `flaredb.kv.SnapshotRecord.header`. */
+  readonly header?: SnapshotHeader;
+  /** `flaredb.kv.SnapshotRecord.node_state`. */
+  readonly nodeState?: NodeState;
+  /** `flaredb.kv.SnapshotRecord.version`. */
+  readonly version?: Version;
+  /** `flaredb.kv.SnapshotRecord.end`. */
+  readonly end?: SnapshotEnd;
+  /** `flaredb.kv.SnapshotRecord.lease`. */
+  readonly lease?: Lease;
+  /** `flaredb.kv.SnapshotRecord.alarm`. */
+  readonly alarm?: Alarm;
+  /** "state" with an AuthState, "user/NAME" with a User, "role/NAME" with a Role */
+  readonly auth?: NodeState;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly record?: "header" | "nodeState" | "version" | "end" | "lease" | "alarm" | "auth";
+}
+/** Codec of `flaredb.kv.SnapshotRecord`. */
+export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotRecord");
+
+/** `flaredb.kv.SnapshotHeader`. */
+export interface SnapshotHeader {
+  /** of the stream: 1 */
+  readonly version: number;
+  /** `flaredb.kv.SnapshotHeader.last_applied`. */
+  readonly lastApplied: number;
+  /** `flaredb.kv.SnapshotHeader.revision`. */
+  readonly revision: number;
+  /** `flaredb.kv.SnapshotHeader.compacted_revision`. */
+  readonly compactedRevision: number;
+  /** of the version written last */
+  readonly sequence: number;
+  /** up to where versions that compaction made unreadable are removed */
+  readonly purgedSequence: number;
+  /** what the removed ones would add to the sum that checks the links */
+  readonly purgedLinks: number;
+}
+/** Codec of `flaredb.kv.SnapshotHeader`. */
+export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotHeader");
+
+/** `flaredb.kv.Lease`. */
+export interface Lease {
+  /** `flaredb.kv.Lease.id`. */
+  readonly id: bigint;
+  /** seconds */
+  readonly ttl: number;
+  /** the log entry that granted or last renewed it */
+  readonly renewedIndex: number;
+}
+/** Codec of `flaredb.kv.Lease`. */
+export const Lease: Codec<Lease> = /* @__PURE__ */ codec(".flaredb.kv.Lease");
+
+/** `flaredb.kv.Alarm`. */
+export interface Alarm {
+  /** `flaredb.kv.Alarm.member_id`. */
+  readonly memberId: bigint;
+  /** `flaredb.kv.Alarm.type`. */
+  readonly type: number;
+}
+/** Codec of `flaredb.kv.Alarm`. */
+export const Alarm: Codec<Alarm> = /* @__PURE__ */ codec(".flaredb.kv.Alarm");
+
+/** `flaredb.kv.AuthState`. */
+export interface AuthState {
+  /** `flaredb.kv.AuthState.is_enabled`. */
+  readonly isEnabled: boolean;
+  /** one more with every change of users or roles */
+  readonly revision: number;
+  /** the revision at which they last counted no more: earlier logins are void */
+  readonly since: number;
+}
+/** Codec of `flaredb.kv.AuthState`. */
+export const AuthState: Codec<AuthState> = /* @__PURE__ */ codec(".flaredb.kv.AuthState");
+
+/** `flaredb.kv.User`. */
+export interface User {
+  /** its hash; empty for none */
+  readonly password: string;
+  /** `flaredb.kv.User.roles`. */
+  readonly roles: readonly string[];
+  /** the revision of the last password: earlier logins are void */
+  readonly since: number;
+}
+/** Codec of `flaredb.kv.User`. */
+export const User: Codec<User> = /* @__PURE__ */ codec(".flaredb.kv.User");
+
+/** `flaredb.kv.Role`. */
+export interface Role {
+  /** `flaredb.kv.Role.permissions`. */
+  readonly permissions: readonly Permission[];
+}
+/** Codec of `flaredb.kv.Role`. */
+export const Role: Codec<Role> = /* @__PURE__ */ codec(".flaredb.kv.Role");
+
+/** `flaredb.kv.NodeState`. */
+export interface NodeState {
+  /** `flaredb.kv.NodeState.key`. */
+  readonly key: string;
+  /** `flaredb.kv.NodeState.value`. */
+  readonly value: Uint8Array;
+}
+/** Codec of `flaredb.kv.NodeState`. */
+export const NodeState: Codec<NodeState> = /* @__PURE__ */ codec(".flaredb.kv.NodeState");
+
+/** One version of a key; version 0 is a tombstone. previous and jump are sequences of older ones. */
+export interface Version {
+  /** `flaredb.kv.Version.sequence`. */
+  readonly sequence: number;
+  /** `flaredb.kv.Version.key`. */
+  readonly key: Uint8Array;
+  /** `flaredb.kv.Version.revision`. */
+  readonly revision: number;
+  /** `flaredb.kv.Version.create_revision`. */
+  readonly createRevision: number;
+  /** `flaredb.kv.Version.version`. */
+  readonly version: number;
+  /** `flaredb.kv.Version.lease`. */
+  readonly lease: bigint;
+  /** `flaredb.kv.Version.value`. */
+  readonly value: Uint8Array;
+  /** `flaredb.kv.Version.previous`. */
+  readonly previous: number;
+  /** `flaredb.kv.Version.jump`. */
+  readonly jump: number;
+  /** `flaredb.kv.Version.ordinal`. */
+  readonly ordinal: number;
+}
+/** Codec of `flaredb.kv.Version`. */
+export const Version: Codec<Version> = /* @__PURE__ */ codec(".flaredb.kv.Version");
+
+/** `flaredb.kv.SnapshotEnd`. */
+export interface SnapshotEnd {
+  /** before this one */
+  readonly records: number;
+  /** of every byte before this record's length */
+  readonly sha256: Uint8Array;
+}
+/** Codec of `flaredb.kv.SnapshotEnd`. */
+export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotEnd");
+
+/** `authpb.UserAddOptions`. */
+export interface UserAddOptions {
+  /** `authpb.UserAddOptions.no_password`. */
+  readonly noPassword: boolean;
+}
+/** Codec of `authpb.UserAddOptions`. */
+export const UserAddOptions: Codec<UserAddOptions> = /* @__PURE__ */ codec(".authpb.UserAddOptions");
+
+/** `authpb.User`. */
+export interface AuthpbUser {
+  /** `authpb.User.name`. */
+  readonly name: Uint8Array;
+  /** `authpb.User.password`. */
+  readonly password: Uint8Array;
+  /** `authpb.User.roles`. */
+  readonly roles: readonly string[];
+  /** `authpb.User.options`. */
+  readonly options?: UserAddOptions;
+}
+/** Codec of `authpb.User`. */
+export const AuthpbUser: Codec<AuthpbUser> = /* @__PURE__ */ codec(".authpb.User");
+
+/** `authpb.Permission`. */
+export interface Permission {
+  /** `authpb.Permission.permType`. */
+  readonly permType: number;
+  /** `authpb.Permission.key`. */
+  readonly key: Uint8Array;
+  /** `authpb.Permission.range_end`. */
+  readonly rangeEnd: Uint8Array;
+}
+/** Codec of `authpb.Permission`. */
+export const Permission: Codec<Permission> = /* @__PURE__ */ codec(".authpb.Permission");
+
+/** `authpb.Role`. */
+export interface AuthpbRole {
+  /** `authpb.Role.name`. */
+  readonly name: Uint8Array;
+  /** `authpb.Role.keyPermission`. */
+  readonly keyPermission: readonly Permission[];
+}
+/** Codec of `authpb.Role`. */
+export const AuthpbRole: Codec<AuthpbRole> = /* @__PURE__ */ codec(".authpb.Role");
+
+/** On every response: who answered, and the store's revision when it did. */
+export interface ResponseHeader {
+  /** `etcdserverpb.ResponseHeader.cluster_id`. */
+  readonly clusterId: bigint;
+  /** `etcdserverpb.ResponseHeader.member_id`. */
+  readonly memberId: bigint;
+  /** `etcdserverpb.ResponseHeader.revision`. */
+  readonly revision: number;
+  /** `etcdserverpb.ResponseHeader.raft_term`. */
+  readonly raftTerm: number;
+}
+/** Codec of `etcdserverpb.ResponseHeader`. */
+export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(".etcdserverpb.ResponseHeader");
+
+/** `etcdserverpb.RangeRequest`. */
+export interface RangeRequest {
+  /** `etcdserverpb.RangeRequest.key`. */
+  readonly key: Uint8Array;
+  /** empty: the key alone; "\0": every key from `key` on */
+  readonly rangeEnd: Uint8Array;
+  /** 0: none */
+  readonly limit: number;
+  /** 0: the newest */
+  readonly revision: number;
+  /** `etcdserverpb.RangeRequest.sort_order`. */
+  readonly sortOrder: number;
+  /** `etcdserverpb.RangeRequest.sort_target`. */
+  readonly sortTarget: number;
+  /** read this member's state as it is, without a barrier */
+  readonly serializable: boolean;
+  /** `etcdserverpb.RangeRequest.keys_only`. */
+  readonly keysOnly: boolean;
+  /** `etcdserverpb.RangeRequest.count_only`. */
+  readonly countOnly: boolean;
+  /** `etcdserverpb.RangeRequest.min_mod_revision`. */
+  readonly minModRevision: number;
+  /** `etcdserverpb.RangeRequest.max_mod_revision`. */
+  readonly maxModRevision: number;
+  /** `etcdserverpb.RangeRequest.min_create_revision`. */
+  readonly minCreateRevision: number;
+  /** `etcdserverpb.RangeRequest.max_create_revision`. */
+  readonly maxCreateRevision: number;
+}
+/** Codec of `etcdserverpb.RangeRequest`. */
+export const RangeRequest: Codec<RangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.RangeRequest");
+
+/** `etcdserverpb.RangeResponse`. */
+export interface RangeResponse {
+  /** `etcdserverpb.RangeResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.RangeResponse.kvs`. */
+  readonly kvs: readonly KeyValue[];
+  /** the limit left some out */
+  readonly more: boolean;
+  /** keys in the range, whatever the limit */
+  readonly count: number;
+}
+/** Codec of `etcdserverpb.RangeResponse`. */
+export const RangeResponse: Codec<RangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeResponse");
+
+/** `etcdserverpb.RangeStreamResponse`. */
+export interface RangeStreamResponse {
+  /** `etcdserverpb.RangeStreamResponse.range_response`. */
+  readonly rangeResponse?: RangeResponse;
+}
+/** Codec of `etcdserverpb.RangeStreamResponse`. */
+export const RangeStreamResponse: Codec<RangeStreamResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeStreamResponse");
+
+/** `etcdserverpb.PutRequest`. */
+export interface PutRequest {
+  /** `etcdserverpb.PutRequest.key`. */
+  readonly key: Uint8Array;
+  /** `etcdserverpb.PutRequest.value`. */
+  readonly value: Uint8Array;
+  /** `etcdserverpb.PutRequest.lease`. */
+  readonly lease: bigint;
+  /** `etcdserverpb.PutRequest.prev_kv`. */
+  readonly prevKv: boolean;
+  /** `etcdserverpb.PutRequest.ignore_value`. */
+  readonly ignoreValue: boolean;
+  /** `etcdserverpb.PutRequest.ignore_lease`. */
+  readonly ignoreLease: boolean;
+}
+/** Codec of `etcdserverpb.PutRequest`. */
+export const PutRequest: Codec<PutRequest> = /* @__PURE__ */ codec(".etcdserverpb.PutRequest");
+
+/** `etcdserverpb.PutResponse`. */
+export interface PutResponse {
+  /** `etcdserverpb.PutResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.PutResponse.prev_kv`. */
+  readonly prevKv?: KeyValue;
+}
+/** Codec of `etcdserverpb.PutResponse`. */
+export const PutResponse: Codec<PutResponse> = /* @__PURE__ */ codec(".etcdserverpb.PutResponse");
+
+/** `etcdserverpb.DeleteRangeRequest`. */
+export interface DeleteRangeRequest {
+  /** `etcdserverpb.DeleteRangeRequest.key`. */
+  readonly key: Uint8Array;
+  /** `etcdserverpb.DeleteRangeRequest.range_end`. */
+  readonly rangeEnd: Uint8Array;
+  /** `etcdserverpb.DeleteRangeRequest.prev_kv`. */
+  readonly prevKv: boolean;
+}
+/** Codec of `etcdserverpb.DeleteRangeRequest`. */
+export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
+
+/** `etcdserverpb.DeleteRangeResponse`. */
+export interface DeleteRangeResponse {
+  /** `etcdserverpb.DeleteRangeResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.DeleteRangeResponse.deleted`. */
+  readonly deleted: number;
+  /** `etcdserverpb.DeleteRangeResponse.prev_kvs`. */
+  readonly prevKvs: readonly KeyValue[];
+}
+/** Codec of `etcdserverpb.DeleteRangeResponse`. */
+export const DeleteRangeResponse: Codec<DeleteRangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeResponse");
+
+/** `etcdserverpb.RequestOp`. */
+export interface RequestOp {
+  /** `etcdserverpb.RequestOp.request_range`. */
+  readonly requestRange?: RangeRequest;
+  /** `etcdserverpb.RequestOp.request_put`. */
+  readonly requestPut?: PutRequest;
+  /** `etcdserverpb.RequestOp.request_delete_range`. */
+  readonly requestDeleteRange?: DeleteRangeRequest;
+  /** `etcdserverpb.RequestOp.request_txn`. */
+  readonly requestTxn?: TxnRequest;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "requestRange" | "requestPut" | "requestDeleteRange" | "requestTxn";
+}
+/** Codec of `etcdserverpb.RequestOp`. */
+export const RequestOp: Codec<RequestOp> = /* @__PURE__ */ codec(".etcdserverpb.RequestOp");
+
+/** `etcdserverpb.ResponseOp`. */
+export interface ResponseOp {
+  /** `etcdserverpb.ResponseOp.response_range`. */
+  readonly responseRange?: RangeResponse;
+  /** `etcdserverpb.ResponseOp.response_put`. */
+  readonly responsePut?: PutResponse;
+  /** `etcdserverpb.ResponseOp.response_delete_range`. */
+  readonly responseDeleteRange?: DeleteRangeResponse;
+  /** `etcdserverpb.ResponseOp.response_txn`. */
+  readonly responseTxn?: TxnResponse;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly response?: "responseRange" | "responsePut" | "responseDeleteRange" | "responseTxn";
+}
+/** Codec of `etcdserverpb.ResponseOp`. */
+export const ResponseOp: Codec<ResponseOp> = /* @__PURE__ */ codec(".etcdserverpb.ResponseOp");
+
+/** `etcdserverpb.Compare`. */
+export interface Compare {
+  /** `etcdserverpb.Compare.result`. */
+  readonly result: number;
+  /** `etcdserverpb.Compare.target`. */
+  readonly target: number;
+  /** `etcdserverpb.Compare.key`. */
+  readonly key: Uint8Array;
+  /** `etcdserverpb.Compare.version`. */
+  readonly version?: number;
+  /** `etcdserverpb.Compare.create_revision`. */
+  readonly createRevision?: number;
+  /** `etcdserverpb.Compare.mod_revision`. */
+  readonly modRevision?: number;
+  /** `etcdserverpb.Compare.value`. */
+  readonly value?: Uint8Array;
+  /** `etcdserverpb.Compare.lease`. */
+  readonly lease?: bigint;
+  /** `etcdserverpb.Compare.range_end`. */
+  readonly rangeEnd: Uint8Array;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly targetUnion?: "version" | "createRevision" | "modRevision" | "value" | "lease";
+}
+/** Codec of `etcdserverpb.Compare`. */
+export const Compare: Codec<Compare> = /* @__PURE__ */ codec(".etcdserverpb.Compare");
+
+/** `etcdserverpb.TxnRequest`. */
+export interface TxnRequest {
+  /** `etcdserverpb.TxnRequest.compare`. */
+  readonly compare: readonly Compare[];
+  /** `etcdserverpb.TxnRequest.success`. */
+  readonly success: readonly RequestOp[];
+  /** `etcdserverpb.TxnRequest.failure`. */
+  readonly failure: readonly RequestOp[];
+}
+/** Codec of `etcdserverpb.TxnRequest`. */
+export const TxnRequest: Codec<TxnRequest> = /* @__PURE__ */ codec(".etcdserverpb.TxnRequest");
+
+/** `etcdserverpb.TxnResponse`. */
+export interface TxnResponse {
+  /** `etcdserverpb.TxnResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.TxnResponse.succeeded`. */
+  readonly succeeded: boolean;
+  /** `etcdserverpb.TxnResponse.responses`. */
+  readonly responses: readonly ResponseOp[];
+}
+/** Codec of `etcdserverpb.TxnResponse`. */
+export const TxnResponse: Codec<TxnResponse> = /* @__PURE__ */ codec(".etcdserverpb.TxnResponse");
+
+/** `etcdserverpb.CompactionRequest`. */
+export interface CompactionRequest {
+  /** `etcdserverpb.CompactionRequest.revision`. */
+  readonly revision: number;
+  /** `etcdserverpb.CompactionRequest.physical`. */
+  readonly physical: boolean;
+}
+/** Codec of `etcdserverpb.CompactionRequest`. */
+export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec(".etcdserverpb.CompactionRequest");
+
+/** `etcdserverpb.CompactionResponse`. */
+export interface CompactionResponse {
+  /** `etcdserverpb.CompactionResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.CompactionResponse`. */
+export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(".etcdserverpb.CompactionResponse");
+
+/** `etcdserverpb.WatchRequest`. */
+export interface WatchRequest {
+  /** `etcdserverpb.WatchRequest.create_request`. */
+  readonly createRequest?: WatchCreateRequest;
+  /** `etcdserverpb.WatchRequest.cancel_request`. */
+  readonly cancelRequest?: WatchCancelRequest;
+  /** `etcdserverpb.WatchRequest.progress_request`. */
+  readonly progressRequest?: WatchProgressRequest;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly requestUnion?: "createRequest" | "cancelRequest" | "progressRequest";
+}
+/** Codec of `etcdserverpb.WatchRequest`. */
+export const WatchRequest: Codec<WatchRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchRequest");
+
+/** `etcdserverpb.WatchCreateRequest`. */
+export interface WatchCreateRequest {
+  /** `etcdserverpb.WatchCreateRequest.key`. */
+  readonly key: Uint8Array;
+  /** `etcdserverpb.WatchCreateRequest.range_end`. */
+  readonly rangeEnd: Uint8Array;
+  /** `etcdserverpb.WatchCreateRequest.start_revision`. */
+  readonly startRevision: number;
+  /** `etcdserverpb.WatchCreateRequest.progress_notify`. */
+  readonly progressNotify: boolean;
+  /** `etcdserverpb.WatchCreateRequest.filters`. */
+  readonly filters: readonly number[];
+  /** `etcdserverpb.WatchCreateRequest.prev_kv`. */
+  readonly prevKv: boolean;
+  /** `etcdserverpb.WatchCreateRequest.watch_id`. */
+  readonly watchId: bigint;
+  /** `etcdserverpb.WatchCreateRequest.fragment`. */
+  readonly fragment: boolean;
+}
+/** Codec of `etcdserverpb.WatchCreateRequest`. */
+export const WatchCreateRequest: Codec<WatchCreateRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCreateRequest");
+
+/** `etcdserverpb.WatchCancelRequest`. */
+export interface WatchCancelRequest {
+  /** `etcdserverpb.WatchCancelRequest.watch_id`. */
+  readonly watchId: bigint;
+}
+/** Codec of `etcdserverpb.WatchCancelRequest`. */
+export const WatchCancelRequest: Codec<WatchCancelRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCancelRequest");
+
+/** `etcdserverpb.WatchProgressRequest`. */
+export interface WatchProgressRequest {
+}
+/** Codec of `etcdserverpb.WatchProgressRequest`. */
+export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchProgressRequest");
+
+/** `etcdserverpb.WatchResponse`. */
+export interface WatchResponse {
+  /** `etcdserverpb.WatchResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.WatchResponse.watch_id`. */
+  readonly watchId: bigint;
+  /** `etcdserverpb.WatchResponse.created`. */
+  readonly created: boolean;
+  /** `etcdserverpb.WatchResponse.canceled`. */
+  readonly canceled: boolean;
+  /** `etcdserverpb.WatchResponse.compact_revision`. */
+  readonly compactRevision: number;
+  /** `etcdserverpb.WatchResponse.cancel_reason`. */
+  readonly cancelReason: string;
+  /** `etcdserverpb.WatchResponse.fragment`. */
+  readonly fragment: boolean;
+  /** `etcdserverpb.WatchResponse.events`. */
+  readonly events: readonly Event[];
+}
+/** Codec of `etcdserverpb.WatchResponse`. */
+export const WatchResponse: Codec<WatchResponse> = /* @__PURE__ */ codec(".etcdserverpb.WatchResponse");
+
+/** `etcdserverpb.LeaseGrantRequest`. */
+export interface LeaseGrantRequest {
+  /** seconds */
+  readonly ttl: number;
+  /** 0: the server chooses */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.LeaseGrantRequest`. */
+export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantRequest");
+
+/** `etcdserverpb.LeaseGrantResponse`. */
+export interface LeaseGrantResponse {
+  /** `etcdserverpb.LeaseGrantResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.LeaseGrantResponse.ID`. */
+  readonly id: bigint;
+  /** `etcdserverpb.LeaseGrantResponse.TTL`. */
+  readonly ttl: number;
+  /** `etcdserverpb.LeaseGrantResponse.error`. */
+  readonly error: string;
+}
+/** Codec of `etcdserverpb.LeaseGrantResponse`. */
+export const LeaseGrantResponse: Codec<LeaseGrantResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantResponse");
+
+/** `etcdserverpb.LeaseRevokeRequest`. */
+export interface LeaseRevokeRequest {
+  /** `etcdserverpb.LeaseRevokeRequest.ID`. */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.LeaseRevokeRequest`. */
+export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeRequest");
+
+/** `etcdserverpb.LeaseRevokeResponse`. */
+export interface LeaseRevokeResponse {
+  /** `etcdserverpb.LeaseRevokeResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.LeaseRevokeResponse`. */
+export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeResponse");
+
+/** `etcdserverpb.LeaseKeepAliveRequest`. */
+export interface LeaseKeepAliveRequest {
+  /** `etcdserverpb.LeaseKeepAliveRequest.ID`. */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.LeaseKeepAliveRequest`. */
+export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveRequest");
+
+/** `etcdserverpb.LeaseKeepAliveResponse`. */
+export interface LeaseKeepAliveResponse {
+  /** `etcdserverpb.LeaseKeepAliveResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.LeaseKeepAliveResponse.ID`. */
+  readonly id: bigint;
+  /** `etcdserverpb.LeaseKeepAliveResponse.TTL`. */
+  readonly ttl: number;
+}
+/** Codec of `etcdserverpb.LeaseKeepAliveResponse`. */
+export const LeaseKeepAliveResponse: Codec<LeaseKeepAliveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveResponse");
+
+/** `etcdserverpb.LeaseTimeToLiveRequest`. */
+export interface LeaseTimeToLiveRequest {
+  /** `etcdserverpb.LeaseTimeToLiveRequest.ID`. */
+  readonly id: bigint;
+  /** `etcdserverpb.LeaseTimeToLiveRequest.keys`. */
+  readonly keys: boolean;
+}
+/** Codec of `etcdserverpb.LeaseTimeToLiveRequest`. */
+export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveRequest");
+
+/** `etcdserverpb.LeaseTimeToLiveResponse`. */
+export interface LeaseTimeToLiveResponse {
+  /** `etcdserverpb.LeaseTimeToLiveResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.LeaseTimeToLiveResponse.ID`. */
+  readonly id: bigint;
+  /** `etcdserverpb.LeaseTimeToLiveResponse.TTL`. */
+  readonly ttl: number;
+  /** `etcdserverpb.LeaseTimeToLiveResponse.grantedTTL`. */
+  readonly grantedTtl: number;
+  /** `etcdserverpb.LeaseTimeToLiveResponse.keys`. */
+  readonly keys: readonly Uint8Array[];
+}
+/** Codec of `etcdserverpb.LeaseTimeToLiveResponse`. */
+export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveResponse");
+
+/** `etcdserverpb.LeaseLeasesRequest`. */
+export interface LeaseLeasesRequest {
+}
+/** Codec of `etcdserverpb.LeaseLeasesRequest`. */
+export const LeaseLeasesRequest: Codec<LeaseLeasesRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesRequest");
+
+/** `etcdserverpb.LeaseStatus`. */
+export interface LeaseStatus {
+  /** `etcdserverpb.LeaseStatus.ID`. */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.LeaseStatus`. */
+export const LeaseStatus: Codec<LeaseStatus> = /* @__PURE__ */ codec(".etcdserverpb.LeaseStatus");
+
+/** `etcdserverpb.LeaseLeasesResponse`. */
+export interface LeaseLeasesResponse {
+  /** `etcdserverpb.LeaseLeasesResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.LeaseLeasesResponse.leases`. */
+  readonly leases: readonly LeaseStatus[];
+}
+/** Codec of `etcdserverpb.LeaseLeasesResponse`. */
+export const LeaseLeasesResponse: Codec<LeaseLeasesResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesResponse");
+
+/** `etcdserverpb.Member`. */
+export interface Member {
+  /** `etcdserverpb.Member.ID`. */
+  readonly id: bigint;
+  /** empty: the member has not started yet */
+  readonly name: string;
+  /** `etcdserverpb.Member.peerURLs`. */
+  readonly peerUrls: readonly string[];
+  /** `etcdserverpb.Member.clientURLs`. */
+  readonly clientUrls: readonly string[];
+  /** `etcdserverpb.Member.isLearner`. */
+  readonly isLearner: boolean;
+  /** Of FlareDB: the id of its node in options, logs and data; 0: unknown. */
+  readonly nodeId: number;
+  /** Of FlareDB, while a member takes the place of another: "old" or "new" voters; "": it votes among both. */
+  readonly votesOnlyAmong: string;
+}
+/** Codec of `etcdserverpb.Member`. */
+export const Member: Codec<Member> = /* @__PURE__ */ codec(".etcdserverpb.Member");
+
+/** `etcdserverpb.MemberAddRequest`. */
+export interface MemberAddRequest {
+  /** `etcdserverpb.MemberAddRequest.peerURLs`. */
+  readonly peerUrls: readonly string[];
+  /** `etcdserverpb.MemberAddRequest.isLearner`. */
+  readonly isLearner: boolean;
+  /** Of FlareDB: the member whose place the new one takes once it has caught up; 0: of none. */
+  readonly replaces: bigint;
+}
+/** Codec of `etcdserverpb.MemberAddRequest`. */
+export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddRequest");
+
+/** `etcdserverpb.MemberAddResponse`. */
+export interface MemberAddResponse {
+  /** `etcdserverpb.MemberAddResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.MemberAddResponse.member`. */
+  readonly member?: Member;
+  /** `etcdserverpb.MemberAddResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `etcdserverpb.MemberAddResponse`. */
+export const MemberAddResponse: Codec<MemberAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddResponse");
+
+/** `etcdserverpb.MemberRemoveRequest`. */
+export interface MemberRemoveRequest {
+  /** `etcdserverpb.MemberRemoveRequest.ID`. */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.MemberRemoveRequest`. */
+export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveRequest");
+
+/** `etcdserverpb.MemberRemoveResponse`. */
+export interface MemberRemoveResponse {
+  /** `etcdserverpb.MemberRemoveResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.MemberRemoveResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `etcdserverpb.MemberRemoveResponse`. */
+export const MemberRemoveResponse: Codec<MemberRemoveResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveResponse");
+
+/** `etcdserverpb.MemberUpdateRequest`. */
+export interface MemberUpdateRequest {
+  /** `etcdserverpb.MemberUpdateRequest.ID`. */
+  readonly id: bigint;
+  /** `etcdserverpb.MemberUpdateRequest.peerURLs`. */
+  readonly peerUrls: readonly string[];
+}
+/** Codec of `etcdserverpb.MemberUpdateRequest`. */
+export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateRequest");
+
+/** `etcdserverpb.MemberUpdateResponse`. */
+export interface MemberUpdateResponse {
+  /** `etcdserverpb.MemberUpdateResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.MemberUpdateResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `etcdserverpb.MemberUpdateResponse`. */
+export const MemberUpdateResponse: Codec<MemberUpdateResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateResponse");
+
+/** `etcdserverpb.MemberListRequest`. */
+export interface MemberListRequest {
+  /** `etcdserverpb.MemberListRequest.linearizable`. */
+  readonly linearizable: boolean;
+}
+/** Codec of `etcdserverpb.MemberListRequest`. */
+export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberListRequest");
+
+/** `etcdserverpb.MemberListResponse`. */
+export interface MemberListResponse {
+  /** `etcdserverpb.MemberListResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.MemberListResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `etcdserverpb.MemberListResponse`. */
+export const MemberListResponse: Codec<MemberListResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberListResponse");
+
+/** `etcdserverpb.MemberPromoteRequest`. */
+export interface MemberPromoteRequest {
+  /** `etcdserverpb.MemberPromoteRequest.ID`. */
+  readonly id: bigint;
+}
+/** Codec of `etcdserverpb.MemberPromoteRequest`. */
+export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteRequest");
+
+/** `etcdserverpb.MemberPromoteResponse`. */
+export interface MemberPromoteResponse {
+  /** `etcdserverpb.MemberPromoteResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.MemberPromoteResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `etcdserverpb.MemberPromoteResponse`. */
+export const MemberPromoteResponse: Codec<MemberPromoteResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteResponse");
+
+/** `etcdserverpb.AlarmRequest`. */
+export interface AlarmRequest {
+  /** `etcdserverpb.AlarmRequest.action`. */
+  readonly action: number;
+  /** `etcdserverpb.AlarmRequest.memberID`. */
+  readonly memberId: bigint;
+  /** `etcdserverpb.AlarmRequest.alarm`. */
+  readonly alarm: number;
+}
+/** Codec of `etcdserverpb.AlarmRequest`. */
+export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(".etcdserverpb.AlarmRequest");
+
+/** `etcdserverpb.AlarmMember`. */
+export interface AlarmMember {
+  /** `etcdserverpb.AlarmMember.memberID`. */
+  readonly memberId: bigint;
+  /** `etcdserverpb.AlarmMember.alarm`. */
+  readonly alarm: number;
+}
+/** Codec of `etcdserverpb.AlarmMember`. */
+export const AlarmMember: Codec<AlarmMember> = /* @__PURE__ */ codec(".etcdserverpb.AlarmMember");
+
+/** `etcdserverpb.AlarmResponse`. */
+export interface AlarmResponse {
+  /** `etcdserverpb.AlarmResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AlarmResponse.alarms`. */
+  readonly alarms: readonly AlarmMember[];
+}
+/** Codec of `etcdserverpb.AlarmResponse`. */
+export const AlarmResponse: Codec<AlarmResponse> = /* @__PURE__ */ codec(".etcdserverpb.AlarmResponse");
+
+/** `etcdserverpb.StatusRequest`. */
+export interface StatusRequest {
+}
+/** Codec of `etcdserverpb.StatusRequest`. */
+export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.StatusRequest");
+
+/** `etcdserverpb.StatusResponse`. */
+export interface StatusResponse {
+  /** `etcdserverpb.StatusResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.StatusResponse.version`. */
+  readonly version: string;
+  /** bytes */
+  readonly dbSize: number;
+  /** member id; 0: none known */
+  readonly leader: bigint;
+  /** `etcdserverpb.StatusResponse.raftIndex`. */
+  readonly raftIndex: number;
+  /** `etcdserverpb.StatusResponse.raftTerm`. */
+  readonly raftTerm: number;
+  /** `etcdserverpb.StatusResponse.raftAppliedIndex`. */
+  readonly raftAppliedIndex: number;
+  /** `etcdserverpb.StatusResponse.errors`. */
+  readonly errors: readonly string[];
+  /** bytes */
+  readonly dbSizeInUse: number;
+  /** `etcdserverpb.StatusResponse.isLearner`. */
+  readonly isLearner: boolean;
+  /** `etcdserverpb.StatusResponse.storageVersion`. */
+  readonly storageVersion: string;
+  /** `etcdserverpb.StatusResponse.dbSizeQuota`. */
+  readonly dbSizeQuota: number;
+  /** `etcdserverpb.StatusResponse.downgradeInfo`. */
+  readonly downgradeInfo?: DowngradeInfo;
+  /** Of FlareDB: the ids of this member's node and of the leader's; 0: unknown. */
+  readonly nodeId: number;
+  /** `etcdserverpb.StatusResponse.leaderNodeID`. */
+  readonly leaderNodeId: number;
+}
+/** Codec of `etcdserverpb.StatusResponse`. */
+export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.StatusResponse");
+
+/** `etcdserverpb.DowngradeInfo`. */
+export interface DowngradeInfo {
+  /** `etcdserverpb.DowngradeInfo.enabled`. */
+  readonly enabled: boolean;
+  /** `etcdserverpb.DowngradeInfo.targetVersion`. */
+  readonly targetVersion: string;
+}
+/** Codec of `etcdserverpb.DowngradeInfo`. */
+export const DowngradeInfo: Codec<DowngradeInfo> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeInfo");
+
+/** `etcdserverpb.DefragmentRequest`. */
+export interface DefragmentRequest {
+}
+/** Codec of `etcdserverpb.DefragmentRequest`. */
+export const DefragmentRequest: Codec<DefragmentRequest> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentRequest");
+
+/** `etcdserverpb.DefragmentResponse`. */
+export interface DefragmentResponse {
+  /** `etcdserverpb.DefragmentResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.DefragmentResponse`. */
+export const DefragmentResponse: Codec<DefragmentResponse> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentResponse");
+
+/** `etcdserverpb.HashRequest`. */
+export interface HashRequest {
+}
+/** Codec of `etcdserverpb.HashRequest`. */
+export const HashRequest: Codec<HashRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashRequest");
+
+/** `etcdserverpb.HashResponse`. */
+export interface HashResponse {
+  /** `etcdserverpb.HashResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.HashResponse.hash`. */
+  readonly hash: number;
+}
+/** Codec of `etcdserverpb.HashResponse`. */
+export const HashResponse: Codec<HashResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashResponse");
+
+/** `etcdserverpb.HashKVRequest`. */
+export interface HashKVRequest {
+  /** `etcdserverpb.HashKVRequest.revision`. */
+  readonly revision: number;
+}
+/** Codec of `etcdserverpb.HashKVRequest`. */
+export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashKVRequest");
+
+/** `etcdserverpb.HashKVResponse`. */
+export interface HashKVResponse {
+  /** `etcdserverpb.HashKVResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.HashKVResponse.hash`. */
+  readonly hash: number;
+  /** `etcdserverpb.HashKVResponse.compact_revision`. */
+  readonly compactRevision: number;
+  /** `etcdserverpb.HashKVResponse.hash_revision`. */
+  readonly hashRevision: number;
+}
+/** Codec of `etcdserverpb.HashKVResponse`. */
+export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashKVResponse");
+
+/** `etcdserverpb.SnapshotRequest`. */
+export interface SnapshotRequest {
+}
+/** Codec of `etcdserverpb.SnapshotRequest`. */
+export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotRequest");
+
+/** `etcdserverpb.SnapshotResponse`. */
+export interface SnapshotResponse {
+  /** `etcdserverpb.SnapshotResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.SnapshotResponse.remaining_bytes`. */
+  readonly remainingBytes: number;
+  /** `etcdserverpb.SnapshotResponse.blob`. */
+  readonly blob: Uint8Array;
+  /** `etcdserverpb.SnapshotResponse.version`. */
+  readonly version: string;
+}
+/** Codec of `etcdserverpb.SnapshotResponse`. */
+export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotResponse");
+
+/** `etcdserverpb.MoveLeaderRequest`. */
+export interface MoveLeaderRequest {
+  /** `etcdserverpb.MoveLeaderRequest.targetID`. */
+  readonly targetId: bigint;
+}
+/** Codec of `etcdserverpb.MoveLeaderRequest`. */
+export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderRequest");
+
+/** `etcdserverpb.MoveLeaderResponse`. */
+export interface MoveLeaderResponse {
+  /** `etcdserverpb.MoveLeaderResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.MoveLeaderResponse`. */
+export const MoveLeaderResponse: Codec<MoveLeaderResponse> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderResponse");
+
+/** `etcdserverpb.DowngradeRequest`. */
+export interface DowngradeRequest {
+  /** `etcdserverpb.DowngradeRequest.action`. */
+  readonly action: number;
+  /** `etcdserverpb.DowngradeRequest.version`. */
+  readonly version: string;
+}
+/** Codec of `etcdserverpb.DowngradeRequest`. */
+export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeRequest");
+
+/** `etcdserverpb.DowngradeResponse`. */
+export interface DowngradeResponse {
+  /** `etcdserverpb.DowngradeResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.DowngradeResponse.version`. */
+  readonly version: string;
+}
+/** Codec of `etcdserverpb.DowngradeResponse`. */
+export const DowngradeResponse: Codec<DowngradeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeResponse");
+
+/** `etcdserverpb.AuthEnableRequest`. */
+export interface AuthEnableRequest {
+}
+/** Codec of `etcdserverpb.AuthEnableRequest`. */
+export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableRequest");
+
+/** `etcdserverpb.AuthEnableResponse`. */
+export interface AuthEnableResponse {
+  /** `etcdserverpb.AuthEnableResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthEnableResponse`. */
+export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableResponse");
+
+/** `etcdserverpb.AuthDisableRequest`. */
+export interface AuthDisableRequest {
+}
+/** Codec of `etcdserverpb.AuthDisableRequest`. */
+export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableRequest");
+
+/** `etcdserverpb.AuthDisableResponse`. */
+export interface AuthDisableResponse {
+  /** `etcdserverpb.AuthDisableResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthDisableResponse`. */
+export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableResponse");
+
+/** `etcdserverpb.AuthStatusRequest`. */
+export interface AuthStatusRequest {
+}
+/** Codec of `etcdserverpb.AuthStatusRequest`. */
+export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusRequest");
+
+/** `etcdserverpb.AuthStatusResponse`. */
+export interface AuthStatusResponse {
+  /** `etcdserverpb.AuthStatusResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthStatusResponse.enabled`. */
+  readonly enabled: boolean;
+  /** `etcdserverpb.AuthStatusResponse.authRevision`. */
+  readonly authRevision: number;
+}
+/** Codec of `etcdserverpb.AuthStatusResponse`. */
+export const AuthStatusResponse: Codec<AuthStatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusResponse");
+
+/** `etcdserverpb.AuthenticateRequest`. */
+export interface AuthenticateRequest {
+  /** `etcdserverpb.AuthenticateRequest.name`. */
+  readonly name: string;
+  /** `etcdserverpb.AuthenticateRequest.password`. */
+  readonly password: string;
+}
+/** Codec of `etcdserverpb.AuthenticateRequest`. */
+export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateRequest");
+
+/** `etcdserverpb.AuthenticateResponse`. */
+export interface AuthenticateResponse {
+  /** `etcdserverpb.AuthenticateResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthenticateResponse.token`. */
+  readonly token: string;
+}
+/** Codec of `etcdserverpb.AuthenticateResponse`. */
+export const AuthenticateResponse: Codec<AuthenticateResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateResponse");
+
+/** `etcdserverpb.AuthUserAddRequest`. */
+export interface AuthUserAddRequest {
+  /** `etcdserverpb.AuthUserAddRequest.name`. */
+  readonly name: string;
+  /** `etcdserverpb.AuthUserAddRequest.password`. */
+  readonly password: string;
+  /** `etcdserverpb.AuthUserAddRequest.options`. */
+  readonly options?: UserAddOptions;
+  /** `etcdserverpb.AuthUserAddRequest.hashedPassword`. */
+  readonly hashedPassword: string;
+}
+/** Codec of `etcdserverpb.AuthUserAddRequest`. */
+export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddRequest");
+
+/** `etcdserverpb.AuthUserAddResponse`. */
+export interface AuthUserAddResponse {
+  /** `etcdserverpb.AuthUserAddResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthUserAddResponse`. */
+export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddResponse");
+
+/** `etcdserverpb.AuthUserGetRequest`. */
+export interface AuthUserGetRequest {
+  /** `etcdserverpb.AuthUserGetRequest.name`. */
+  readonly name: string;
+}
+/** Codec of `etcdserverpb.AuthUserGetRequest`. */
+export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetRequest");
+
+/** `etcdserverpb.AuthUserGetResponse`. */
+export interface AuthUserGetResponse {
+  /** `etcdserverpb.AuthUserGetResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthUserGetResponse.roles`. */
+  readonly roles: readonly string[];
+}
+/** Codec of `etcdserverpb.AuthUserGetResponse`. */
+export const AuthUserGetResponse: Codec<AuthUserGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetResponse");
+
+/** `etcdserverpb.AuthUserListRequest`. */
+export interface AuthUserListRequest {
+}
+/** Codec of `etcdserverpb.AuthUserListRequest`. */
+export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListRequest");
+
+/** `etcdserverpb.AuthUserListResponse`. */
+export interface AuthUserListResponse {
+  /** `etcdserverpb.AuthUserListResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthUserListResponse.users`. */
+  readonly users: readonly string[];
+}
+/** Codec of `etcdserverpb.AuthUserListResponse`. */
+export const AuthUserListResponse: Codec<AuthUserListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListResponse");
+
+/** `etcdserverpb.AuthUserDeleteRequest`. */
+export interface AuthUserDeleteRequest {
+  /** `etcdserverpb.AuthUserDeleteRequest.name`. */
+  readonly name: string;
+}
+/** Codec of `etcdserverpb.AuthUserDeleteRequest`. */
+export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteRequest");
+
+/** `etcdserverpb.AuthUserDeleteResponse`. */
+export interface AuthUserDeleteResponse {
+  /** `etcdserverpb.AuthUserDeleteResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthUserDeleteResponse`. */
+export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteResponse");
+
+/** `etcdserverpb.AuthUserChangePasswordRequest`. */
+export interface AuthUserChangePasswordRequest {
+  /** `etcdserverpb.AuthUserChangePasswordRequest.name`. */
+  readonly name: string;
+  /** `etcdserverpb.AuthUserChangePasswordRequest.password`. */
+  readonly password: string;
+  /** `etcdserverpb.AuthUserChangePasswordRequest.hashedPassword`. */
+  readonly hashedPassword: string;
+}
+/** Codec of `etcdserverpb.AuthUserChangePasswordRequest`. */
+export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordRequest");
+
+/** `etcdserverpb.AuthUserChangePasswordResponse`. */
+export interface AuthUserChangePasswordResponse {
+  /** `etcdserverpb.AuthUserChangePasswordResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthUserChangePasswordResponse`. */
+export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
+
+/** `etcdserverpb.AuthUserGrantRoleRequest`. */
+export interface AuthUserGrantRoleRequest {
+  /** `etcdserverpb.AuthUserGrantRoleRequest.user`. */
+  readonly user: string;
+  /** `etcdserverpb.AuthUserGrantRoleRequest.role`. */
+  readonly role: string;
+}
+/** Codec of `etcdserverpb.AuthUserGrantRoleRequest`. */
+export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleRequest");
+
+/** `etcdserverpb.AuthUserGrantRoleResponse`. */
+export interface AuthUserGrantRoleResponse {
+  /** `etcdserverpb.AuthUserGrantRoleResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthUserGrantRoleResponse`. */
+export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleResponse");
+
+/** `etcdserverpb.AuthUserRevokeRoleRequest`. */
+export interface AuthUserRevokeRoleRequest {
+  /** `etcdserverpb.AuthUserRevokeRoleRequest.name`. */
+  readonly name: string;
+  /** `etcdserverpb.AuthUserRevokeRoleRequest.role`. */
+  readonly role: string;
+}
+/** Codec of `etcdserverpb.AuthUserRevokeRoleRequest`. */
+export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleRequest");
+
+/** `etcdserverpb.AuthUserRevokeRoleResponse`. */
+export interface AuthUserRevokeRoleResponse {
+  /** `etcdserverpb.AuthUserRevokeRoleResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthUserRevokeRoleResponse`. */
+export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleResponse");
+
+/** `etcdserverpb.AuthRoleAddRequest`. */
+export interface AuthRoleAddRequest {
+  /** `etcdserverpb.AuthRoleAddRequest.name`. */
+  readonly name: string;
+}
+/** Codec of `etcdserverpb.AuthRoleAddRequest`. */
+export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddRequest");
+
+/** `etcdserverpb.AuthRoleAddResponse`. */
+export interface AuthRoleAddResponse {
+  /** `etcdserverpb.AuthRoleAddResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthRoleAddResponse`. */
+export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddResponse");
+
+/** `etcdserverpb.AuthRoleGetRequest`. */
+export interface AuthRoleGetRequest {
+  /** `etcdserverpb.AuthRoleGetRequest.role`. */
+  readonly role: string;
+}
+/** Codec of `etcdserverpb.AuthRoleGetRequest`. */
+export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetRequest");
+
+/** `etcdserverpb.AuthRoleGetResponse`. */
+export interface AuthRoleGetResponse {
+  /** `etcdserverpb.AuthRoleGetResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthRoleGetResponse.perm`. */
+  readonly perm: readonly Permission[];
+}
+/** Codec of `etcdserverpb.AuthRoleGetResponse`. */
+export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetResponse");
+
+/** `etcdserverpb.AuthRoleListRequest`. */
+export interface AuthRoleListRequest {
+}
+/** Codec of `etcdserverpb.AuthRoleListRequest`. */
+export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListRequest");
+
+/** `etcdserverpb.AuthRoleListResponse`. */
+export interface AuthRoleListResponse {
+  /** `etcdserverpb.AuthRoleListResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `etcdserverpb.AuthRoleListResponse.roles`. */
+  readonly roles: readonly string[];
+}
+/** Codec of `etcdserverpb.AuthRoleListResponse`. */
+export const AuthRoleListResponse: Codec<AuthRoleListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListResponse");
+
+/** `etcdserverpb.AuthRoleDeleteRequest`. */
+export interface AuthRoleDeleteRequest {
+  /** `etcdserverpb.AuthRoleDeleteRequest.role`. */
+  readonly role: string;
+}
+/** Codec of `etcdserverpb.AuthRoleDeleteRequest`. */
+export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteRequest");
+
+/** `etcdserverpb.AuthRoleDeleteResponse`. */
+export interface AuthRoleDeleteResponse {
+  /** `etcdserverpb.AuthRoleDeleteResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthRoleDeleteResponse`. */
+export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteResponse");
+
+/** `etcdserverpb.AuthRoleGrantPermissionRequest`. */
+export interface AuthRoleGrantPermissionRequest {
+  /** `etcdserverpb.AuthRoleGrantPermissionRequest.name`. */
+  readonly name: string;
+  /** `etcdserverpb.AuthRoleGrantPermissionRequest.perm`. */
+  readonly perm?: Permission;
+}
+/** Codec of `etcdserverpb.AuthRoleGrantPermissionRequest`. */
+export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
+
+/** `etcdserverpb.AuthRoleGrantPermissionResponse`. */
+export interface AuthRoleGrantPermissionResponse {
+  /** `etcdserverpb.AuthRoleGrantPermissionResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthRoleGrantPermissionResponse`. */
+export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
+
+/** `etcdserverpb.AuthRoleRevokePermissionRequest`. */
+export interface AuthRoleRevokePermissionRequest {
+  /** `etcdserverpb.AuthRoleRevokePermissionRequest.role`. */
+  readonly role: string;
+  /** `etcdserverpb.AuthRoleRevokePermissionRequest.key`. */
+  readonly key: Uint8Array;
+  /** `etcdserverpb.AuthRoleRevokePermissionRequest.range_end`. */
+  readonly rangeEnd: Uint8Array;
+}
+/** Codec of `etcdserverpb.AuthRoleRevokePermissionRequest`. */
+export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionRequest");
+
+/** `etcdserverpb.AuthRoleRevokePermissionResponse`. */
+export interface AuthRoleRevokePermissionResponse {
+  /** `etcdserverpb.AuthRoleRevokePermissionResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `etcdserverpb.AuthRoleRevokePermissionResponse`. */
+export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
+
+/** One version of a key. */
+export interface KeyValue {
+  /** `mvccpb.KeyValue.key`. */
+  readonly key: Uint8Array;
+  /** when the key was last created */
+  readonly createRevision: number;
+  /** when this version was written */
+  readonly modRevision: number;
+  /** 1 at creation, one more with each put */
+  readonly version: number;
+  /** `mvccpb.KeyValue.value`. */
+  readonly value: Uint8Array;
+  /** 0: none */
+  readonly lease: bigint;
+}
+/** Codec of `mvccpb.KeyValue`. */
+export const KeyValue: Codec<KeyValue> = /* @__PURE__ */ codec(".mvccpb.KeyValue");
+
+/** A change, as watchers see it. */
+export interface Event {
+  /** `mvccpb.Event.type`. */
+  readonly type: number;
+  /** `mvccpb.Event.kv`. */
+  readonly kv?: KeyValue;
+  /** `mvccpb.Event.prev_kv`. */
+  readonly prevKv?: KeyValue;
+}
+/** Codec of `mvccpb.Event`. */
+export const Event: Codec<Event> = /* @__PURE__ */ codec(".mvccpb.Event");
+
+/** `v3electionpb.CampaignRequest`. */
+export interface CampaignRequest {
+  /** `v3electionpb.CampaignRequest.name`. */
+  readonly name: Uint8Array;
+  /** 0: the server grants one of 60 seconds */
+  readonly lease: bigint;
+  /** `v3electionpb.CampaignRequest.value`. */
+  readonly value: Uint8Array;
+}
+/** Codec of `v3electionpb.CampaignRequest`. */
+export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(".v3electionpb.CampaignRequest");
+
+/** `v3electionpb.CampaignResponse`. */
+export interface CampaignResponse {
+  /** `v3electionpb.CampaignResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** `v3electionpb.CampaignResponse.leader`. */
+  readonly leader?: LeaderKey;
+}
+/** Codec of `v3electionpb.CampaignResponse`. */
+export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(".v3electionpb.CampaignResponse");
+
+/** Proves that its bearer leads, for as long as the key exists. */
+export interface LeaderKey {
+  /** `v3electionpb.LeaderKey.name`. */
+  readonly name: Uint8Array;
+  /** `v3electionpb.LeaderKey.key`. */
+  readonly key: Uint8Array;
+  /** at which the key was created */
+  readonly rev: number;
+  /** `v3electionpb.LeaderKey.lease`. */
+  readonly lease: bigint;
+}
+/** Codec of `v3electionpb.LeaderKey`. */
+export const LeaderKey: Codec<LeaderKey> = /* @__PURE__ */ codec(".v3electionpb.LeaderKey");
+
+/** `v3electionpb.LeaderRequest`. */
+export interface LeaderRequest {
+  /** `v3electionpb.LeaderRequest.name`. */
+  readonly name: Uint8Array;
+}
+/** Codec of `v3electionpb.LeaderRequest`. */
+export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3electionpb.LeaderRequest");
+
+/** `v3electionpb.LeaderResponse`. */
+export interface LeaderResponse {
+  /** `v3electionpb.LeaderResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** the leader's key, with what it has proclaimed */
+  readonly kv?: KeyValue;
+}
+/** Codec of `v3electionpb.LeaderResponse`. */
+export const LeaderResponse: Codec<LeaderResponse> = /* @__PURE__ */ codec(".v3electionpb.LeaderResponse");
+
+/** `v3electionpb.ResignRequest`. */
+export interface ResignRequest {
+  /** `v3electionpb.ResignRequest.leader`. */
+  readonly leader?: LeaderKey;
+}
+/** Codec of `v3electionpb.ResignRequest`. */
+export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(".v3electionpb.ResignRequest");
+
+/** `v3electionpb.ResignResponse`. */
+export interface ResignResponse {
+  /** `v3electionpb.ResignResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `v3electionpb.ResignResponse`. */
+export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(".v3electionpb.ResignResponse");
+
+/** `v3electionpb.ProclaimRequest`. */
+export interface ProclaimRequest {
+  /** `v3electionpb.ProclaimRequest.leader`. */
+  readonly leader?: LeaderKey;
+  /** `v3electionpb.ProclaimRequest.value`. */
+  readonly value: Uint8Array;
+}
+/** Codec of `v3electionpb.ProclaimRequest`. */
+export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(".v3electionpb.ProclaimRequest");
+
+/** `v3electionpb.ProclaimResponse`. */
+export interface ProclaimResponse {
+  /** `v3electionpb.ProclaimResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `v3electionpb.ProclaimResponse`. */
+export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(".v3electionpb.ProclaimResponse");
+
+/** `v3lockpb.LockRequest`. */
+export interface LockRequest {
+  /** `v3lockpb.LockRequest.name`. */
+  readonly name: Uint8Array;
+  /** 0: the server grants one of 60 seconds */
+  readonly lease: bigint;
+}
+/** Codec of `v3lockpb.LockRequest`. */
+export const LockRequest: Codec<LockRequest> = /* @__PURE__ */ codec(".v3lockpb.LockRequest");
+
+/** `v3lockpb.LockResponse`. */
+export interface LockResponse {
+  /** `v3lockpb.LockResponse.header`. */
+  readonly header?: ResponseHeader;
+  /** exists for as long as the lock is held */
+  readonly key: Uint8Array;
+}
+/** Codec of `v3lockpb.LockResponse`. */
+export const LockResponse: Codec<LockResponse> = /* @__PURE__ */ codec(".v3lockpb.LockResponse");
+
+/** `v3lockpb.UnlockRequest`. */
+export interface UnlockRequest {
+  /** `v3lockpb.UnlockRequest.key`. */
+  readonly key: Uint8Array;
+}
+/** Codec of `v3lockpb.UnlockRequest`. */
+export const UnlockRequest: Codec<UnlockRequest> = /* @__PURE__ */ codec(".v3lockpb.UnlockRequest");
+
+/** `v3lockpb.UnlockResponse`. */
+export interface UnlockResponse {
+  /** `v3lockpb.UnlockResponse.header`. */
+  readonly header?: ResponseHeader;
+}
+/** Codec of `v3lockpb.UnlockResponse`. */
+export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
+
+/** Methods of `flaredb.v1.Diagnostics`. */
+export const DiagnosticsService: {
+  readonly Counters: Method<CountersRequest, CountersResponse>;
+} = {
+  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: CountersRequest, response: CountersResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `flaredb.v1.Sessions`. */
+export const SessionsService: {
+  readonly Open: Method<SessionOpenRequest, SessionOpenResponse>;
+  readonly Close: Method<SessionCloseRequest, SessionCloseResponse>;
+  readonly Put: Method<SessionPutRequest, PutResponse>;
+  readonly DeleteRange: Method<SessionDeleteRangeRequest, DeleteRangeResponse>;
+  readonly Txn: Method<SessionTxnRequest, TxnResponse>;
+} = {
+  Open: { path: "/flaredb.v1.Sessions/Open", request: SessionOpenRequest, response: SessionOpenResponse, requestStream: false, responseStream: false },
+  Close: { path: "/flaredb.v1.Sessions/Close", request: SessionCloseRequest, response: SessionCloseResponse, requestStream: false, responseStream: false },
+  Put: { path: "/flaredb.v1.Sessions/Put", request: SessionPutRequest, response: PutResponse, requestStream: false, responseStream: false },
+  DeleteRange: { path: "/flaredb.v1.Sessions/DeleteRange", request: SessionDeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
+  Txn: { path: "/flaredb.v1.Sessions/Txn", request: SessionTxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `etcdserverpb.KV`. */
+export const KVService: {
+  readonly Range: Method<RangeRequest, RangeResponse>;
+  readonly RangeStream: Method<RangeRequest, RangeStreamResponse>;
+  readonly Put: Method<PutRequest, PutResponse>;
+  readonly DeleteRange: Method<DeleteRangeRequest, DeleteRangeResponse>;
+  readonly Txn: Method<TxnRequest, TxnResponse>;
+  readonly Compact: Method<CompactionRequest, CompactionResponse>;
+} = {
+  Range: { path: "/etcdserverpb.KV/Range", request: RangeRequest, response: RangeResponse, requestStream: false, responseStream: false },
+  RangeStream: { path: "/etcdserverpb.KV/RangeStream", request: RangeRequest, response: RangeStreamResponse, requestStream: false, responseStream: true },
+  Put: { path: "/etcdserverpb.KV/Put", request: PutRequest, response: PutResponse, requestStream: false, responseStream: false },
+  DeleteRange: { path: "/etcdserverpb.KV/DeleteRange", request: DeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
+  Txn: { path: "/etcdserverpb.KV/Txn", request: TxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
+  Compact: { path: "/etcdserverpb.KV/Compact", request: CompactionRequest, response: CompactionResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `etcdserverpb.Watch`. */
+export const WatchService: {
+  readonly Watch: Method<WatchRequest, WatchResponse>;
+} = {
+  Watch: { path: "/etcdserverpb.Watch/Watch", request: WatchRequest, response: WatchResponse, requestStream: true, responseStream: true },
+};
+
+/** Methods of `etcdserverpb.Lease`. */
+export const LeaseService: {
+  readonly LeaseGrant: Method<LeaseGrantRequest, LeaseGrantResponse>;
+  readonly LeaseRevoke: Method<LeaseRevokeRequest, LeaseRevokeResponse>;
+  readonly LeaseKeepAlive: Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  readonly LeaseTimeToLive: Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
+  readonly LeaseLeases: Method<LeaseLeasesRequest, LeaseLeasesResponse>;
+} = {
+  LeaseGrant: { path: "/etcdserverpb.Lease/LeaseGrant", request: LeaseGrantRequest, response: LeaseGrantResponse, requestStream: false, responseStream: false },
+  LeaseRevoke: { path: "/etcdserverpb.Lease/LeaseRevoke", request: LeaseRevokeRequest, response: LeaseRevokeResponse, requestStream: false, responseStream: false },
+  LeaseKeepAlive: { path: "/etcdserverpb.Lease/LeaseKeepAlive", request: LeaseKeepAliveRequest, response: LeaseKeepAliveResponse, requestStream: true, responseStream: true },
+  LeaseTimeToLive: { path: "/etcdserverpb.Lease/LeaseTimeToLive", request: LeaseTimeToLiveRequest, response: LeaseTimeToLiveResponse, requestStream: false, responseStream: false },
+  LeaseLeases: { path: "/etcdserverpb.Lease/LeaseLeases", request: LeaseLeasesRequest, response: LeaseLeasesResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `etcdserverpb.Cluster`. */
+export const ClusterService: {
+  readonly MemberAdd: Method<MemberAddRequest, MemberAddResponse>;
+  readonly MemberRemove: Method<MemberRemoveRequest, MemberRemoveResponse>;
+  readonly MemberUpdate: Method<MemberUpdateRequest, MemberUpdateResponse>;
+  readonly MemberList: Method<MemberListRequest, MemberListResponse>;
+  readonly MemberPromote: Method<MemberPromoteRequest, MemberPromoteResponse>;
+} = {
+  MemberAdd: { path: "/etcdserverpb.Cluster/MemberAdd", request: MemberAddRequest, response: MemberAddResponse, requestStream: false, responseStream: false },
+  MemberRemove: { path: "/etcdserverpb.Cluster/MemberRemove", request: MemberRemoveRequest, response: MemberRemoveResponse, requestStream: false, responseStream: false },
+  MemberUpdate: { path: "/etcdserverpb.Cluster/MemberUpdate", request: MemberUpdateRequest, response: MemberUpdateResponse, requestStream: false, responseStream: false },
+  MemberList: { path: "/etcdserverpb.Cluster/MemberList", request: MemberListRequest, response: MemberListResponse, requestStream: false, responseStream: false },
+  MemberPromote: { path: "/etcdserverpb.Cluster/MemberPromote", request: MemberPromoteRequest, response: MemberPromoteResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `etcdserverpb.Maintenance`. */
+export const MaintenanceService: {
+  readonly Alarm: Method<AlarmRequest, AlarmResponse>;
+  readonly Status: Method<StatusRequest, StatusResponse>;
+  readonly Defragment: Method<DefragmentRequest, DefragmentResponse>;
+  readonly Hash: Method<HashRequest, HashResponse>;
+  readonly HashKV: Method<HashKVRequest, HashKVResponse>;
+  readonly Snapshot: Method<SnapshotRequest, SnapshotResponse>;
+  readonly MoveLeader: Method<MoveLeaderRequest, MoveLeaderResponse>;
+  readonly Downgrade: Method<DowngradeRequest, DowngradeResponse>;
+} = {
+  Alarm: { path: "/etcdserverpb.Maintenance/Alarm", request: AlarmRequest, response: AlarmResponse, requestStream: false, responseStream: false },
+  Status: { path: "/etcdserverpb.Maintenance/Status", request: StatusRequest, response: StatusResponse, requestStream: false, responseStream: false },
+  Defragment: { path: "/etcdserverpb.Maintenance/Defragment", request: DefragmentRequest, response: DefragmentResponse, requestStream: false, responseStream: false },
+  Hash: { path: "/etcdserverpb.Maintenance/Hash", request: HashRequest, response: HashResponse, requestStream: false, responseStream: false },
+  HashKV: { path: "/etcdserverpb.Maintenance/HashKV", request: HashKVRequest, response: HashKVResponse, requestStream: false, responseStream: false },
+  Snapshot: { path: "/etcdserverpb.Maintenance/Snapshot", request: SnapshotRequest, response: SnapshotResponse, requestStream: false, responseStream: true },
+  MoveLeader: { path: "/etcdserverpb.Maintenance/MoveLeader", request: MoveLeaderRequest, response: MoveLeaderResponse, requestStream: false, responseStream: false },
+  Downgrade: { path: "/etcdserverpb.Maintenance/Downgrade", request: DowngradeRequest, response: DowngradeResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `etcdserverpb.Auth`. */
+export const AuthService: {
+  readonly AuthEnable: Method<AuthEnableRequest, AuthEnableResponse>;
+  readonly AuthDisable: Method<AuthDisableRequest, AuthDisableResponse>;
+  readonly AuthStatus: Method<AuthStatusRequest, AuthStatusResponse>;
+  readonly Authenticate: Method<AuthenticateRequest, AuthenticateResponse>;
+  readonly UserAdd: Method<AuthUserAddRequest, AuthUserAddResponse>;
+  readonly UserGet: Method<AuthUserGetRequest, AuthUserGetResponse>;
+  readonly UserList: Method<AuthUserListRequest, AuthUserListResponse>;
+  readonly UserDelete: Method<AuthUserDeleteRequest, AuthUserDeleteResponse>;
+  readonly UserChangePassword: Method<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>;
+  readonly UserGrantRole: Method<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>;
+  readonly UserRevokeRole: Method<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse>;
+  readonly RoleAdd: Method<AuthRoleAddRequest, AuthRoleAddResponse>;
+  readonly RoleGet: Method<AuthRoleGetRequest, AuthRoleGetResponse>;
+  readonly RoleList: Method<AuthRoleListRequest, AuthRoleListResponse>;
+  readonly RoleDelete: Method<AuthRoleDeleteRequest, AuthRoleDeleteResponse>;
+  readonly RoleGrantPermission: Method<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>;
+  readonly RoleRevokePermission: Method<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>;
+} = {
+  AuthEnable: { path: "/etcdserverpb.Auth/AuthEnable", request: AuthEnableRequest, response: AuthEnableResponse, requestStream: false, responseStream: false },
+  AuthDisable: { path: "/etcdserverpb.Auth/AuthDisable", request: AuthDisableRequest, response: AuthDisableResponse, requestStream: false, responseStream: false },
+  AuthStatus: { path: "/etcdserverpb.Auth/AuthStatus", request: AuthStatusRequest, response: AuthStatusResponse, requestStream: false, responseStream: false },
+  Authenticate: { path: "/etcdserverpb.Auth/Authenticate", request: AuthenticateRequest, response: AuthenticateResponse, requestStream: false, responseStream: false },
+  UserAdd: { path: "/etcdserverpb.Auth/UserAdd", request: AuthUserAddRequest, response: AuthUserAddResponse, requestStream: false, responseStream: false },
+  UserGet: { path: "/etcdserverpb.Auth/UserGet", request: AuthUserGetRequest, response: AuthUserGetResponse, requestStream: false, responseStream: false },
+  UserList: { path: "/etcdserverpb.Auth/UserList", request: AuthUserListRequest, response: AuthUserListResponse, requestStream: false, responseStream: false },
+  UserDelete: { path: "/etcdserverpb.Auth/UserDelete", request: AuthUserDeleteRequest, response: AuthUserDeleteResponse, requestStream: false, responseStream: false },
+  UserChangePassword: { path: "/etcdserverpb.Auth/UserChangePassword", request: AuthUserChangePasswordRequest, response: AuthUserChangePasswordResponse, requestStream: false, responseStream: false },
+  UserGrantRole: { path: "/etcdserverpb.Auth/UserGrantRole", request: AuthUserGrantRoleRequest, response: AuthUserGrantRoleResponse, requestStream: false, responseStream: false },
+  UserRevokeRole: { path: "/etcdserverpb.Auth/UserRevokeRole", request: AuthUserRevokeRoleRequest, response: AuthUserRevokeRoleResponse, requestStream: false, responseStream: false },
+  RoleAdd: { path: "/etcdserverpb.Auth/RoleAdd", request: AuthRoleAddRequest, response: AuthRoleAddResponse, requestStream: false, responseStream: false },
+  RoleGet: { path: "/etcdserverpb.Auth/RoleGet", request: AuthRoleGetRequest, response: AuthRoleGetResponse, requestStream: false, responseStream: false },
+  RoleList: { path: "/etcdserverpb.Auth/RoleList", request: AuthRoleListRequest, response: AuthRoleListResponse, requestStream: false, responseStream: false },
+  RoleDelete: { path: "/etcdserverpb.Auth/RoleDelete", request: AuthRoleDeleteRequest, response: AuthRoleDeleteResponse, requestStream: false, responseStream: false },
+  RoleGrantPermission: { path: "/etcdserverpb.Auth/RoleGrantPermission", request: AuthRoleGrantPermissionRequest, response: AuthRoleGrantPermissionResponse, requestStream: false, responseStream: false },
+  RoleRevokePermission: { path: "/etcdserverpb.Auth/RoleRevokePermission", request: AuthRoleRevokePermissionRequest, response: AuthRoleRevokePermissionResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `v3electionpb.Election`. */
+export const ElectionService: {
+  readonly Campaign: Method<CampaignRequest, CampaignResponse>;
+  readonly Proclaim: Method<ProclaimRequest, ProclaimResponse>;
+  readonly Leader: Method<LeaderRequest, LeaderResponse>;
+  readonly Observe: Method<LeaderRequest, LeaderResponse>;
+  readonly Resign: Method<ResignRequest, ResignResponse>;
+} = {
+  Campaign: { path: "/v3electionpb.Election/Campaign", request: CampaignRequest, response: CampaignResponse, requestStream: false, responseStream: false },
+  Proclaim: { path: "/v3electionpb.Election/Proclaim", request: ProclaimRequest, response: ProclaimResponse, requestStream: false, responseStream: false },
+  Leader: { path: "/v3electionpb.Election/Leader", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: false },
+  Observe: { path: "/v3electionpb.Election/Observe", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: true },
+  Resign: { path: "/v3electionpb.Election/Resign", request: ResignRequest, response: ResignResponse, requestStream: false, responseStream: false },
+};
+
+/** Methods of `v3lockpb.Lock`. */
+export const LockService: {
+  readonly Lock: Method<LockRequest, LockResponse>;
+  readonly Unlock: Method<UnlockRequest, UnlockResponse>;
+} = {
+  Lock: { path: "/v3lockpb.Lock/Lock", request: LockRequest, response: LockResponse, requestStream: false, responseStream: false },
+  Unlock: { path: "/v3lockpb.Lock/Unlock", request: UnlockRequest, response: UnlockResponse, requestStream: false, responseStream: false },
+};
+
+/** Method tables by full service name. */
+export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {
+  "flaredb.v1.Diagnostics": DiagnosticsService,
+  "flaredb.v1.Sessions": SessionsService,
+  "etcdserverpb.KV": KVService,
+  "etcdserverpb.Watch": WatchService,
+  "etcdserverpb.Lease": LeaseService,
+  "etcdserverpb.Cluster": ClusterService,
+  "etcdserverpb.Maintenance": MaintenanceService,
+  "etcdserverpb.Auth": AuthService,
+  "v3electionpb.Election": ElectionService,
+  "v3lockpb.Lock": LockService,
+};
