@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { ReceivedCall } from "../../grpc/bytes/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { certificateHasName, certificateNames } from "../../tls/mod.ts";
 import { encodeReply, type Hello } from "../../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import type { Context } from "./context.ts";
-import { type CheckedOptions, PROTOCOL_VERSION, receiveBytesMax } from "./options.ts";
+import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
+import { failStream, type ServerStream } from "./server.ts";
 
 /** Why a stream is refused, and where that is counted. */
 export interface StreamRefusal {
@@ -107,17 +107,17 @@ export function noteRefusal(
 /** Ends a stream that cannot be accepted, which is counted and logged. */
 export function refuseStream(
   context: Context,
-  call: ReceivedCall,
+  call: ServerStream,
   { counter, reason, told = reason }: StreamRefusal,
 ): void {
-  noteRefusal(context, counter, nameOf(undefined, call.peer), reason);
-  call.end({ code: GrpcStatus.FAILED_PRECONDITION, details: told });
+  if (!call.writable) return;
+  noteRefusal(context, counter, nameOf(undefined, call.getPeer()), reason);
+  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: told });
 }
 
-/** Accepts the stream of a node. */
-export function acceptStream(context: Context, call: ReceivedCall, nodeId: number): void {
-  context.places.identify(call.peer, nodeId);
-  call.allow(receiveBytesMax(context.options));
+/** Accepts the stream of a node. Sending the welcome lifts the limits of `call_limits.ts`. */
+export function acceptStream(context: Context, call: ServerStream, nodeId: number): void {
+  context.places.identify(call.getPeer(), nodeId);
   call.write(encodeReply({ welcome: context.welcome() }));
 }
 

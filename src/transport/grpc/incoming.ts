@@ -5,14 +5,13 @@
  * @module
  */
 
-import type { Buffer } from "node:buffer";
 import { clearTimeout, setTimeout } from "node:timers";
-import type { ReceivedCall } from "../../grpc/bytes/mod.ts";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { refusalCounter } from "../counters.ts";
 import { acceptStream, nameOf, noteRefusal, refusalOf, refuseStream } from "./admission.ts";
 import type { Context } from "./context.ts";
+import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
 /** Accepts streams, one from each node. */
 export class IncomingStreams {
@@ -32,7 +31,7 @@ export class IncomingStreams {
   }
 
   /** Serves one call of `RaftService.Deliver`. */
-  serve(call: ReceivedCall): void {
+  serve(call: ServerStream): void {
     new IncomingStream(this.context, call, this);
   }
 
@@ -76,12 +75,11 @@ export class IncomingStreams {
 
 class IncomingStream {
   private readonly context: Context;
-  private readonly call: ReceivedCall;
+  private readonly call: ServerStream;
   private readonly all: IncomingStreams;
   private readonly peer: string;
   /** The node at the other end, once its opening was accepted. */
   private nodeId: number | undefined;
-  private over = false;
   /** Bytes of frames this node is done with, and how many of them it has confirmed. */
   private receivedBytes = 0;
   private confirmedBytes = 0;
@@ -89,33 +87,35 @@ class IncomingStream {
   /** Why it is refused unless it is accepted in time. */
   private late: string;
 
-  constructor(context: Context, call: ReceivedCall, all: IncomingStreams) {
+  constructor(context: Context, call: ServerStream, all: IncomingStreams) {
     this.context = context;
     this.call = call;
     this.all = all;
-    this.peer = call.peer;
+    this.peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
     this.late = `no hello within ${connectTimeoutMs} ms`;
     this.timer = setTimeout(() => this.refuse(this.late), connectTimeoutMs);
-    call.onMessage = (frame) => this.frame(frame);
-    call.onEnd = () => this.finish();
+    call.on("data", (frame) => this.frame(frame));
+    call.on("end", () => call.end());
+    // Emitted however the call ends.
+    call.once("cancelled", () => this.finish());
   }
 
   /** Ends the stream because its node opened another one. */
   replace(): void {
-    this.call.end({
+    failStream(this.call, {
       code: GrpcStatus.ABORTED,
       details: "replaced by a newer stream of the same node",
     });
   }
 
-  private frame(bytes: Buffer): void {
-    if (this.over) return;
+  private frame(bytes: Uint8Array): void {
+    if (!this.call.writable) return;
     if (this.nodeId === undefined) this.open(bytes);
     else this.deliver(this.nodeId, bytes);
   }
 
-  private open(bytes: Buffer): void {
+  private open(bytes: Uint8Array): void {
     let hello: Hello;
     try {
       hello = decodeHello(bytes);
@@ -126,11 +126,12 @@ class IncomingStream {
   }
 
   private judge(hello: Hello): void {
+    if (!this.call.writable) return;
     const { options, identity } = this.context;
     // Founders take part one shortly after the other: whoever is first need not try again.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const refusal = refusalOf(hello, options, expected, this.call.certificate);
+    const refusal = refusalOf(hello, options, expected, peerCertificate(this.call));
     if (refusal !== undefined) return refuseStream(this.context, this.call, refusal);
     if (!waits) return this.accept(hello.fromNode);
     this.late = "this node takes no part in its cluster yet";
@@ -144,7 +145,7 @@ class IncomingStream {
     this.all.accepted(this, nodeId, this.peer);
   }
 
-  private deliver(nodeId: number, bytes: Buffer): void {
+  private deliver(nodeId: number, bytes: Uint8Array): void {
     const { counters, options } = this.context;
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
@@ -157,7 +158,7 @@ class IncomingStream {
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.refuseMessage(error);
-      this.call.end({ code: GrpcStatus.INVALID_ARGUMENT, details: error.message });
+      failStream(this.call, { code: GrpcStatus.INVALID_ARGUMENT, details: error.message });
     }
   }
 
@@ -165,7 +166,7 @@ class IncomingStream {
   private confirm(frameBytes: number): void {
     this.receivedBytes += frameBytes;
     const due = (this.receivedBytes - this.confirmedBytes) * 4 >= this.context.options.windowBytes;
-    if (this.over || !due) return;
+    if (!this.call.writable || !due) return;
     this.confirmedBytes = this.receivedBytes;
     this.call.write(encodeReply({ receivedBytes: this.receivedBytes }));
   }
@@ -182,8 +183,6 @@ class IncomingStream {
 
   private finish(): void {
     clearTimeout(this.timer);
-    if (this.over) return;
-    this.over = true;
     this.all.ended(this, this.nodeId, this.peer);
   }
 }

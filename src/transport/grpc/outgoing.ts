@@ -21,10 +21,10 @@ import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";
 import { type OutgoingFrame, SendQueue } from "../send_queue.ts";
 import { Backoff } from "./backoff.ts";
-import type { DialedCall } from "../../grpc/bytes/mod.ts";
-import { DELIVER_PATH, dial } from "./channel.ts";
+import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";
+import { RAFT_SERVICE } from "./service.ts";
 
 /**
  * An attempt to connect that has lasted so long, in milliseconds, may be lost: to a machine that was
@@ -43,7 +43,8 @@ export class OutgoingLink {
   private readonly queue: SendQueue;
   private state: State = "idle";
   /** The attempt to connect, and the connection it became. */
-  private call: DialedCall | undefined;
+  private client: PeerClient | undefined;
+  private call: ClientStream | undefined;
   private timer: Timer | undefined;
   private readonly backoff: Backoff;
   /** When the attempt or the connection began. */
@@ -178,17 +179,18 @@ export class OutgoingLink {
     this.state = "connecting";
     const { options } = this.context;
     this.sinceMs = options.nowMs();
-    this.call = dial(this.context, this.nodeId, this.address, DELIVER_PATH, {
-      opened: () => this.call!.write(encodeHello(this.context.hello(this.nodeId))),
+    this.client = new PeerClient(options, this.nodeId, this.address);
+    this.call = this.client.openStream(RAFT_SERVICE.deliver, {
       message: (bytes) => this.reply(bytes),
       ended: ({ details }) => this.fail(details || "it ended the stream"),
     });
+    this.call.write(encodeHello(this.context.hello(this.nodeId)));
     this.timer = setTimeout(() => {
       this.fail(`no response within ${options.connectTimeoutMs} ms`);
     }, options.connectTimeoutMs);
   }
 
-  private reply(bytes: Buffer): void {
+  private reply(bytes: Uint8Array): void {
     try {
       const { welcome, receivedBytes } = decodeReply(bytes);
       if (welcome !== undefined && this.state === "connecting") this.welcome(welcome);
@@ -236,7 +238,10 @@ export class OutgoingLink {
     this.sentBytes += bytes.length;
     this.untakenFrames++;
     const end = this.sentBytes;
-    this.call!.write(bytes, () => this.taken(end));
+    const call = this.call!;
+    call.write(bytes, () => {
+      if (this.call === call) this.taken(end);
+    });
   }
 
   /** The connection has taken a frame; that must do where the receiver confirms nothing. */
@@ -279,7 +284,8 @@ export class OutgoingLink {
   /** Gives up the attempt or connection. */
   private release(): void {
     clearTimeout(this.timer);
-    this.call?.cancel();
+    this.client?.close();
+    this.client = undefined;
     this.call = undefined;
     this.sentBytes = 0;
     this.confirmedBytes = 0;

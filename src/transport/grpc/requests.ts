@@ -5,9 +5,8 @@
  * @module
  */
 
-import type { Buffer } from "node:buffer";
+import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
 import { clearTimeout, setTimeout } from "node:timers";
-import type { DialedCall, ReceivedCall } from "../../grpc/bytes/mod.ts";
 import { CallRefusal, GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import {
   type AskRequest,
@@ -18,8 +17,9 @@ import {
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
 import { nameOf, noteRefusal, refusalOf } from "./admission.ts";
-import { ASK_PATH, dial } from "./channel.ts";
+import { PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
+import { peerCertificate } from "./server.ts";
 import { messageOf } from "../../base/message_of.ts";
 
 /** Sends requests to other nodes. */
@@ -53,34 +53,36 @@ export class RequestClient {
     for (const giveUp of [...this.#open]) giveUp();
   }
 
-  #call(nodeId: number, address: string, request: Uint8Array, deadlineMs: number): Promise<Buffer> {
+  #call(
+    nodeId: number,
+    address: string,
+    request: Uint8Array,
+    deadlineMs: number,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      let response: Buffer | undefined;
-      const end = (reason: string, mayHaveArrived = call.isOpen): void => {
+      const client = new PeerClient(this.#context.options, nodeId, address);
+      const release = (): void => {
         clearTimeout(timer);
-        this.#open.delete(giveUp);
-        call.cancel();
-        if (reason === "" && response !== undefined) return resolve(response);
-        const text = reason || "its response is missing";
-        reject(new NoResponseError(nodeId, text, mayHaveArrived));
+        this.#open.delete(cancel);
+        client.close();
       };
-      const call: DialedCall = dial(this.#context, nodeId, address, ASK_PATH, {
-        opened() {
-          call.write(request);
-          call.end();
-        },
-        message: (bytes) => response = bytes,
-        ended: ({ code, details }) => {
-          if (code === GrpcStatus.OK) end("");
-          else end(details || `status ${code}`, call.isOpen && !NEVER_ANSWERED.has(code));
-        },
-      });
+      const fail = (reason: string, wasRejected = false): void => {
+        release();
+        reject(new NoResponseError(nodeId, reason, client.hasConnected && !wasRejected));
+      };
       const timer = setTimeout(
-        () => end(call.isOpen ? "no response came in time" : "no connection came in time"),
+        () => fail(client.hasConnected ? "no response came in time" : "no connection came in time"),
         deadlineMs,
       );
-      const giveUp = (): void => end("this node ends");
-      this.#open.add(giveUp);
+      const cancel = (): void => fail("this node ends");
+      this.#open.add(cancel);
+      client.ask(request, (error, response) => {
+        if (error) {
+          return fail(error.details || `status ${error.code}`, NEVER_ANSWERED.has(error.code));
+        }
+        release();
+        resolve(response!);
+      });
     });
   }
 
@@ -99,29 +101,23 @@ const NEVER_ANSWERED: ReadonlySet<number> = new Set([
   GrpcStatus.UNIMPLEMENTED,
 ]);
 
+type AskCall = ServerUnaryCall<Uint8Array, Uint8Array>;
+
 /** Serves one call of `RaftService.Ask`. */
-export function serveRequest(context: Context, call: ReceivedCall): void {
-  const { connectTimeoutMs } = context.options;
-  const details = `no request within ${connectTimeoutMs} ms`;
-  const timer = setTimeout(
-    () => call.end({ code: GrpcStatus.DEADLINE_EXCEEDED, details }),
-    connectTimeoutMs,
+export function serveRequest(
+  context: Context,
+  call: AskCall,
+  callback: sendUnaryData<Uint8Array>,
+): void {
+  respond(context, call).then(encodeAskResponse).then(
+    (response) => callback(null, response),
+    (error) => callback(error instanceof CallRefusal ? error.status : error),
   );
-  call.onEnd = () => clearTimeout(timer);
-  call.onLastMessage = () => {};
-  call.onMessage = (bytes) => {
-    clearTimeout(timer);
-    call.onMessage = () => {};
-    respond(context, call, bytes).then((body) => {
-      call.write(encodeAskResponse(body));
-      call.end();
-    }).catch((error: CallRefusal) => call.end(error.status));
-  };
 }
 
 /** @throws CallRefusal by rejection */
-async function respond(context: Context, call: ReceivedCall, bytes: Buffer): Promise<Uint8Array> {
-  const { hello, body } = open(context, call, bytes);
+async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
+  const { hello, body } = open(context, call);
   const { handler, counters, log } = context;
   if (handler === undefined) throw refusal(GrpcStatus.UNAVAILABLE, "the node ends");
   if (handler.respond === undefined) {
@@ -137,11 +133,12 @@ async function respond(context: Context, call: ReceivedCall, bytes: Buffer): Pro
   }
 }
 
-function open(context: Context, { peer, certificate }: ReceivedCall, bytes: Buffer): AskRequest {
+function open(context: Context, call: AskCall): AskRequest {
+  const peer = call.getPeer();
   const who = nameOf(undefined, peer);
   let request: AskRequest;
   try {
-    request = decodeAskRequest(bytes);
+    request = decodeAskRequest(call.request);
   } catch (error) {
     const { message } = error as Error;
     noteRefusal(context, "refusedHandshake", who, message);
@@ -149,7 +146,7 @@ function open(context: Context, { peer, certificate }: ReceivedCall, bytes: Buff
   }
   // Who takes no part yet has no identity to name, and asks what it needs to take part.
   const identity = request.hello.identity && context.identity;
-  const refused = refusalOf(request.hello, context.options, identity, certificate);
+  const refused = refusalOf(request.hello, context.options, identity, peerCertificate(call));
   if (refused === undefined) {
     context.places.identify(peer, request.hello.fromNode);
     return request;

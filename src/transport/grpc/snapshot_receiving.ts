@@ -17,11 +17,11 @@ import {
   WireError,
 } from "../../wire/mod.ts";
 import type { SnapshotSink } from "../contract.ts";
-import type { ReceivedCall } from "../../grpc/bytes/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
 import { acceptStream, nameOf, noteRefusal, refusalOf, refuseStream } from "./admission.ts";
 import type { Context } from "./context.ts";
+import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -45,7 +45,7 @@ export class SnapshotReceiver {
   }
 
   /** Serves one call of `RaftService.SendSnapshot`. */
-  serve(call: ReceivedCall): void {
+  serve(call: ServerStream): void {
     new SnapshotStream(this.context, call, this);
   }
 
@@ -110,25 +110,26 @@ export class SnapshotReceiver {
 /** One connection of a transfer. */
 class SnapshotStream {
   private readonly context: Context;
-  private readonly call: ReceivedCall;
+  private readonly call: ServerStream;
   private readonly all: SnapshotReceiver;
   private readonly peer: string;
   private readonly timer: Timer;
   private nodeId: number | undefined;
   private transfer: Transfer | undefined;
-  private over = false;
 
-  constructor(context: Context, call: ReceivedCall, all: SnapshotReceiver) {
+  constructor(context: Context, call: ServerStream, all: SnapshotReceiver) {
     this.context = context;
     this.call = call;
     this.all = all;
-    this.peer = call.peer;
+    this.peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
     const late = `no opening within ${connectTimeoutMs} ms`;
     this.timer = setTimeout(() => this.refuseOpening(late), connectTimeoutMs);
     // The memory of a chunk is freed once it is stored, so no other message may share it.
-    call.onMessage = (bytes) => this.frame(new Uint8Array(bytes));
-    call.onEnd = () => this.finish();
+    call.on("data", (bytes) => this.frame(new Uint8Array(bytes)));
+    call.on("end", () => call.end());
+    // Emitted however the call ends.
+    call.once("cancelled", () => this.finish());
   }
 
   /** Ends it because its transfer goes on over another. */
@@ -143,7 +144,7 @@ class SnapshotStream {
   }
 
   private frame(bytes: Uint8Array): void {
-    if (this.over) return;
+    if (!this.call.writable) return;
     try {
       if (this.nodeId === undefined) this.open(bytes);
       else this.take(this.nodeId, bytes);
@@ -157,7 +158,7 @@ class SnapshotStream {
   private open(bytes: Uint8Array): void {
     const hello = decodeHello(bytes);
     const { options, identity } = this.context;
-    const refusal = refusalOf(hello, options, identity, this.call.certificate);
+    const refusal = refusalOf(hello, options, identity, peerCertificate(this.call));
     if (refusal !== undefined) return refuseStream(this.context, this.call, refusal);
     this.nodeId = hello.fromNode;
     acceptStream(this.context, this.call, this.nodeId);
@@ -214,7 +215,8 @@ class SnapshotStream {
   /** Says how far the transfer is, over whatever connection it has now. */
   private respond(transfer: Transfer): void {
     const { storedBytes, done } = transfer.intake;
-    transfer.stream?.call.write(encodeSnapshotReply({ storedBytes, done }));
+    const call = transfer.stream?.call;
+    if (call?.writable) call.write(encodeSnapshotReply({ storedBytes, done }));
   }
 
   private fail(transfer: Transfer, reason: string): void {
@@ -230,13 +232,11 @@ class SnapshotStream {
   }
 
   private end(code: number, details: string): void {
-    this.call.end({ code, details });
+    failStream(this.call, { code, details });
   }
 
   private finish(): void {
     clearTimeout(this.timer);
-    if (this.over) return;
-    this.over = true;
     if (this.transfer !== undefined) this.all.detached(this.transfer, this);
   }
 

@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { clearTimeout, setTimeout } from "node:timers";
 import {
@@ -26,18 +25,19 @@ import type {
 import { SnapshotPace } from "../snapshot_pace.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
 import { Backoff } from "./backoff.ts";
-import type { DialedCall } from "../../grpc/bytes/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
-import { dial, SEND_SNAPSHOT_PATH } from "./channel.ts";
+import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";
+import { RAFT_SERVICE } from "./service.ts";
 import { messageOf } from "../../base/message_of.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
 /** One attempt to connect, and the connection it became. */
 interface Attempt {
-  readonly call: DialedCall;
+  readonly client: PeerClient;
+  readonly call: ClientStream;
   /** Whether the receiver has accepted the stream. */
   welcomed: boolean;
   /** How far what was sent over it reaches; undefined until the receiver has said where to begin. */
@@ -113,21 +113,24 @@ export class SnapshotSender implements SnapshotTransfer {
 
   private connect(): void {
     const { options } = this.context;
-    const call = dial(this.context, this.nodeId, this.address, SEND_SNAPSHOT_PATH, {
-      opened: () => this.open(attempt),
+    const client = new PeerClient(options, this.nodeId, this.address);
+    const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.reply(attempt, bytes),
       ended: ({ code, details }) => {
         this.lost(attempt, details || "it ended the stream", FINAL.has(code) ? details : undefined);
       },
     });
-    const attempt: Attempt = { call, welcomed: false, sentBytes: undefined, endSent: false };
+    const attempt: Attempt = {
+      client,
+      call,
+      welcomed: false,
+      sentBytes: undefined,
+      endSent: false,
+    };
     this.attempt = attempt;
     this.timer = setTimeout(() => {
       this.lost(attempt, `no response within ${options.connectTimeoutMs} ms`, undefined);
     }, options.connectTimeoutMs);
-  }
-
-  private open({ call }: Attempt): void {
     call.write(encodeHello(this.context.hello(this.nodeId)));
     try {
       call.write(encodeSnapshotFrame(this.begin));
@@ -136,7 +139,7 @@ export class SnapshotSender implements SnapshotTransfer {
     }
   }
 
-  private reply(attempt: Attempt, bytes: Buffer): void {
+  private reply(attempt: Attempt, bytes: Uint8Array): void {
     if (this.attempt !== attempt || this.over) return;
     try {
       if (attempt.welcomed) this.stored(attempt, bytes);
@@ -146,7 +149,7 @@ export class SnapshotSender implements SnapshotTransfer {
     }
   }
 
-  private welcome(attempt: Attempt, bytes: Buffer): void {
+  private welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
     if (welcome?.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.nodeId) {
       this.lost(attempt, `it answered as node ${welcome?.node}`, undefined);
@@ -160,7 +163,7 @@ export class SnapshotSender implements SnapshotTransfer {
     );
   }
 
-  private stored(attempt: Attempt, bytes: Buffer): void {
+  private stored(attempt: Attempt, bytes: Uint8Array): void {
     const { storedBytes, done } = decodeSnapshotReply(bytes);
     const before = this.window.storedBytes;
     if (!this.window.stored(storedBytes)) {
@@ -257,7 +260,7 @@ export class SnapshotSender implements SnapshotTransfer {
     clearTimeout(this.timer);
     const attempt = this.attempt;
     this.attempt = undefined;
-    attempt?.call.cancel();
+    attempt?.client.close();
     if (this.over) this.reportReleased();
   }
 }

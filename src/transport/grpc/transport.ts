@@ -4,7 +4,6 @@
  * @module
  */
 
-import { BytesServer } from "../../grpc/bytes/mod.ts";
 import { checkInteger } from "../../raft/mod.ts";
 import type {
   OutgoingSnapshot,
@@ -16,19 +15,15 @@ import type {
 import { checkReachable } from "../address.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NoResponseError, TransportError } from "../errors.ts";
-import { ASK_BYTES_MAX } from "../../wire/mod.ts";
-import { ASK_PATH, DELIVER_PATH, SEND_SNAPSHOT_PATH } from "./channel.ts";
 import { Context } from "./context.ts";
 import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
 import { OutgoingLink } from "./outgoing.ts";
 import { RequestClient, serveRequest } from "./requests.ts";
 import { failedTransfer } from "../failed_transfer.ts";
+import { PeerServer } from "./server.ts";
 import { SnapshotReceiver } from "./snapshot_receiving.ts";
 import { SnapshotSender } from "./snapshot_sending.ts";
-
-/** The largest message before it is known who calls: a request, and a hello with all its features. */
-const FIRST_MESSAGE_BYTES_MAX = ASK_BYTES_MAX + 16 * 1024;
 
 /**
  * Exchanges messages over gRPC, as `proto/raft_service.proto` describes: one long-lived stream from
@@ -45,7 +40,7 @@ export class GrpcTransport implements Transport {
   private readonly snapshots: SnapshotReceiver;
   private readonly requestClient: RequestClient;
   private readonly senders = new Set<SnapshotSender>();
-  private server: BytesServer | undefined;
+  private server: PeerServer | undefined;
   private listening: Promise<number> | undefined;
   private boundAddress: string | undefined;
   private closing: Promise<void> | undefined;
@@ -75,22 +70,12 @@ export class GrpcTransport implements Transport {
     if (this.server !== undefined || this.closing !== undefined) {
       throw new TransportError("TRANSPORT_STATE", "A transport must be started once");
     }
-    const { options } = this.context;
-    const { listen, tls, connectTimeoutMs } = options;
-    this.server = new BytesServer({
-      ...options,
-      tls: tls === undefined ? "insecure" : { certificates: tls.source },
-      handshakeTimeoutMs: connectTimeoutMs,
-      messageBytesMax: FIRST_MESSAGE_BYTES_MAX,
-      methods: {
-        [DELIVER_PATH]: (call) => this.incoming.serve(call),
-        [SEND_SNAPSHOT_PATH]: (call) => this.snapshots.serve(call),
-        [ASK_PATH]: (call) => serveRequest(this.context, call),
-      },
-      connected: (socket) => this.context.places.take(socket),
-      speaks: (socket) => this.context.places.speaks(socket),
-      refused: (peer, status) => this.incoming.refused(peer, status),
-    });
+    const { listen } = this.context.options;
+    this.server = new PeerServer(this.context, {
+      deliver: (call) => this.incoming.serve(call),
+      sendSnapshot: (call) => this.snapshots.serve(call),
+      ask: (call, callback) => serveRequest(this.context, call, callback),
+    }, (peer, status) => this.incoming.refused(peer, status));
     this.context.handler = handler;
     this.listening = this.server.listen(listen);
     let port: number;
@@ -218,7 +203,6 @@ export class GrpcTransport implements Transport {
     // Only a server that listens can be told to stop.
     await this.listening?.catch(() => {});
     this.server?.close();
-    this.context.places.close();
     this.context.handler = undefined;
   }
 }

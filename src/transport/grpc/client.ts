@@ -1,0 +1,115 @@
+/**
+ * The grpc-js client for calls to other nodes.
+ *
+ * @module
+ */
+
+import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
+import type { ConnectionOptions } from "node:tls";
+import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client_options.ts";
+import type { StatusError } from "../../grpc/status.ts";
+import { certificateHasName, certificateNames, pemBytes } from "../../tls/mod.ts";
+import { ASK_BYTES_MAX } from "../../wire/mod.ts";
+import { type CheckedOptions, type CheckedTls, FRAME_OVERHEAD_BYTES } from "./options.ts";
+import { RAFT_SERVICE, type RaftMethod } from "./service.ts";
+
+/** The client side of `Deliver` or `SendSnapshot`. */
+export type ClientStream = ClientDuplexStream<Uint8Array, Uint8Array>;
+
+/** Callbacks of a stream. Neither runs after its client is closed. */
+export interface StreamListener {
+  message(bytes: Uint8Array): void;
+  /** Runs after the last message. A connection failure is `UNAVAILABLE`. */
+  ended(status: StatusError): void;
+}
+
+/**
+ * A connection to one node, for one call. Callers reconnect with a new client, which resolves the
+ * address again and uses the current certificates.
+ */
+export class PeerClient extends Client {
+  readonly #credentials: ClosableCredentials;
+  #hasConnected = false;
+  #isClosed = false;
+
+  constructor(options: CheckedOptions, nodeId: number, address: string) {
+    const credentials = new ClosableCredentials(options.tls && tlsOptions(options.tls, nodeId));
+    super(channelTarget(address), credentials, {
+      ...CHANNEL_OPTIONS,
+      "grpc.keepalive_time_ms": options.keepaliveMs,
+      "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
+      "grpc.max_receive_message_length": ASK_BYTES_MAX + FRAME_OVERHEAD_BYTES,
+    });
+    this.#credentials = credentials;
+    this.#watchConnectivity();
+  }
+
+  /** Whether the channel was ever ready. If not, the node cannot have received the call. */
+  get hasConnected(): boolean {
+    return this.#hasConnected;
+  }
+
+  /** Starts a bidirectional stream. Writes are buffered until the connection is ready. */
+  openStream(method: RaftMethod, listener: StreamListener): ClientStream {
+    const { path, requestSerialize, responseDeserialize } = method;
+    const stream = this.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+    let result: StatusError = { code: status.OK, details: "" };
+    stream.on("data", (bytes) => this.#isClosed || listener.message(bytes));
+    stream.on("error", (error: StatusError) => result = summarize(error));
+    stream.on("end", () => this.#isClosed || listener.ended(result));
+    return stream;
+  }
+
+  /** Calls `Ask`. */
+  ask(request: Uint8Array, done: (error: StatusError | null, response?: Uint8Array) => void): void {
+    const { path, requestSerialize, responseDeserialize } = RAFT_SERVICE.ask;
+    this.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, bytes) => {
+      if (this.#isClosed) return;
+      if (!error) return done(null, bytes);
+      // grpc-js reports a wrong number of responses as UNIMPLEMENTED, although the method ran.
+      const isMiscounted = /^(No message|Too many responses) received/.test(error.details);
+      done(isMiscounted ? { code: status.INTERNAL, details: error.details } : summarize(error));
+    });
+  }
+
+  /** Closes the connection immediately, which cancels its call. */
+  override close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    super.close();
+    this.#credentials.close();
+  }
+
+  #watchConnectivity(): void {
+    if (this.#isClosed) return;
+    const channel = this.getChannel();
+    const state = channel.getConnectivityState(false);
+    if (state === connectivityState.READY) this.#hasConnected = true;
+    else channel.watchConnectivityState(state, Infinity, () => this.#watchConnectivity());
+  }
+}
+
+/** Reduces the description of a failed connection attempt to its cause, for log lines. */
+function summarize({ code, details }: StatusError): StatusError {
+  const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
+  return { code, details: cause?.replace(/\. Resolution note: .*/, "") ?? details };
+}
+
+/** Returns TLS options that accept only a certificate with the exact name of the node. */
+function tlsOptions(tls: CheckedTls, nodeId: number): ConnectionOptions {
+  const { ca, certificate, privateKey } = tls.source.current();
+  const name = tls.peerName(nodeId);
+  return {
+    ca: pemBytes(ca!),
+    // An intermediate CA is a trust anchor even without its root.
+    allowPartialTrustChain: true,
+    cert: pemBytes(certificate),
+    key: pemBytes(privateKey),
+    servername: name,
+    minVersion: "TLSv1.2",
+    checkServerIdentity: (_name, { raw }) =>
+      certificateHasName(raw, name)
+        ? undefined
+        : new Error(`its certificate must carry the name ${name}: it has ${certificateNames(raw)}`),
+  };
+}

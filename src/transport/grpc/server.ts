@@ -1,0 +1,98 @@
+/**
+ * The grpc-js server on the peer port.
+ *
+ * @module
+ */
+
+import {
+  type handleBidiStreamingCall,
+  type handleUnaryCall,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+} from "@grpc/grpc-js";
+import { Listener } from "../../grpc/listener.ts";
+import type { StatusError } from "../../grpc/status.ts";
+import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";
+import type { Context } from "./context.ts";
+import { receiveBytesMax } from "./options.ts";
+import { RAFT_SERVICE } from "./service.ts";
+
+/** The server side of `Deliver` or `SendSnapshot`. */
+export type ServerStream = ServerDuplexStream<Uint8Array, Uint8Array>;
+
+/** An implementation of `RaftService`. */
+export type RaftHandlers = {
+  readonly deliver: handleBidiStreamingCall<Uint8Array, Uint8Array>;
+  readonly sendSnapshot: handleBidiStreamingCall<Uint8Array, Uint8Array>;
+  readonly ask: handleUnaryCall<Uint8Array, Uint8Array>;
+};
+
+/** Maximum number of concurrent calls on one connection. */
+const CALLS_MAX = 16;
+
+/**
+ * Serves `RaftService`. Connections are accepted here and injected into grpc-js, which cannot limit
+ * or evict them itself.
+ */
+export class PeerServer {
+  readonly #context: Context;
+  readonly #server: Server;
+  readonly #listener: Listener;
+
+  /** @throws CertificateError if the certificates cannot be used. */
+  constructor(context: Context, handlers: RaftHandlers, onRejected: LimitListener) {
+    const { options, places } = context;
+    this.#context = context;
+    this.#server = new Server({
+      "grpc.enable_channelz": 0,
+      "grpc.keepalive_time_ms": options.keepaliveMs,
+      "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
+      "grpc.max_concurrent_streams": CALLS_MAX,
+      "grpc.max_receive_message_length": Math.max(
+        receiveBytesMax(options),
+        FIRST_MESSAGE_BYTES_MAX,
+      ),
+      interceptors: [callLimits(options, onRejected)],
+    });
+    this.#server.addService(RAFT_SERVICE, handlers);
+    // The listener terminates TLS and reloads certificates.
+    const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    const tls = options.tls === undefined ? "insecure" : { certificates: options.tls.source };
+    this.#listener = new Listener(tls, options.connectTimeoutMs, {
+      accepted(socket) {
+        places.take(socket);
+        return true;
+      },
+      speaks(socket, httpVersion) {
+        if (httpVersion === 1) return void socket.destroy();
+        places.speaks(socket);
+        injector.injectConnection(socket);
+      },
+    });
+  }
+
+  /** Listens on `host:port` and returns the bound port. Rejects with the system's error. */
+  listen(address: string): Promise<number> {
+    return this.#listener.listen(address);
+  }
+
+  /** Stops listening and closes all connections. */
+  close(): void {
+    this.#listener.close();
+    this.#context.places.close();
+    this.#server.forceShutdown();
+  }
+}
+
+/** Returns the caller's verified certificate in DER, or undefined without TLS. */
+export function peerCertificate(
+  call: Pick<ServerStream, "getAuthContext">,
+): Uint8Array | undefined {
+  return call.getAuthContext().sslPeerCertificate?.raw;
+}
+
+/** Ends a stream with an error status, unless it has ended already. */
+export function failStream(call: ServerStream, status: StatusError): void {
+  if (call.writable) call.emit("error", status);
+}

@@ -1,0 +1,31 @@
+/**
+ * The grpc-js definition of `RaftService` in `proto/raft_service.proto`.
+ *
+ * @module
+ */
+
+import type { MethodDefinition } from "@grpc/grpc-js";
+import { Buffer } from "node:buffer";
+
+/** A method whose messages stay encoded: flow control and the counters need their sizes. */
+export type RaftMethod = MethodDefinition<Uint8Array, Uint8Array>;
+
+function method(name: string, isStreaming: boolean): RaftMethod {
+  const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  return {
+    path: `/flaredb.raft.v1.RaftService/${name}`,
+    requestStream: isStreaming,
+    responseStream: isStreaming,
+    requestSerialize: toBuffer,
+    responseSerialize: toBuffer,
+    requestDeserialize: (bytes) => bytes,
+    responseDeserialize: (bytes) => bytes,
+  };
+}
+
+/** The methods of `RaftService`. */
+export const RAFT_SERVICE: Readonly<Record<"deliver" | "sendSnapshot" | "ask", RaftMethod>> = {
+  deliver: method("Deliver", true),
+  sendSnapshot: method("SendSnapshot", true),
+  ask: method("Ask", false),
+};
