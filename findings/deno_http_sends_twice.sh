@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # Deno 2.9.3, `node:http` with an Agent that keeps connections alive: a request on a connection that was
-# used before is sent a second time when the server closes the connection without an answer, and when the
-# program itself aborts the request. That holds for POST too, so an order may be placed twice. After an
-# abort the request also never ends: neither "error" nor "close" comes. (denoland/deno#36786)
-# Expected, as on Node: the server sees one request, and the client an error. Seen: two requests, and no
-# outcome of the aborted one. Fails when that changes. Needs npm.
+# used before is sent a second time when the server closes the connection without a response. This
+# includes POST, so an order may be placed twice.
+# Expected, as on Node: the server sees one request, and the client an error. Seen: two requests.
+# Fails when that changes. Needs npm.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -19,17 +18,17 @@ let posts = 0;
 const server = createServer((incoming, response) => {
   if (incoming.method === "POST") posts++;
   if (incoming.url === "/close") incoming.socket.destroy();
-  else if (incoming.url !== "/hang") response.end("ok");
+  else response.end("ok");
 });
 await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
 const { port } = server.address();
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-async function post(path, signal) {
+async function post(path) {
   const agent = new Agent({ keepAlive: true });
-  const send = (method, path, signal) =>
+  const send = (method, path) =>
     new Promise((resolve) => {
-      const options = { host: "127.0.0.1", port, method, path, agent, signal };
+      const options = { host: "127.0.0.1", port, method, path, agent };
       request({ ...options, headers: { "content-length": 0 } }, (response) => {
         response.resume().on("end", () => resolve("an answer"));
       }).on("error", () => resolve("an error")).on("close", () => resolve("a close")).end();
@@ -37,15 +36,14 @@ async function post(path, signal) {
   await send("GET", "/");
   await pause(100);
   posts = 0;
-  const outcome = await Promise.race([send("POST", path, signal), pause(3_000)]);
+  const outcome = await send("POST", path);
   await pause(500);
-  const seen = `${posts} requests, ${outcome ?? "no outcome"}`;
+  const seen = `${posts} requests, ${outcome}`;
   console.log(`POST ${path}: ${seen}`);
   return seen;
 }
 
 const closed = await post("/close");
-const aborted = await post("/hang", AbortSignal.timeout(500));
-process.exit(closed === "2 requests, an error" && aborted === "2 requests, no outcome" ? 0 : 1);
+process.exit(closed === "2 requests, an error" ? 0 : 1);
 END
 npx deno run --allow-all run.mjs

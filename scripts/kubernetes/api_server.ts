@@ -40,7 +40,7 @@ export class ApiServer {
   readonly url: string;
   readonly #program: Program;
   readonly #authority: string;
-  // On a connection that was used before, Deno repeats what was given up (denoland/deno#36786).
+  // No keep-alive: Deno 2.9.3 can send a request twice (findings/deno_http_sends_twice.sh).
   readonly #agent = new Agent({ keepAlive: false });
 
   private constructor(url: string, program: Program, authority: string) {

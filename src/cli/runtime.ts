@@ -14,10 +14,7 @@ export function runtimeName(): string {
   return `Node ${process.versions.node}`;
 }
 
-/**
- * A warning about the runtime, or undefined. Deno 2.9.4 to 2.9.6 abort natively when a gRPC client
- * that made many unary calls closes (denoland/deno#36788).
- */
+/** Returns a warning if the runtime is known to abort while serving gRPC. */
 export function runtimeWarning(name: string = runtimeName()): string | undefined {
   if (!/^Deno 2\.9\.[456]$/.test(name)) return undefined;
   return `${name} can abort without a message while it serves gRPC (denoland/deno#36788): ` +

@@ -50,8 +50,7 @@ export function nameInCluster(label: string, clusterId: string): string {
  */
 export function certificateHasName(bytes: string | Uint8Array, name: string): boolean {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
-  // Both checks are needed: one runtime takes the common name for a host's in spite of the option,
-  // and does not quote separators within the list.
+  // `checkHost` differs between runtimes, so both checks are required.
   const host = certificate.checkHost(name, { subject: "never", wildcards: false });
   if (host === undefined) return false;
   return dnsNames(certificate).includes(name);
@@ -84,7 +83,7 @@ function dnsNames({ subjectAltName = "" }: X509Certificate): string[] {
 export function certificateIsForHost(bytes: string | Uint8Array, host: string): boolean {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
-  // One runtime takes the common name where there is no other, in spite of the option.
+  // `checkHost` differs between runtimes, so both checks are required.
   return dnsNames(certificate).length > 0 &&
     certificate.checkHost(host, { subject: "never" }) !== undefined;
 }

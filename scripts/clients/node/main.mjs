@@ -20,7 +20,7 @@ const client = new Etcd3({
   hosts,
   auth: user && { username: user, password: user, callOptions },
   faultHandling: {
-    // With its circuit breakers it may never log in again: see findings/etcd3_login_waits_for_itself.sh.
+    // Circuit breakers are disabled to avoid a hang (findings/README.md).
     host: () => noop,
     // A watch that found no member waits up to 30 seconds else, each time.
     watchBackoff: new ExponentialBackoff({ maxDelay: 1_000 }),
@@ -157,7 +157,7 @@ function campaign(name) {
     const campaign = election.campaign(name);
     campaign.on("error", () => {});
     try {
-      // Once an answer was lost, it may wait for itself: see findings/etcd3_election_waits_for_itself.sh.
+      // The timeout guards against a hang (findings/README.md).
       await patiently(campaign.wait());
       const key = await campaign.getCampaignKey();
       await hold("election", `${name}-${number}`, key, "Create", "==", campaign.keyRevision);
