@@ -7,31 +7,21 @@
 
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { subset, task } from "./options.ts";
 import type { Comparison } from "./bench/measure.ts";
 import { PARTS } from "./bench/process.ts";
-import { findPrograms, runtimesOf } from "./bench_cluster/systems.ts";
-import { readCommandLine } from "./command_line.ts";
+import { findPrograms } from "./bench_cluster/systems.ts";
 import { markdownTable } from "./markdown_table.ts";
-import { runArguments } from "./package/runtimes.ts";
+import { runArguments, type Runtime, RUNTIME_NAMES } from "./package/runtimes.ts";
 import { runProcess } from "./sweeps/sweep.ts";
 
 const PROCESS = fileURLToPath(new URL("bench/process.ts", import.meta.url));
 const DEADLINE_MS = 300_000;
 
-const USAGE = `deno task bench [options]
-
-  --only NAMES      of ${Object.keys(PARTS)} (default: all)
-  --runtime NAMES   of deno,node,bun (default: all, those that npx reaches)
-`;
-
-const text = { type: "string" } as const;
-const config = { options: { only: text, runtime: text } } as const;
-const { parts, runtimes } = readCommandLine(USAGE, config, ({ values }) => {
-  const parts = values.only?.split(",") ?? Object.keys(PARTS);
-  const unknown = parts.find((part) => !Object.hasOwn(PARTS, part));
-  if (unknown !== undefined) throw new Error(`there is no part "${unknown}"`);
-  return { parts, runtimes: runtimesOf(values.runtime) };
-});
+const { only: parts, runtime: runtimes } = task("bench")
+  .option("--only <list>", "benchmarks to run", subset(Object.keys(PARTS)), Object.keys(PARTS))
+  .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
+  .parse().opts<{ only: string[]; runtime: Runtime["name"][] }>();
 
 /** A figure, and how many times the yardstick's it is. */
 function cell({ own, other }: Comparison): string {

@@ -12,7 +12,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { type BenchArguments, parseArguments, USAGE } from "./bench_cluster/arguments.ts";
+import { type BenchArguments, parseArguments } from "./bench_cluster/arguments.ts";
 import { benchmark, type SystemResult } from "./bench_cluster/benchmark.ts";
 import { chart } from "./bench_cluster/chart.ts";
 import { figuresOf, ratioTable, withFigures } from "./bench_cluster/figures.ts";
@@ -34,7 +34,6 @@ function describeRun({ directory, valueBytes, rounds, seconds }: BenchArguments)
 
 async function main(): Promise<void> {
   const options = parseArguments(process.argv.slice(2));
-  if (options === "help") return console.log(USAGE);
   const run = describeRun(options);
   console.error(run);
   const results: SystemResult[] = [];

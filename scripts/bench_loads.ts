@@ -7,54 +7,25 @@
 
 import { tmpdir } from "node:os";
 import process from "node:process";
-import { findSystems, runtimesOf } from "./bench_cluster/systems.ts";
+import { integer, list, subset, task } from "./options.ts";
+import { RUNTIME_NAMES } from "./package/runtimes.ts";
+import { findSystems } from "./bench_cluster/systems.ts";
 import { LOADS, type Rows } from "./bench_loads/loads.ts";
-import { integer, readCommandLine } from "./command_line.ts";
 import { markdownTable } from "./markdown_table.ts";
 
-const USAGE = `deno task bench:loads [options]
-
-  --only NAMES      of ${Object.keys(LOADS)} (default: all)
-  --runtime NAMES   of deno,node,bun (default: all, those that npx reaches)
-  --seconds N       how long rates are measured (default 5)
-  --rounds N        how often, the systems in turn; the table has medians (default 1)
-  --keys N          how many keys \`million\` writes (default 1000000)
-  --watchers LIST   how many there are (default 1,100,1000)
-  --no-etcd         measure FlareDB alone
-`;
-
-const text = { type: "string" } as const;
-const config = {
-  options: {
-    only: text,
-    runtime: text,
-    seconds: { ...text, default: "5" },
-    rounds: { ...text, default: "1" },
-    keys: { ...text, default: "1000000" },
-    watchers: { ...text, default: "1,100,1000" },
-    "no-etcd": { type: "boolean", default: false },
-  },
-} as const;
-const { names, systems, rounds, options } = readCommandLine(USAGE, config, ({ values }) => {
-  const names = values.only?.split(",") ?? Object.keys(LOADS);
-  const unknown = names.find((name) => !Object.hasOwn(LOADS, name));
-  if (unknown !== undefined) throw new Error(`there is no load "${unknown}"`);
-  return {
-    names,
-    systems: findSystems({
-      runtimes: runtimesOf(values.runtime),
-      runtimeFlags: [],
-      etcd: values["no-etcd"] ? "never" : "found",
-    }),
-    rounds: integer("rounds", values.rounds, 1, 99),
-    options: {
-      seconds: integer("seconds", values.seconds, 1, 600),
-      keys: integer("keys", values.keys, 1, 9_999_999),
-      watchers: values.watchers.split(",").map((one) => integer("watchers", one, 1, 10_000)),
-      directory: tmpdir(),
-    },
-  };
-});
+const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } = task(
+  "bench:loads",
+)
+  .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
+  .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
+  .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
+  .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
+  .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
+  .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
+  .option("--no-etcd", "do not measure etcd")
+  .parse().opts();
+const systems = findSystems({ runtimes, runtimeFlags: [], etcd: etcd ? "found" : "never" });
+const options = { seconds, keys, watchers, directory: tmpdir() };
 
 // So that the members end as well.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));

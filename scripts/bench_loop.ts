@@ -17,6 +17,7 @@
 import { spawnSync } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { integer, task } from "./options.ts";
 import { runProcess, straceMissing } from "./sweeps/sweep.ts";
 
 const SCRIPT = fileURLToPath(new URL("./bench_loop_process.ts", import.meta.url));
@@ -24,7 +25,9 @@ const RUNTIMES = [["deno", "run", "-A", "--no-check"], ["node"], ["bun"]];
 const SLOW_SYNC_MICROSECONDS = 20_000;
 const LOG_MIB = "256";
 
-const seconds = process.argv[2] ?? "10";
+const [seconds] = task("bench:loop")
+  .argument("[seconds]", "duration of each measurement", integer(1), 10)
+  .parse().processedArgs.map(String);
 
 async function run(name: string, command: readonly string[]): Promise<void> {
   const { code, lines, errors } = await runProcess(command, {}, 120_000 + 1000 * Number(seconds));

@@ -1,5 +1,5 @@
 /**
- * Builds the npm package: `deno task build:npm [FOLDER]` writes to `npm/`, or to another folder,
+ * Builds the npm package: `deno task build:npm [FOLDER]` writes to `npm/dist/`, or to FOLDER,
  * JavaScript with declarations and source maps in the layout of the sources, the documents, the
  * command `flaredb` as a bundle, and the manifest. With `--check`, the package is then packed, installed and
  * used as strangers would; see `package/check.ts`.
@@ -9,7 +9,7 @@
 
 import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import process from "node:process";
+import { task } from "./options.ts";
 import { PROJECT_ROOT, sourceFiles } from "./project_files.ts";
 import { bundleCommand, COMMAND_FOLDER } from "./package/bundle.ts";
 import { checkPackage } from "./package/check.ts";
@@ -49,9 +49,12 @@ export function buildPackage(folder: string): string[] {
 }
 
 if (import.meta.main) {
-  const args = process.argv.slice(2);
-  const folder = resolve(args.find((arg) => !arg.startsWith("--")) ?? join(PROJECT_ROOT, "npm"));
+  const command = task("build:npm")
+    .argument("[directory]", "output directory, emptied first", join(PROJECT_ROOT, "npm/dist"))
+    .option("--check", "pack and install the package, and test it on every runtime")
+    .parse();
+  const folder = resolve(command.processedArgs[0]);
   const files = buildPackage(folder);
   console.log(`${folder}: ${files.length} files`);
-  if (args.includes("--check")) await checkPackage(folder);
+  if (command.opts().check) await checkPackage(folder);
 }

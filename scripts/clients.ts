@@ -10,48 +10,30 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
+import { integer, subset, task } from "./options.ts";
 import { installGo, type Program, type ProgramName, PROGRAMS } from "./clients/programs.ts";
 import { playRound } from "./clients/round.ts";
 import { startEtcd, startFlaredb } from "./clients/targets.ts";
 import { disturb, ROOT, withUsers } from "./clients/users.ts";
-import { integer, readCommandLine } from "./command_line.ts";
 
 const CALM_MS = 30_000;
 
-const USAGE = `deno task clients [options]
-
-  --seconds N         how long there are faults, after ${CALM_MS / 1000} s of calm (default 60)
-  --round-seconds N   how long between two rests in which all is checked (default 60)
-  --only NAMES        of ${Object.keys(PROGRAMS)} (default: all)
-  --seed N            decides the faults (default: a new one)
-  --users             each is a user who may write its own keys alone, while other users change
-  --etcd              use them on etcd, to compare
-  --keep              keep the data, the logs and what the clients printed
-`;
-
 function readOptions() {
-  const value = { type: "string" } as const;
-  const options = {
-    seconds: { ...value, default: "60" },
-    "round-seconds": { ...value, default: "60" },
-    only: { ...value, default: Object.keys(PROGRAMS).join() },
-    seed: { ...value, default: `${Math.floor(Math.random() * 2 ** 32)}` },
-    users: { type: "boolean", default: false },
-    etcd: { type: "boolean", default: false },
-    keep: { type: "boolean", default: false },
-  } as const;
-  return readCommandLine(USAGE, { options }, ({ values }) => {
-    const names = values.only.split(",");
-    const unknown = names.find((name) => !Object.hasOwn(PROGRAMS, name));
-    if (unknown !== undefined) throw new Error(`there is no client "${unknown}"`);
-    return {
-      ...values,
-      names: names as ProgramName[],
-      seconds: integer("seconds", values.seconds, 0),
-      roundSeconds: integer("round-seconds", values["round-seconds"], 1),
-      seed: integer("seed", values.seed, 0),
-    };
-  });
+  const names = Object.keys(PROGRAMS);
+  return task("clients")
+    .option("--seconds <n>", `fault duration, after ${CALM_MS / 1000} s without`, integer(0), 60)
+    .option("--round-seconds <n>", "interval between consistency checks", integer(1), 60)
+    .option("--only <list>", "clients to run", subset(names), names)
+    .option(
+      "--seed <n>",
+      "seed, random by default",
+      integer(0),
+      Math.floor(Math.random() * 2 ** 32),
+    )
+    .option("--users", "restrict each client to its own keys while other users change", false)
+    .option("--etcd", "run against etcd for comparison", false)
+    .option("--keep", "keep data, logs and client output", false)
+    .parse().opts();
 }
 
 /** Installs the clients; one that cannot be is skipped, and says so. */
@@ -69,7 +51,7 @@ function install(names: readonly ProgramName[]): Map<string, Program> {
 }
 
 async function main(): Promise<void> {
-  const { names, seconds, roundSeconds, seed, users, etcd, keep } = readOptions();
+  const { only: names, seconds, roundSeconds, seed, users, etcd, keep } = readOptions();
   const programs = install(names);
   const folder = mkdtempSync(join(tmpdir(), "flaredb-clients-"));
   console.log(`seed ${seed}, data and logs in ${folder}`);

@@ -12,18 +12,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
+import { integer, task } from "./options.ts";
 import { type Plain, ReferenceClient, type Stream } from "../tests/etcd/reference_client.ts";
 import { withServer } from "../tests/etcd/support.ts";
-import { integer, readCommandLine } from "./command_line.ts";
 import { randomRequest } from "./compare_etcd/requests.ts";
 import { Users, WITNESS } from "./compare_etcd/users.ts";
-
-const USAGE = `deno task compare:etcd [options]
-
-  --etcd PATH     the program; default: etcd
-  --seed N        which requests are drawn; default: 1
-  --requests N    how many; default: 5000
-  --users         send them as users with different permissions`;
 
 /** Fields that say who answered, or when: `TTL` is the time that a lease still has. */
 const OWN = new Set(["clusterId", "memberId", "raftTerm", "TTL"]);
@@ -146,22 +139,12 @@ async function compare(
   return different;
 }
 
-const { etcd, seed, requests, users } = readCommandLine(
-  USAGE,
-  {
-    options: {
-      etcd: { type: "string", default: "etcd" },
-      seed: { type: "string", default: "1" },
-      requests: { type: "string", default: "5000" },
-      users: { type: "boolean", default: false },
-    },
-  },
-  ({ values }) => ({
-    ...values,
-    seed: integer("seed", values.seed, 0),
-    requests: integer("requests", values.requests, 1),
-  }),
-);
+const { etcd, seed, requests, users } = task("compare:etcd")
+  .option("--etcd <path>", "etcd executable", "etcd")
+  .option("--seed <n>", "seed for the requests", integer(0), 1)
+  .option("--requests <n>", "number of requests", integer(1), 5000)
+  .option("--users", "send requests as users with different permissions", false)
+  .parse().opts();
 const different = await withEtcd(
   etcd,
   (theirs) => withServer(({ address }) => compare([theirs, address], seed, requests, users)),

@@ -12,14 +12,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
+import { task } from "./options.ts";
 import { installGo } from "./clients/programs.ts";
 import { startEtcd, startFlaredb, type Target } from "./clients/targets.ts";
-import { readCommandLine } from "./command_line.ts";
 import { CALLS, type EtcdctlCall, FOUND } from "./compare_etcdctl/calls.ts";
-
-const USAGE = `deno task compare:etcdctl [options]
-
-  --all    print the outputs that are equal as well`;
 
 const DEADLINE_MS = 30_000;
 
@@ -121,9 +117,7 @@ async function compare(showAll: boolean): Promise<number> {
   }
 }
 
-const showAll = readCommandLine(
-  USAGE,
-  { options: { all: { type: "boolean", default: false } } },
-  ({ values }) => values.all,
-);
+const { all: showAll } = task("compare:etcdctl")
+  .option("--all", "also print matching outputs", false)
+  .parse().opts();
 process.exit(await compare(showAll) === 0 ? 0 : 1);

@@ -10,7 +10,7 @@
  */
 
 import process from "node:process";
-import { integer, readCommandLine } from "./command_line.ts";
+import { integer, task } from "./options.ts";
 import { MESSAGE_TYPES } from "./fuzz/forge.ts";
 import { World } from "./fuzz/world.ts";
 
@@ -67,29 +67,13 @@ function print({ count, refused, worlds, table }: FuzzReport, seconds: number): 
   );
 }
 
-const USAGE = `deno task fuzz [options]
-
-Sends random messages to groups of replicas.
-
-  --count N  how many messages (default 1000000)
-  --seed N   decides what they are (default 1)
-  --world N  how many each group gets (default 1000)
-`;
-
-const OPTIONS = {
-  options: {
-    count: { type: "string", default: "1000000" },
-    seed: { type: "string", default: "1" },
-    world: { type: "string", default: "1000" },
-  },
-} as const;
-
 function main(): void {
-  const { seed, count, world } = readCommandLine(USAGE, OPTIONS, ({ values }) => ({
-    seed: integer("seed", values.seed, 0),
-    count: integer("count", values.count, 1),
-    world: integer("world", values.world, 1),
-  }));
+  const { seed, count, world } = task("fuzz")
+    .description("Sends random messages to groups of replicas.")
+    .option("--count <n>", "number of messages", integer(1), 1_000_000)
+    .option("--seed <n>", "seed for the messages", integer(0), 1)
+    .option("--world <n>", "messages per group", integer(1), 1000)
+    .parse().opts();
   const start = performance.now();
   try {
     const report = fuzz(seed, count, world);

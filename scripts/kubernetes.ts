@@ -14,7 +14,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
-import { integer, readCommandLine } from "./command_line.ts";
+import { Option } from "commander";
+import { integer, task } from "./options.ts";
 import { ApiServer } from "./kubernetes/api_server.ts";
 import { makeCertificates } from "./kubernetes/certificates.ts";
 import { MEMBER_COUNT, Members, type Store } from "./kubernetes/members.ts";
@@ -35,31 +36,27 @@ const AWAY_MS = 3_000;
 
 const SYSTEMS = { deno: RUNTIMES.deno, node: RUNTIMES.node24, bun: RUNTIMES.bun };
 
-const USAGE = `deno task kubernetes [options]
-
-  --runtime NAME     what the members run on: deno, node or bun (default node)
-  --kills N          how often a member is killed: first the leader, then all in turn (default 3)
-  --apiserver PATH   kube-apiserver, 1.37 or later (default: the one in PATH)
-  --kubectl PATH     kubectl (default: the one in PATH)
-  --etcd PATH        run the members with this etcd, to compare
-  --keep             keep the data and the logs
-`;
-
 function readOptions() {
-  const value = { type: "string" } as const;
-  const options = {
-    runtime: { ...value, default: "node" },
-    kills: { ...value, default: `${MEMBER_COUNT}` },
-    apiserver: { ...value, default: "kube-apiserver" },
-    kubectl: { ...value, default: "kubectl" },
-    etcd: value,
-    keep: { type: "boolean", default: false },
-  } as const;
-  return readCommandLine(USAGE, { options }, ({ values }) => {
-    const runtime = SYSTEMS[values.runtime as keyof typeof SYSTEMS];
-    if (runtime === undefined) throw new Error(`--runtime must not be "${values.runtime}"`);
-    return { ...values, runtime, kills: integer("kills", values.kills, 0) };
-  });
+  const values = task("kubernetes")
+    .addOption(
+      new Option("--runtime <name>", "member runtime").choices(Object.keys(SYSTEMS)).default(
+        "node",
+      ),
+    )
+    .option("--kills <n>", "member kills: the leader, then each in turn", integer(0), MEMBER_COUNT)
+    .option("--apiserver <path>", "kube-apiserver 1.37 or later", "kube-apiserver")
+    .option("--kubectl <path>", "kubectl executable", "kubectl")
+    .option("--etcd <path>", "run against this etcd for comparison")
+    .option("--keep", "keep data and logs", false)
+    .parse().opts<{
+    runtime: keyof typeof SYSTEMS;
+    kills: number;
+    apiserver: string;
+    kubectl: string;
+    etcd?: string;
+    keep: boolean;
+  }>();
+  return { ...values, runtime: SYSTEMS[values.runtime] };
 }
 
 type Options = ReturnType<typeof readOptions>;

@@ -10,19 +10,13 @@
 
 import { tmpdir } from "node:os";
 import process from "node:process";
+import { Option } from "commander";
+import { integer, subset, task } from "./options.ts";
 import { Cluster } from "./bench_cluster/cluster.ts";
-import { findSystems, runtimesOf } from "./bench_cluster/systems.ts";
-import { integer, readCommandLine } from "./command_line.ts";
+import { RUNTIME_NAMES } from "./package/runtimes.ts";
+import { findSystems } from "./bench_cluster/systems.ts";
 import { NOISES, startNoise } from "./noisy_clients/noise.ts";
 import { fill, type Observation, observe } from "./noisy_clients/observe.ts";
-
-const USAGE = `deno task noisy:clients [options]
-
-  --seconds N     how long (default 300)
-  --runtime NAME  what the members run on: deno, node or bun (default node)
-  --keys N        keys of 2 KiB that are stored before (default 8000)
-  --only NAMES    some of: ${Object.keys(NOISES).join(",")} (default: all); none for none
-`;
 
 function describe({ second, puts, failed, p50, p99, longest, term, memoryMib }: Observation) {
   return `${String(second).padStart(4)} s: ${puts} puts, ${failed} failed, ` +
@@ -31,20 +25,17 @@ function describe({ second, puts, failed, p50, p99, longest, term, memoryMib }: 
 }
 
 async function main(): Promise<void> {
-  const value = { type: "string" } as const;
-  const options = {
-    seconds: { ...value, default: "300" },
-    runtime: { ...value, default: "node" },
-    keys: { ...value, default: "8000" },
-    only: { ...value, default: Object.keys(NOISES).join() },
-  };
-  const { seconds, runtimes, keys, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
-    seconds: integer("seconds", values.seconds, 1),
-    runtimes: runtimesOf(values.runtime),
-    keys: integer("keys", values.keys, 1),
-    only: values.only === "none" ? [] : values.only.split(","),
-  }));
-  const [system] = findSystems({ runtimes, runtimeFlags: [], etcd: "never" });
+  const names = Object.keys(NOISES);
+  const parseNames = (text: string) => text === "none" ? [] : subset(names)(text);
+  const { seconds, runtime, keys, only } = task("noisy:clients")
+    .option("--seconds <n>", "duration", integer(1), 300)
+    .addOption(
+      new Option("--runtime <name>", "member runtime").choices(RUNTIME_NAMES).default("node"),
+    )
+    .option("--keys <n>", "preloaded keys of 2 KiB", integer(1), 8000)
+    .option("--only <list>", "noisy clients to run, or `none`", parseNames, names)
+    .parse().opts();
+  const [system] = findSystems({ runtimes: [runtime], runtimeFlags: [], etcd: "never" });
   if (system === undefined) throw new Error("there is no runtime to measure");
   const cluster = await Cluster.start(system, tmpdir());
   console.log(`${system.name}: ${keys} keys; ${only.join(", ") || "no noise"}`);

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
+import { task } from "./options.ts";
 import { PROJECT_ROOT, readSource } from "./project_files.ts";
 
 const FIGURE_FILE = join(PROJECT_ROOT, "scripts/size.json");
@@ -65,15 +66,16 @@ export function measureCore(): { size: BundleSize; line: string; problem: string
   return { size, line, problem };
 }
 
-function main(args: readonly string[]): void {
+function main(): void {
+  const { update } = task("size").option("--update", "record the current size").parse().opts();
   const { size, line, problem } = measureCore();
   console.log(line);
   if (problem !== undefined) {
     console.error(problem);
     process.exitCode = 1;
-  } else if (args.includes("--update")) {
+  } else if (update) {
     writeFileSync(FIGURE_FILE, JSON.stringify(size, null, 2) + "\n");
   }
 }
 
-if (import.meta.main) main(process.argv.slice(2));
+if (import.meta.main) main();

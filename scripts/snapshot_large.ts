@@ -8,43 +8,20 @@
  */
 
 import process from "node:process";
-import { integer, readCommandLine } from "./command_line.ts";
+import { integer, task } from "./options.ts";
 import { exceededBounds } from "./snapshot_large/bounds.ts";
 import { runLargeSnapshot } from "./snapshot_large/run.ts";
 
-const USAGE = `deno task snapshot:large [options]
-
-  --mib N          how large the snapshot is (default 1024)
-  --value-bytes N  how large the values in it are (default 16384)
-  --cuts N         how often the connection is cut (default 3)
-  --writers N      how many clients write meanwhile (default 8)
-  --before-ms N    how long they write before, and in each load of the control (default 5000)
-  --loads N        at most so many loads of the control, until memory grows no more (default 6)
-  --json           print the report in one line, and nothing else; no bound is checked but that the
-                   follower has the same
-`;
-
-const OPTIONS = {
-  options: {
-    mib: { type: "string", default: "1024" },
-    "value-bytes": { type: "string", default: "16384" },
-    cuts: { type: "string", default: "3" },
-    writers: { type: "string", default: "8" },
-    "before-ms": { type: "string", default: "5000" },
-    loads: { type: "string", default: "6" },
-    json: { type: "boolean", default: false },
-  },
-} as const;
-
-const { json, ...options } = readCommandLine(USAGE, OPTIONS, ({ values }) => ({
-  json: values.json,
-  bytes: integer("mib", values.mib, 1, 1024 * 1024) * 1024 * 1024,
-  valueBytes: integer("value-bytes", values["value-bytes"], 1, 1024 * 1024),
-  cuts: integer("cuts", values.cuts, 0, 1000),
-  writers: integer("writers", values.writers, 0, 1000),
-  beforeMs: integer("before-ms", values["before-ms"], 1),
-  loads: integer("loads", values.loads, 1),
-}));
+const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("snapshot:large")
+  .option("--mib <n>", "snapshot size", integer(1, 1024 * 1024), 1024)
+  .option("--value-bytes <n>", "value size", integer(1, 1024 * 1024), 16384)
+  .option("--cuts <n>", "dropped connections", integer(0, 1000), 3)
+  .option("--writers <n>", "concurrent writers", integer(0, 1000), 8)
+  .option("--before-ms <n>", "duration of the initial load and each control load", integer(1), 5000)
+  .option("--loads <n>", "maximum control loads until memory is stable", integer(1), 6)
+  .option("--json", "print only a one-line report; check the follower's data but no bounds")
+  .parse().opts();
+const options = { bytes: mib * 1024 * 1024, valueBytes, cuts, writers, beforeMs, loads };
 const report = await runLargeSnapshot({ ...options, log: (text) => console.error(text) });
 console.log(JSON.stringify(report, undefined, json ? undefined : 2));
 if (!json) {

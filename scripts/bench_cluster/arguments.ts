@@ -5,10 +5,11 @@
  */
 
 import { tmpdir } from "node:os";
-import { parseArgs } from "node:util";
-import { integer } from "../command_line.ts";
+import { type Command, Option } from "commander";
+import { integer, list, subset, task } from "../options.ts";
 import type { BenchmarkOptions } from "./benchmark.ts";
-import { runtimesOf, type SystemChoice } from "./systems.ts";
+import { RUNTIME_NAMES } from "../package/runtimes.ts";
+import type { SystemChoice } from "./systems.ts";
 import { VALUE_BYTES_MIN } from "./workload.ts";
 
 /** What the benchmark was asked for. */
@@ -19,84 +20,49 @@ export interface BenchArguments extends BenchmarkOptions, SystemChoice {
   readonly output: "tables" | "json" | "docs";
 }
 
-/** Shown for `--help`, and with what is wrong. */
-export const USAGE = `Usage: deno task bench:cluster [options]
-
-Measures clusters of three processes on loopback: puts, then linearizable gets. All systems take
-turns; the tables show medians of the rounds, and the last one how they stand to etcd.
-
-  --runtime=LIST       deno, node, bun; default: all three, those that npx reaches
-  --operations=LIST    put, get, mix (nine gets to a put); default: put,get
-  --clients=LIST       numbers of clients; default: 1,64,256
-  --go-clients=LIST    numbers of clients that use etcd's clientv3, in Go; default: none
-  --rounds=N           how often each system is measured; default: 3
-  --seconds=N          how long each load is measured; default: 4
-  --warmup-seconds=N   how long puts, and then gets, load a new cluster first; default: 20
-  --value-bytes=N      the size of a value; default: 256
-  --target=WHOM        all: connections are spread over the members; leader; default: all
-  --connections=N      connections to each member, at most one a client; default: 2
-  --directory=DIR      where the members keep their data; default: the system's temporary folder
-  --etcd, --no-etcd    measure etcd as well, or not; default: when it is found
-  --runtime-flags=LIST flags for the members' runtime, separated by spaces
-  --json               print all that was measured, as JSON
-  --docs               write the last table into docs/performance.md, and the picture beside it
-`;
-
 const OPERATIONS = ["put", "get", "mix"] as const;
 
-/** Reads the command line; "help" when that was asked for. @throws Error when it does not fit. */
-export function parseArguments(args: readonly string[]): BenchArguments | "help" {
-  const text = { type: "string" } as const;
-  const flag = { type: "boolean" } as const;
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      runtime: text,
-      operations: text,
-      clients: text,
-      "go-clients": text,
-      rounds: text,
-      seconds: text,
-      "warmup-seconds": text,
-      "value-bytes": text,
-      target: text,
-      connections: text,
-      directory: text,
-      "runtime-flags": text,
-      etcd: flag,
-      "no-etcd": flag,
-      json: flag,
-      docs: flag,
-      help: flag,
-    },
-  });
-  if (values.help) return "help";
+/** Parses the command line. `command` determines how usage errors are reported. */
+export function parseArguments(
+  args: readonly string[],
+  command: Command = task("bench:cluster"),
+): BenchArguments {
+  const counts = list(integer(1, 4096));
+  const values = command
+    .description("Measures three-process clusters on loopback and compares the medians with etcd.")
+    .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
+    .option("--operations <list>", "put, get, mix (90% gets)", subset(OPERATIONS), ["put", "get"])
+    .option("--clients <list>", "client counts", counts, [1, 64, 256])
+    .option("--go-clients <list>", "client counts for etcd's Go client", counts, [])
+    .option("--rounds <n>", "measurements per system", integer(1, 100), 3)
+    .option("--seconds <n>", "duration of each load", integer(1, 3600), 4)
+    .option("--warmup-seconds <n>", "warm-up for puts, then for gets", integer(0, 3600), 20)
+    .option("--value-bytes <n>", "value size", integer(VALUE_BYTES_MIN, 1 << 20), 256)
+    .addOption(
+      new Option("--target <members>", "members to call").choices(["all", "leader"]).default("all"),
+    )
+    .option("--connections <n>", "connections per member, at most 1 per client", integer(1, 256), 2)
+    .option("--directory <dir>", "parent of the data directories", tmpdir())
+    .option("--etcd", "require etcd (default: measure it if installed)")
+    .option("--no-etcd", "do not measure etcd")
+    .option("--runtime-flags <flags>", "space-separated flags for the members' runtime", "")
+    .option("--json", "print all measurements as JSON")
+    .option("--docs", "update docs/performance.md and its chart")
+    .parse(args, { from: "user" }).opts();
   return {
-    runtimes: runtimesOf(values.runtime),
-    operations: (values.operations ?? "put,get").split(",").map((one) =>
-      choice("operations", one, OPERATIONS)
-    ),
-    clients: numbers("clients", values.clients ?? "1,64,256"),
-    goClients: numbers("go-clients", values["go-clients"] ?? ""),
-    rounds: integer("rounds", values.rounds ?? "3", 1, 100),
-    seconds: integer("seconds", values.seconds ?? "4", 1, 3600),
-    warmupSeconds: integer("warmup-seconds", values["warmup-seconds"] ?? "20", 0, 3600),
-    valueBytes: integer("value-bytes", values["value-bytes"] ?? "256", VALUE_BYTES_MIN, 1 << 20),
-    target: choice("target", values.target ?? "all", ["all", "leader"]),
-    connectionsPerMember: integer("connections", values.connections ?? "2", 1, 256),
-    directory: values.directory ?? tmpdir(),
-    etcd: values["no-etcd"] ? "never" : values.etcd ? "required" : "found",
-    runtimeFlags: (values["runtime-flags"] ?? "").split(" ").filter((one) => one !== ""),
+    runtimes: values.runtime,
+    operations: values.operations,
+    clients: values.clients,
+    goClients: values.goClients,
+    rounds: values.rounds,
+    seconds: values.seconds,
+    warmupSeconds: values.warmupSeconds,
+    valueBytes: values.valueBytes,
+    target: values.target,
+    directory: values.directory,
+    connectionsPerMember: values.connections,
+    etcd: values.etcd === undefined ? "found" : values.etcd ? "required" : "never",
+    runtimeFlags: values.runtimeFlags.split(" ").filter(Boolean),
     output: values.json ? "json" : values.docs ? "docs" : "tables",
   };
-}
-
-function numbers(name: string, list: string): number[] {
-  return list.split(",").filter((one) => one !== "").map((one) => integer(name, one, 1, 4096));
-}
-
-function choice<T extends string>(name: string, value: string, all: readonly T[]): T {
-  const found = all.find((one) => one === value);
-  if (found === undefined) throw new Error(`--${name} must be of ${all}: it is "${value}"`);
-  return found;
 }

@@ -31,14 +31,6 @@ export interface SystemChoice {
   readonly etcd: "found" | "required" | "never";
 }
 
-/** The runtimes that an option names; all without it. @throws Error when there is no such runtime. */
-export function runtimesOf(names = Object.keys(RUNTIME_VERSIONS).join()): Runtime["name"][] {
-  return names.split(",").map((name) => {
-    if (Object.hasOwn(RUNTIME_VERSIONS, name)) return name as Runtime["name"];
-    throw new Error(`--runtime must be of ${Object.keys(RUNTIME_VERSIONS)}: it is "${name}"`);
-  });
-}
-
 /** The programs of runtimes that are there; says which are not. */
 export function findPrograms(names: readonly Runtime["name"][]): RuntimeProgram[] {
   return names.flatMap((name) => {

@@ -6,11 +6,10 @@
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { CommanderError, Option } from "commander";
+import { task } from "../options.ts";
 import { STORAGE_KINDS, type StorageKind } from "./disks.ts";
 import { type BlockFailure, type FileResult, rewriteFile, runFile } from "./runner.ts";
-
-const USAGE = "usage: deno task conformance FOLDER|FILE… [--storage=memory|sqlite] [--rewrite]";
 
 /** What lies beside traces in a folder and is none. */
 const OTHER_FILES = /(^\.|\.(md|ts)$)/;
@@ -31,35 +30,30 @@ export type Print = (line: string) => void;
  */
 export async function main(parameters: readonly string[], print: Print): Promise<number> {
   try {
-    const request = readRequest(parameters);
+    const request = readRequest(parameters, print);
     const files = await findTraces(request.paths);
     if (files.length === 0) throw new Error(`no trace found in ${request.paths.join(", ")}`);
     return request.rewrite
       ? await rewriteAll(files, request.storage, print)
       : await runAll(files, request.storage, print);
   } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode;
     print(error instanceof Error ? error.message : String(error));
     return 1;
   }
 }
 
-function readRequest(parameters: readonly string[]): Request {
-  const { values, positionals } = parseArgs({
-    args: [...parameters],
-    allowPositionals: true,
-    options: {
-      storage: { type: "string", default: "memory" },
-      rewrite: { type: "boolean", default: false },
-    },
-  });
-  const storage = STORAGE_KINDS.find((kind) => kind === values.storage);
-  if (storage === undefined) {
-    throw new Error(
-      `--storage must be one of ${STORAGE_KINDS.join(", ")}: found ${values.storage}`,
-    );
-  }
-  if (positionals.length === 0) throw new Error(USAGE);
-  return { paths: positionals, storage, rewrite: values.rewrite };
+function readRequest(parameters: readonly string[], print: Print): Request {
+  const write = (text: string) => print(text.trimEnd());
+  const command = task("conformance")
+    .exitOverride().configureOutput({ writeOut: write, writeErr: write })
+    .argument("<paths...>", "trace files or directories")
+    .addOption(
+      new Option("--storage <kind>", "log storage").choices(STORAGE_KINDS).default("memory"),
+    )
+    .option("--rewrite", "replace the expected output with the actual output", false)
+    .parse(parameters, { from: "user" });
+  return { ...command.opts<Omit<Request, "paths">>(), paths: command.args };
 }
 
 /**
@@ -119,6 +113,7 @@ async function rewriteAll(files: readonly string[], storage: StorageKind, print:
       if (changed > 0) print(`${file}: ${changed} blocks rewritten`);
     } catch (error) {
       failed++;
+      if (error instanceof CommanderError) return error.exitCode;
       print(error instanceof Error ? error.message : String(error));
     }
   }

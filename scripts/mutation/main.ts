@@ -6,16 +6,12 @@
  */
 
 import process from "node:process";
-import { readCommandLine } from "../command_line.ts";
+import { task } from "../options.ts";
 import { ELECTION_RULES } from "./election_rules.ts";
 import { MEMBERSHIP_RULES } from "./membership_rules.ts";
 import { REPLICATION_RULES } from "./replication_rules.ts";
 import type { Rule } from "./rule.ts";
 import { checkRules, Workspace } from "./workspace.ts";
-
-const USAGE = `deno task mutation [PART]…
-
-  PART    try the rules with this text in their name or file; default: all rules`;
 
 /** Copies that are tried at the same time. */
 const WORKERS = 2;
@@ -36,18 +32,6 @@ async function work(workspace: Workspace, waiting: Rule[], survivors: Rule[]): P
   }
 }
 
-/** The rules that match one of these texts; all without any. @throws Error when none does */
-function choose(parts: readonly string[]): readonly Rule[] {
-  if (parts.length === 0) return RULES;
-  const chosen = RULES.filter(({ name, file }) =>
-    parts.some((part) => name.includes(part) || file.includes(part))
-  );
-  if (chosen.length === 0) {
-    throw new Error(`no rule has "${parts.join('" or "')}" in its name or file`);
-  }
-  return chosen;
-}
-
 async function main(chosen: readonly Rule[]): Promise<void> {
   checkRules(RULES, "src/raft");
   const waiting = [...chosen];
@@ -66,7 +50,13 @@ async function main(chosen: readonly Rule[]): Promise<void> {
 }
 
 if (import.meta.main) {
-  await main(
-    readCommandLine(USAGE, { allowPositionals: true }, ({ positionals }) => choose(positionals)),
+  const command = task("mutation")
+    .argument("[filters...]", "substrings of rule names or files (default: all rules)")
+    .parse();
+  const filters = command.args;
+  const chosen = RULES.filter(({ name, file }) =>
+    filters.length === 0 || filters.some((text) => name.includes(text) || file.includes(text))
   );
+  if (chosen.length === 0) command.error(`error: no rule matches "${filters.join('" or "')}"`);
+  await main(chosen);
 }

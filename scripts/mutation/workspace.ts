@@ -28,6 +28,8 @@ const COPIED = [
   "src/storage",
   "proto",
   "scripts/conformance",
+  "scripts/options.ts",
+  "tests/tiers.ts",
   "tests/raft",
   "tests/interaction",
   "package.json",

@@ -22,9 +22,12 @@ export const RUNTIMES = {
   node22: { name: "node", version: "22.18.0" },
   node24: { name: "node", version: "24" },
   node26: { name: "node", version: "26" },
-  bun: { name: "bun", version: "1.4.5" },
+  bun: { name: "bun", version: "1.5.0" },
   deno: { name: "deno", version: "2.9.3" },
 } as const satisfies Record<string, Runtime>;
+
+/** Names of the supported runtimes. */
+export const RUNTIME_NAMES: Runtime["name"][] = ["deno", "node", "bun"];
 
 /** How long npm may take to fetch a runtime it does not have yet. */
 const FETCH_DEADLINE_MS = 120_000;

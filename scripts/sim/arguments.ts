@@ -4,45 +4,14 @@
  * @module
  */
 
-import { parseArgs } from "node:util";
-import { type FaultOptions, RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod.ts";
-import { integer } from "../command_line.ts";
+import { type Command, Option, type OptionValues } from "commander";
+import { integer, list, task } from "../options.ts";
+import { RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod.ts";
 import { STORE_EVENTS } from "./store/store_world.ts";
 import { parseWorld } from "./world_settings.ts";
 
-/** The text of `--help`. */
-export const HELP = `deno task sim [options]
-
-A sweep:
-  --seeds COUNT       how many seeds (default 1000)
-  --from SEED         the first one (default 0)
-  --jobs COUNT        worker processes (default: one a core)
-  --stop-after COUNT  end after so many failing seeds (default 10)
-  --json FILE         write the summary as JSON, too
-  --merge FILE,…      print the sum of such summaries, and run nothing
-  SIGINT and SIGTERM end a sweep early, with its summary. The exit code is 0 when all seeds ran, no
-  property was violated, at most one check of linearizability or 0.2 % of them were given up, and, of
-  5,000 seeds or more, every rare event was reached; otherwise 1.
-
-One run:
-  --seed SEED         run this seed only
-  --verbose           print a readable trace
-  --shrink            drop faults and steps while it still fails
-  --history FILE      write what clients saw as JSON; of a second region to FILE.2
-
-The key-value store of production, with its watches, leases and compaction:
-  --store             in a sweep, or with --seed; its worlds have no settings but --only
-
-The world (default: decided by the seed):
-  --nodes N  --regions N  --steps N  --clients N
-  --only A,B,…        only the faults with these numbers
-  --loss N  --duplicates N   per mille of packets
-  --world NAME=VALUE  any other setting of the world, as JSON; may be repeated
-`;
-
 /** A parsed command line. */
 export interface SimArguments {
-  readonly help: boolean;
   readonly seed: number | undefined;
   readonly from: number;
   readonly seeds: number;
@@ -59,119 +28,87 @@ export interface SimArguments {
   readonly options: Partial<SimulationOptions>;
 }
 
-const OPTIONS = {
-  help: { type: "boolean" },
-  seed: { type: "string" },
-  seeds: { type: "string" },
-  from: { type: "string" },
-  jobs: { type: "string" },
-  "stop-after": { type: "string" },
-  json: { type: "string" },
-  merge: { type: "string" },
-  verbose: { type: "boolean" },
-  shrink: { type: "boolean" },
-  history: { type: "string" },
-  store: { type: "boolean" },
-  nodes: { type: "string" },
-  regions: { type: "string" },
-  steps: { type: "string" },
-  clients: { type: "string" },
-  only: { type: "string" },
-  loss: { type: "string" },
-  duplicates: { type: "string" },
-  world: { type: "string", multiple: true },
-} as const;
+const SIZES = ["nodes", "regions", "steps", "clients"] as const;
+const SWEEP_ONLY = ["seeds", "from", "jobs", "stopAfter", "json"];
+const SINGLE_RUN_ONLY = ["verbose", "shrink", "history"];
+const WORLD = [...SIZES, "loss", "duplicates", "world"];
 
-const SIZES = [
-  ["nodes", 1, 7],
-  ["regions", 1, 2],
-  ["steps", 1, Number.MAX_SAFE_INTEGER],
-  ["clients", 0, 64],
-] as const;
-
-type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>["values"];
-type Name = keyof typeof OPTIONS;
-
-const OF_SWEEPS: readonly Name[] = ["seeds", "from", "jobs", "stop-after", "json"];
-const NOT_OF_STORES: readonly Name[] = [
-  "json",
-  "shrink",
-  "history",
-  "nodes",
-  "regions",
-  "steps",
-  "clients",
-  "loss",
-  "duplicates",
-  "world",
-];
-const OF_ONE_RUN: readonly Name[] = ["verbose", "shrink", "history"];
-
-/** Parses the command line. @throws Error naming the option that is wrong. */
-export function parseSimArguments(args: readonly string[]): SimArguments {
-  const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  checkMode(values);
-  return {
-    help: values.help ?? false,
-    seed: number(values, "seed", 0),
-    from: number(values, "from", 0) ?? 0,
-    seeds: number(values, "seeds", 1) ?? 1000,
-    jobs: number(values, "jobs", 1, 256),
-    stopAfter: number(values, "stop-after", 1) ?? 10,
-    json: values.json,
-    merge: values.merge?.split(","),
-    verbose: values.verbose ?? false,
-    shrink: values.shrink ?? false,
-    history: values.history,
-    store: values.store ?? false,
-    options: optionsOfRuns(values),
-  };
+function simCommand(): Command {
+  return task("sim")
+    .description(
+      "Simulates clusters under faults. A sweep exits with 0 if all seeds ran, no property was " +
+        "violated, at most one linearizability check (or 0.2%) was undecided and, with 5,000 " +
+        "seeds or more, every rare event occurred. SIGINT or SIGTERM ends it with a summary.",
+    )
+    .addOption(
+      new Option("--store", "simulate the key-value store with watches, leases and compaction")
+        .default(false).conflicts(["json", "shrink", "history", ...WORLD]),
+    )
+    .optionsGroup("Sweep:")
+    .option("--seeds <n>", "number of seeds", integer(1), 1000)
+    .option("--from <seed>", "first seed", integer(0), 0)
+    .option("--jobs <n>", "worker processes (default: one per core)", integer(1, 256))
+    .option("--stop-after <n>", "stop after this many failing seeds", integer(1), 10)
+    .option("--json <file>", "also write the summary as JSON")
+    .addOption(
+      new Option("--merge <files>", "merge comma-separated JSON summaries instead of running")
+        .conflicts([...SWEEP_ONLY, ...SINGLE_RUN_ONLY, ...WORLD, "seed", "store", "only"]),
+    )
+    .optionsGroup("Single run:")
+    .addOption(
+      new Option("--seed <seed>", "run only this seed").argParser(integer(0)).conflicts(SWEEP_ONLY),
+    )
+    .option("--verbose", "print a readable trace", false)
+    .option("--shrink", "minimize the faults and steps of a failing run", false)
+    .option("--history <file>", "write the client history as JSON (second region: <file>.2)")
+    .optionsGroup("World (default: derived from the seed):")
+    .option("--nodes <n>", "number of nodes", integer(1, 7))
+    .option("--regions <n>", "number of regions", integer(1, 2))
+    .option("--steps <n>", "number of steps", integer(1))
+    .option("--clients <n>", "number of clients", integer(0, 64))
+    .option("--only <list>", "inject only the faults with these numbers", list(integer(0)))
+    .option("--loss <n>", "lost packets per thousand", integer(0, 1000))
+    .option("--duplicates <n>", "duplicated packets per thousand", integer(0, 1000))
+    .option("--world <name=json...>", "any other setting");
 }
 
-/** An option that would be ignored is refused. */
-function checkMode(values: Values): void {
-  const isGiven = (name: Name): boolean => values[name] !== undefined;
-  const ignored = isGiven("merge")
-    ? Object.keys(OPTIONS).filter((name) => name !== "merge" && name !== "help")
-    : isGiven("seed")
-    ? OF_SWEEPS
-    : OF_ONE_RUN;
-  const withStore = values.store ? NOT_OF_STORES.find(isGiven) : undefined;
-  if (withStore !== undefined) throw new Error(`--${withStore} means nothing with --store`);
-  const found = (ignored as readonly Name[]).find(isGiven);
-  if (found === undefined) return;
-  const why = isGiven("merge")
-    ? "with --merge"
-    : isGiven("seed")
-    ? "with --seed"
-    : "without --seed";
-  throw new Error(`--${found} means nothing ${why}`);
-}
-
-function number(values: Values, name: Name, least: number, most?: number): number | undefined {
-  const text = values[name] as string | undefined;
-  return text === undefined ? undefined : integer(name, text, least, most);
-}
-
-function optionsOfRuns(values: Values): Partial<SimulationOptions> {
-  const faults: { -readonly [Name in keyof FaultOptions]: FaultOptions[Name] } = {};
-  const { only } = values;
-  if (only !== undefined) {
-    faults.only = only === "" ? [] : only.split(",").map((word) => integer("only", word, 0));
+/**
+ * Parses the command line.
+ *
+ * @throws CommanderError after printing the help or a usage error to `output`.
+ */
+export function parseSimArguments(
+  args: readonly string[],
+  output: Pick<Console, "log" | "error"> = console,
+): SimArguments {
+  const command = simCommand().exitOverride().configureOutput({
+    writeOut: (text) => output.log(text.trimEnd()),
+    writeErr: (text) => output.error(text.trimEnd()),
+  }).parse(args, { from: "user" });
+  const values = command.opts();
+  const ignored = SINGLE_RUN_ONLY.find((name) => command.getOptionValueSource(name) === "cli");
+  if (ignored && values.seed === undefined) command.error(`error: --${ignored} requires --seed`);
+  try {
+    return {
+      ...command.opts<SimArguments>(),
+      merge: values.merge?.split(","),
+      options: optionsOfRuns(values),
+    };
+  } catch (error) {
+    return command.error(`error: ${(error as Error).message}`);
   }
-  const loss = number(values, "loss", 0, 1000);
-  const duplicates = number(values, "duplicates", 0, 1000);
-  if (loss !== undefined) faults.lossPerMille = loss;
-  if (duplicates !== undefined) faults.duplicatePerMille = duplicates;
-  const options: { -readonly [Name in keyof SimulationOptions]?: SimulationOptions[Name] } = {
-    faults,
-  };
-  if (values.world !== undefined) options.environment = parseWorld(values.world);
-  for (const [name, least, most] of SIZES) {
-    const size = number(values, name, least, most);
-    if (size !== undefined) options[name] = size;
-  }
-  return options;
+}
+
+function optionsOfRuns(values: OptionValues): Partial<SimulationOptions> {
+  const { only, loss, duplicates, world, nodes, regions, steps, clients } = values;
+  const faults = omitUndefined({ only, lossPerMille: loss, duplicatePerMille: duplicates });
+  const environment = world && parseWorld(world);
+  return omitUndefined({ faults, environment, nodes, regions, steps, clients });
+}
+
+function omitUndefined<T extends object>(object: T): Partial<T> {
+  const entries = Object.entries(object).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as Partial<T>;
 }
 
 /** The events that a sweep must reach. */
@@ -189,7 +126,7 @@ export function runOfSeed(seed: number, options: Partial<SimulationOptions>): Si
 /** The command that repeats a run. */
 export function commandOf(options: SimulationOptions): string {
   const words = ["deno task sim", `--seed ${options.seed}`];
-  for (const [name] of SIZES) {
+  for (const name of SIZES) {
     if (options[name] !== undefined) words.push(`--${name} ${options[name]}`);
   }
   const { only, lossPerMille, duplicatePerMille } = options.faults ?? {};

@@ -5,7 +5,8 @@
  */
 
 import process from "node:process";
-import { eventsOf, HELP, parseSimArguments, runOfSeed, type SimArguments } from "./arguments.ts";
+import { CommanderError } from "commander";
+import { eventsOf, parseSimArguments, runOfSeed, type SimArguments } from "./arguments.ts";
 import { oneRun } from "./one_run.ts";
 import { failureLines, fullReport, missedEvents, progressLine, shortcomings } from "./report.ts";
 import type { Summary } from "./seeds.ts";
@@ -22,14 +23,10 @@ export type Output = Pick<Console, "log" | "error">;
 export async function main(args: readonly string[], output: Output = console): Promise<number> {
   let parsed: SimArguments;
   try {
-    parsed = parseSimArguments(args);
+    parsed = parseSimArguments(args, output);
   } catch (error) {
-    output.error(`${error instanceof Error ? error.message : error}\n\n${HELP}`);
-    return 2;
-  }
-  if (parsed.help) {
-    output.log(HELP);
-    return 0;
+    if (!(error instanceof CommanderError)) throw error;
+    return error.exitCode === 0 ? 0 : 2;
   }
   if (parsed.merge !== undefined) return merge(parsed.merge, output);
   if (parsed.seed !== undefined && parsed.store) {

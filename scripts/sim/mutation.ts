@@ -9,7 +9,7 @@
  */
 
 import process from "node:process";
-import { integer, readCommandLine } from "../command_line.ts";
+import { integer, task } from "../options.ts";
 import type { Rule } from "../mutation/rule.ts";
 import { checkRules } from "../mutation/workspace.ts";
 import { CORE_MUTANTS } from "./mutation/core_mutants.ts";
@@ -74,39 +74,20 @@ function failureOf({ file, name }: Rule, verdict: Verdict): string | undefined {
   }
 }
 
-const USAGE = `deno task sim:mutation [options] [PART …]
-
-Breaks one rule after another, those whose name or file contains a PART, and says how many seeds the
-simulator needs to notice each. Fails when it does not notice one, or when the sources do not run with
-one: its text has to be mended then.
-
-  --seeds N    how many it may need (default 4000)
-  --jobs N     rules at a time (default 2)
-  --minutes N  how long a seed may take, before a rule is given up (default 5)
-`;
-
-const OPTIONS = {
-  allowPositionals: true,
-  options: {
-    seeds: { type: "string", default: "4000" },
-    jobs: { type: "string", default: "2" },
-    minutes: { type: "string", default: "5" },
-  },
-} as const;
-
 async function main(): Promise<void> {
-  const { parts, limits, jobs } = readCommandLine(
-    USAGE,
-    OPTIONS,
-    ({ values, positionals }) => ({
-      parts: positionals,
-      limits: {
-        seedsMax: integer("seeds", values.seeds, 1),
-        silenceMsMax: integer("minutes", values.minutes, 1, 1440) * 60_000,
-      },
-      jobs: integer("jobs", values.jobs, 1, 256),
-    }),
-  );
+  const command = task("sim:mutation")
+    .description(
+      "Reports how many seeds the simulator needs to detect each mutant. " +
+        "Fails if a mutant survives or does not run.",
+    )
+    .argument("[filters...]", "substrings of rule names or files (default: all rules)")
+    .option("--seeds <n>", "maximum seeds per mutant", integer(1), 4000)
+    .option("--jobs <n>", "concurrent mutants", integer(1, 256), 2)
+    .option("--minutes <n>", "timeout per seed", integer(1, 1440), 5)
+    .parse();
+  const parts = command.args;
+  const { seeds, jobs, minutes } = command.opts();
+  const limits = { seedsMax: seeds, silenceMsMax: minutes * 60_000 };
   checkRules(MUTANTS, "src");
   const intact = await tryRule(undefined, { ...limits, seedsMax: INTACT_SEEDS });
   if (intact.kind !== "survived") throw new Error(`the intact sources fail: ${intact.message}`);

@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { integer, readCommandLine } from "../command_line.ts";
+import { integer, task } from "../options.ts";
 
 /** How often something happened, by what it was. */
 export type SweepReport = Record<string, number>;
@@ -92,15 +92,6 @@ export function straceMissing(): string | false {
   return status === 0 ? false : "strace is not allowed to trace here";
 }
 
-const OPTIONS = {
-  options: {
-    count: { type: "string" },
-    seed: { type: "string" },
-    jobs: { type: "string", default: "1" },
-    only: { type: "string", default: "" },
-  },
-} as const;
-
 /**
  * Runs `sweep` as a task: `--count N` and `--seed N`, and where it can do several things at a time, or a
  * part, `--jobs N` and `--only TEXT`; prints its report, ends with 1 when it fails.
@@ -110,19 +101,12 @@ export async function runAsTask(
   defaultCount: number,
   sweep: (count: number, seed: number, jobs: number, only: string) => Promise<SweepReport>,
 ): Promise<void> {
-  const usage = `deno task ${name.replace(" ", ":")} [options]
-
-  --count N    how much is tried (default: ${defaultCount === Infinity ? "all" : defaultCount})
-  --seed N     decides what happens when (default: a new one)
-  --jobs N     how much at a time, where that can be (default 1)
-  --only TEXT  a part, where there are parts (default: all)
-`;
-  const { count, seed, jobs, only } = readCommandLine(usage, OPTIONS, ({ values }) => ({
-    count: values.count === undefined ? defaultCount : integer("count", values.count, 1),
-    seed: integer("seed", values.seed ?? `${Date.now() % 1_000_000}`, 0),
-    jobs: integer("jobs", values.jobs, 1, 256),
-    only: values.only,
-  }));
+  const { count = defaultCount, seed, jobs, only } = task(name.replace(" ", ":"))
+    .option("--count <n>", `number of trials (default: ${defaultCount})`, integer(1))
+    .option("--seed <n>", "seed, random by default", integer(0), Date.now() % 1_000_000)
+    .option("--jobs <n>", "concurrent trials, where supported", integer(1, 256), 1)
+    .option("--only <text>", "run only the matching part, where supported", "")
+    .parse().opts();
   console.log(`${name}: count ${count}, seed ${seed}, ${process.execPath}`);
   const start = performance.now();
   try {

@@ -5,34 +5,12 @@
  */
 
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { integer } from "../command_line.ts";
+import { integer, task } from "../options.ts";
 import { torture, TortureFailure, type TortureOptions, type TortureReport } from "./run.ts";
-
-const HELP = `deno task torture [options]
-
-  --seconds N         how long there are faults (default 3600)
-  --round-seconds N   how long between two rests in which all is checked (default 60)
-  --seed N            decides faults and operations (default: a new one)
-  --clients N         clients at a time (default 10)
-  --keys N            keys in use at a time (default 6)
-  --folder DIR        where the run's folder is made, which is kept when it fails
-  --keep              keep it in any case
-`;
 
 /** Runs the command; returns its exit code. */
 export async function main(args: readonly string[]): Promise<number> {
-  let options: TortureOptions | undefined;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    console.error(`${error instanceof Error ? error.message : error}\n\n${HELP}`);
-    return 2;
-  }
-  if (options === undefined) {
-    console.log(HELP);
-    return 0;
-  }
+  const options = parseOptions(args);
   console.log(`seed ${options.seed}`);
   process.once("SIGINT", () => process.exit(130));
   process.once("SIGTERM", () => process.exit(143));
@@ -46,31 +24,24 @@ export async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-function parseOptions(args: readonly string[]): TortureOptions | undefined {
-  const value = { type: "string" } as const;
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      help: { type: "boolean" },
-      seconds: { ...value, default: "3600" },
-      "round-seconds": { ...value, default: "60" },
-      seed: value,
-      clients: { ...value, default: "10" },
-      keys: { ...value, default: "6" },
-      folder: value,
-      keep: { type: "boolean" },
-    },
-  });
-  if (values.help === true) return undefined;
+function parseOptions(args: readonly string[]): TortureOptions {
+  const command = task("torture")
+    .option("--seconds <n>", "fault duration", integer(1), 3600)
+    .option("--round-seconds <n>", "interval between consistency checks", integer(1), 60)
+    .option(
+      "--seed <n>",
+      "seed, random by default",
+      integer(0),
+      Math.floor(Math.random() * 2 ** 32),
+    )
+    .option("--clients <n>", "concurrent clients", integer(1), 10)
+    .option("--keys <n>", "keys in use at a time", integer(1), 6)
+    .option("--folder <dir>", "parent of the run's directory, which is kept on failure")
+    .option("--keep", "also keep the directory on success")
+    .parse(args, { from: "user" });
   const start = performance.now();
   return {
-    seconds: integer("seconds", values.seconds, 1),
-    roundSeconds: integer("round-seconds", values["round-seconds"], 1),
-    seed: integer("seed", values.seed ?? `${Math.floor(Math.random() * 2 ** 32)}`, 0),
-    clients: integer("clients", values.clients, 1),
-    keys: integer("keys", values.keys, 1),
-    folder: values.folder,
-    keep: values.keep,
+    ...command.opts<TortureOptions>(),
     log: (line) => console.log(`${((performance.now() - start) / 1000).toFixed(0)} s: ${line}`),
   };
 }

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
+import { Command } from "commander";
 import { parseArguments } from "../../scripts/bench_cluster/arguments.ts";
 import { benchmark, type Measurement } from "../../scripts/bench_cluster/benchmark.ts";
 import { flaredbSystem } from "../../scripts/bench_cluster/cluster.ts";
@@ -115,10 +116,11 @@ test("a percentile is the value that the share of calls does not exceed", () => 
 
 test("the command line is read, and refused when it does not fit", () => {
   const given = parseArguments(["--runtime=node", "--clients=3,4", "--value-bytes=99", "--json"]);
-  assert.ok(given !== "help");
   assert.deepEqual([given.runtimes, given.clients, given.valueBytes], [["node"], [3, 4], 99]);
   assert.deepEqual([given.output, given.etcd, given.target], ["json", "found", "all"]);
-  assert.equal(parseArguments(["--help"]), "help");
+  const silent = () =>
+    new Command().exitOverride().configureOutput({ writeOut() {}, writeErr() {} });
+  assert.throws(() => parseArguments(["--help"], silent()), { exitCode: 0 });
   for (
     const wrong of [
       "--runtime=perl",
@@ -129,6 +131,6 @@ test("the command line is read, and refused when it does not fit", () => {
       "--fast",
     ]
   ) {
-    assert.throws(() => parseArguments([wrong]), wrong);
+    assert.throws(() => parseArguments([wrong], silent()), { exitCode: 1 }, wrong);
   }
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { integer } from "../../scripts/command_line.ts";
+import { integer } from "../../scripts/options.ts";
 import { commandOf } from "../../scripts/sweeps/sweep.ts";
 
 function fuzz(...args: string[]) {
@@ -12,10 +12,10 @@ function fuzz(...args: string[]) {
 }
 
 test("an integer is taken within its bounds only", () => {
-  assert.equal(integer("count", "0", 0), 0);
-  assert.equal(integer("count", "9007199254740991", 1), Number.MAX_SAFE_INTEGER);
+  assert.equal(integer(0)("0"), 0);
+  assert.equal(integer(1)("9007199254740991"), Number.MAX_SAFE_INTEGER);
   for (const text of ["", "x", "-1", "1.5", "1e3", "0x10", "9007199254740992", "11"]) {
-    assert.throws(() => integer("count", text, 1, 10), { message: /^--count must be .* 1 to 10/ });
+    assert.throws(() => integer(1, 10)(text), { message: /must be .* 1 to 10/ });
   }
 });
 
@@ -24,9 +24,9 @@ test("a task says what is wrong with its command line, and how it is used", () =
     const { status, stdout, stderr } = fuzz(...args);
     assert.equal(status, 2, stderr);
     assert.equal(stdout, "");
-    assert.match(stderr, /^[^\n]*(count|rounds|more)[^\n]*\n\ndeno task fuzz \[options\]\n/);
+    assert.match(stderr, /^[^\n]*(count|rounds|more)[^]*\n\nUsage: deno task fuzz \[options\]\n/);
   }
   const { status, stdout } = fuzz("--help");
   assert.equal(status, 0);
-  assert.match(stdout, /^deno task fuzz \[options\]\n/);
+  assert.match(stdout, /^Usage: deno task fuzz \[options\]\n/);
 });

@@ -48,25 +48,25 @@ test("the command of a run repeats it", async () => {
 });
 
 const REFUSED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
-  [["--seed", "x"], /--seed must be an integer >= 0/],
-  [["--seeds", "0"], /--seeds must be an integer >= 1/],
-  [["--stop-after", "0"], /--stop-after must be an integer >= 1/],
-  [["--jobs", "0"], /--jobs must be an integer from 1 to 256/],
-  [["--seeds", ""], /--seeds must be an integer/],
-  [["--nodes", "8"], /--nodes must be an integer from 1 to 7/],
-  [["--steps", "0"], /--steps must be an integer >= 1/],
-  [["--loss", "1001"], /--loss must be an integer from 0 to 1000/],
-  [["--only", "x"], /--only must be an integer >= 0/],
-  [["--only", "1,,2"], /--only must be an integer >= 0/],
+  [["--seed", "x"], /--seed .* must be an integer >= 0/],
+  [["--seeds", "0"], /--seeds .* must be an integer >= 1/],
+  [["--stop-after", "0"], /--stop-after .* must be an integer >= 1/],
+  [["--jobs", "0"], /--jobs .* must be an integer from 1 to 256/],
+  [["--seeds", ""], /--seeds .* must be an integer/],
+  [["--nodes", "8"], /--nodes .* must be an integer from 1 to 7/],
+  [["--steps", "0"], /--steps .* must be an integer >= 1/],
+  [["--loss", "1001"], /--loss .* must be an integer from 0 to 1000/],
+  [["--only", "x"], /--only .* must be an integer >= 0/],
+  [["--only", "1,,2"], /--only .* must be an integer >= 0/],
   [["--world", "inOrder"], /--world must be NAME=VALUE/],
   [["--world", "nosuch=1"], /--world must name one of tickUs, .*: found nosuch/],
   [["--world", "inOrder=1"], /--world inOrder must be of type boolean/],
   [["--world", "inOrder=yes"], /--world inOrder must be JSON/],
   [["--world", "tickUs=-1"], /--world tickUs must be a number >= 0/],
   [["--world", "faultWeights=[1]"], /--world faultWeights must be an array of \d+/],
-  [["--shrink"], /--shrink means nothing without --seed/],
-  [["--seed", "1", "--seeds", "2"], /--seeds means nothing with --seed/],
-  [["--merge", "a.json", "--seeds", "2"], /--seeds means nothing with --merge/],
+  [["--shrink"], /--shrink requires --seed/],
+  [["--seed", "1", "--seeds", "2"], /--seed .* cannot be used with option '--seeds/],
+  [["--merge", "a.json", "--seeds", "2"], /--merge .* cannot be used with option '--seeds/],
 ];
 
 for (const [args, why] of REFUSED) {

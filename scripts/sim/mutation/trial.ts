@@ -26,7 +26,7 @@ import { PROJECT_ROOT } from "../../project_files.ts";
 import type { Summary } from "../seeds.ts";
 
 /** What a worker needs. */
-const COPIED = ["src", "scripts/sim", "scripts/command_line.ts", "package.json"];
+const COPIED = ["src", "scripts/sim", "scripts/options.ts", "package.json"];
 
 /** How far a trial goes. */
 export interface TrialLimits {
