@@ -6,8 +6,6 @@ import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { createInterface } from "node:readline";
-import { setTimeout } from "node:timers/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { KvStore, MEMBER, rangeRequest } from "../../src/kv/mod.ts";
@@ -39,32 +37,27 @@ test("a process that is killed while it restores leaves one state or the other, 
         fill(a, "a");
         fill(b, "b");
         put(b, "more", "b");
-        const named: string[] = [];
-        for (const [name, store] of [["a", a], ["b", b]] as const) {
-          const file = join(directory, `${name}.snapshot`);
-          writeFileSync(file, await snapshotOf(store));
-          named.push(`${file}@${store.lastApplied()}`);
-        }
+        const file = join(directory, "b.snapshot");
+        writeFileSync(file, await snapshotOf(b));
         const whole = [contentOf(a), contentOf(b)];
         const runs = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
-        for (let round = 0; round < 4; round++) {
-          const child = spawn(process.execPath, [...runs, PROGRAM, directory, ...named], {
-            stdio: ["ignore", "pipe", "inherit"],
-          });
-          const lines = createInterface({ input: child.stdout! })[Symbol.asyncIterator]();
-          for (let restored = 0; restored < 2; restored++) {
-            assert.notEqual((await lines.next()).done, true, "it restores");
-          }
-          await setTimeout(Math.random() * 40);
-          const exited = once(child, "exit");
-          child.kill("SIGKILL");
-          await exited;
+        const states: number[] = [];
+        for (let step = 0;; step++) {
+          const initial = KvStore.open({ directory });
+          await initial.restore(a.snapshot(), a.lastApplied());
+          initial.close();
+          const args = [...runs, PROGRAM, directory, file, `${b.lastApplied()}`, `${step}`];
+          const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
+          const [code, signal] = await once(child, "exit");
+          if (code === 0) break;
+          assert.equal(signal, "SIGKILL");
           const store = KvStore.open({ directory });
-          assert.ok(whole.includes(contentOf(store)), `round ${round}`);
+          states.push(whole.indexOf(contentOf(store)));
           put(store, "still", "writable");
           store.close();
-          assert.deepEqual(readdirSync(directory).sort(), ["a.snapshot", "b.snapshot", "kv.db"]);
+          assert.deepEqual(readdirSync(directory).sort(), ["b.snapshot", "kv.db"]);
         }
+        assert.match(states.join(""), /^0{4,}1+$/, "the old state, then the new one");
       })
     )
   ));
