@@ -20,8 +20,8 @@ const skip = missing.length > 0 ? `not installed: ${missing.join(", ")}` : false
 /** What the runners write at their end, each in its own way. */
 const GOOD = {
   deno: "a ... ok (1ms)\nb ... ok (2ms)\n\nok | 200 passed | 0 failed | 3 ignored (5m20s)",
-  node: "✔ a (1ms)\nℹ tests 33\nℹ pass 30\nℹ fail 0",
-  bun: "(pass) a [1.00ms]\n\n 4 pass\n 0 fail\nRan 4 tests across 2 files. [1.00s]",
+  node: "✔ a (1ms)\nℹ tests 33\nℹ pass 30\nℹ fail 0\nℹ skipped 20",
+  bun: "(pass) a [1.00ms]\n\n 4 pass\n 100 skip\n 0 fail\nRan 4 tests across 2 files. [1.00s]",
   checks: "ok: packed it\nok: publint finds nothing",
   node26: "✔ a (1ms)\nℹ tests 50000\nℹ pass 50000\nℹ fail 0",
   node22: "ok 1 - a\n# tests 33\n# pass 1000\n# fail 0",
@@ -46,7 +46,7 @@ function start(
   const run = (name: Runner) => `${scripts[name] ?? `cat <<'END'\n${GOOD[name]}\nEND`}\n;;`;
   const npx = [
     'case "$*" in',
-    `*deno*test) ${run("deno")}`,
+    `*test*--full) ${run("deno")}`,
     `*node@24*) ${run("node")}`,
     `*bun*) ${run("bun")}`,
     `*build:npm) ${run("checks")}`,
@@ -80,7 +80,7 @@ test(
     withSandbox(async (sandbox) => {
       const ci = start(sandbox, {}, SECONDS);
       assert.equal(await ci.exitCode(), 0, ci.transcript());
-      assert.equal(lastLine(ci), "51236 passed, 0 failed");
+      assert.equal(lastLine(ci), "51236 passed, 0 failed, 123 skipped");
     }),
 );
 
@@ -97,7 +97,7 @@ test(
       }, SECONDS);
       assert.equal(await ci.exitCode(), 1, ci.transcript());
       // 7 of Deno, 2 that Node came to, 50000, 1 check, 1000; 2 of Deno, Node's end, Bun's nothing, the check.
-      assert.equal(lastLine(ci), "51010 passed, 5 failed");
+      assert.equal(lastLine(ci), "51010 passed, 5 failed, 0 skipped");
     }),
 );
 
@@ -134,7 +134,7 @@ test(
         "  its reason",
         "# pass 1000",
         "# fail 1",
-        "51009 passed, 5 failed",
+        "51009 passed, 5 failed, 0 skipped",
       ]);
     }),
 );
@@ -150,7 +150,7 @@ test(
         ci.standardOutput,
         /^== package: skipped, it takes about 240 s and \d+ s are left$/m,
       );
-      assert.equal(lastLine(ci), "51234 passed, 0 failed");
+      assert.equal(lastLine(ci), "51234 passed, 0 failed, 124 skipped (suites: package)");
     }),
 );
 
@@ -166,6 +166,6 @@ test(
       await until("three tests of the second suite", () => ci.lines.includes("✖ c (1ms)"));
       ci.kill("SIGTERM");
       assert.equal(await ci.exitCode(), 1, ci.transcript());
-      assert.equal(lastLine(ci), "202 passed, 1 failed");
+      assert.equal(lastLine(ci), "202 passed, 1 failed, 3 skipped");
     }),
 );
