@@ -24,13 +24,8 @@ const STEPS = 120;
 /** Few pages are kept in memory, and everything is written at once. */
 const LIMITS = { cacheBytes: 1, commitRows: 1, checkpointRows: 1_000_000 };
 
-/**
- * Runs the sweep with `kinds` damages a page.
- *
- * @param framesForOne how many frames there are for each that is damaged; the seed decides which.
- * @throws when damage led to a wrong answer.
- */
-export function storeSweep(kinds: number, seed: number, framesForOne = 1): Promise<SweepReport> {
+/** Runs the sweep with `kinds` damages a page. @throws when damage led to a wrong answer. */
+export function storeSweep(kinds: number, seed: number): Promise<SweepReport> {
   return withDirectory((parent) => {
     const numbers = new Numbers(seed);
     const report: SweepReport = {};
@@ -38,7 +33,6 @@ export function storeSweep(kinds: number, seed: number, framesForOne = 1): Promi
       const image = join(parent, `image-${closed}`);
       const answers = makeImage(join(parent, `live-${closed}`), image, closed);
       for (const target of targetsOf(image, FILES)) {
-        if (target.file !== FILES[0] && !numbers.once(framesForOne)) continue;
         for (let kind = 0; kind < kinds; kind++) {
           const { content, damage } = damagedCopy(image, target, kind, numbers);
           const copy = join(parent, "copy");

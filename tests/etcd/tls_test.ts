@@ -104,6 +104,7 @@ test("an authority is trusted by itself, on both sides, though another one has s
   const ca = await signedBy(await newAuthority("root"), authority);
   await withServer(async ({ address }) => {
     await served(address, { ca, ...client });
+    await refused(address, { ca });
     await refused(address, {
       ca,
       ...await issue(await newAuthority(), ["client-alice.test.flaredb"]),

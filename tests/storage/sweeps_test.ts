@@ -65,13 +65,13 @@ test(
 );
 
 test(
-  "damage to any page of the key-value store, or to a frame, is found, or no answer is another one",
+  "damage to any page or frame of the key-value store is found, or no answer is another one",
   SLOW,
   async () => {
-    const report = await storeSweep(1, seed, 3);
+    const report = await storeSweep(1, seed);
     assert.ok(report["store's page: found by open and verify"] > 10);
     assert.ok(report["store's page: found by a read of the open store"] > 5);
-    assert.ok(report["store's frame: the log ends there; the node's goes on"] > 30);
+    assert.ok(report["store's frame: the log ends there; the node's goes on"] > 100);
   },
 );
 
