@@ -82,7 +82,9 @@ export class Callers {
     };
     // Whoever is refused may be allowed by what this member has not heard of yet.
     const passesLater = async (call: Call): Promise<void> => {
+      if (this.tokens.verify !== undefined) await this.#verify(call);
       const mustLearn = this.#mayLearn(call);
+      if (!mustLearn && passes(call)) return;
       await this.#learn(call).catch((error) => {
         if (mustLearn) throw error;
       });
@@ -137,6 +139,14 @@ export class Callers {
     if (!isEnabled) return true;
     const caller = this.#find(call.metadata, token);
     return caller === undefined ? this.tokens.mayLearn : caller.revision > revision;
+  }
+
+  /** Verifies the call's token if it is not cached, so that later lookups are synchronous. */
+  async #verify(call: Identified): Promise<void> {
+    const token = tokenOf(call);
+    if (token === undefined || this.#find(call.metadata, token) !== undefined) return;
+    const caller = await this.tokens.verify?.(token);
+    if (caller !== undefined) this.#known.set(call.metadata, caller);
   }
 
   #find(metadata: Identified["metadata"], token: string): Caller | undefined {

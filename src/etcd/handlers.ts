@@ -5,6 +5,7 @@
  * @module
  */
 
+import pLimit, { type LimitFunction } from "p-limit";
 import { createHash } from "node:crypto";
 import {
   AlarmType,
@@ -44,7 +45,6 @@ import {
 } from "./server_options.ts";
 import { EtcdStatus } from "./etcd_status.ts";
 import { InternalErrors, statusOfError, statusOfFailure } from "./status_errors.ts";
-import { ConcurrencyLimit } from "./concurrency_limit.ts";
 import { comparesRange, RANGE_COMPARISONS_MAX } from "./range_comparisons.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validation.ts";
 
@@ -59,7 +59,7 @@ export class EtcdHandlers {
   readonly #internalErrors: InternalErrors;
   /** Reads that may take longer. */
   readonly reads: ReadScheduler = new ReadScheduler();
-  readonly #comparisons = new ConcurrencyLimit(RANGE_COMPARISONS_MAX);
+  readonly #comparisons = pLimit(RANGE_COMPARISONS_MAX);
   /** What writes must have room in. */
   readonly quota: Quota;
   /** Whose calls are. */
@@ -266,7 +266,7 @@ export class EtcdHandlers {
     call: Call,
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
-    limit?: ConcurrencyLimit,
+    limit?: LimitFunction,
   ): void {
     const { node, store, responseBytesMax, requestBytesMax } = this.#options;
     if (command.length > requestBytesMax) return respond(EtcdStatus.requestTooLarge);
@@ -276,8 +276,8 @@ export class EtcdHandlers {
     const propose = () => {
       return node.propose(called, { deadlineMs: Math.max(0, until - Date.now()), session });
     };
-    const proposeWithin = (limit: ConcurrencyLimit) =>
-      limit.run(() => {
+    const proposeWithin = (limit: LimitFunction) =>
+      limit(() => {
         if (call.isOver || Date.now() >= until) throw new CallRefusal(EtcdStatus.timedOut);
         return propose();
       });

@@ -1,204 +1,179 @@
 /**
- * JSON Web Tokens (RFC 7519) for users: every member that has the key knows whose a token is, without the
- * log. The algorithm is the one that was chosen, whatever a token says.
+ * JSON Web Tokens (RFC 7519) with etcd's claims: `username`, `revision` and `exp`. Any member that
+ * has the key verifies them without the log. `jose` is loaded on first use.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
-import {
-  constants,
-  createHmac,
-  createPrivateKey,
-  createPublicKey,
-  createSecretKey,
-  type KeyObject,
-  sign,
-  timingSafeEqual,
-  verify,
-} from "node:crypto";
+import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import type { Caller } from "../kv/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import type { Tokens } from "./tokens.ts";
 
-/** How tokens are signed: those of etcd's option `--auth-token jwt,…`. */
+/** JWT settings, as in etcd's `--auth-token jwt,…`. */
 export interface JwtOptions {
-  /** HS, RS, PS or ES with 256, 384 or 512, or EdDSA. */
+  /** The only accepted algorithm: HS, RS, PS or ES with 256, 384 or 512, or EdDSA. */
   readonly signMethod: string;
-  /** The private key in PEM; with HS any bytes. Without it this member knows tokens, and makes none. */
+  /**
+   * The private key in PEM; an RSA key needs at least 2048 bits. For HS, a secret at least as long
+   * as the hash: 32, 48 or 64 bytes (RFC 7518, section 3). A member that has only a public key
+   * verifies tokens but cannot issue them.
+   */
   readonly privateKey?: string | Uint8Array;
-  /** The public key in PEM. Default: that of the private key. */
+  /**
+   * The public key in PEM.
+   *
+   * @default derived from `privateKey`
+   */
   readonly publicKey?: string | Uint8Array;
-  /** For how long a token counts, in milliseconds. Default 300,000, as etcd. */
+  /**
+   * Token lifetime in milliseconds.
+   *
+   * @default 300_000
+   */
   readonly ttlMs?: number;
 }
 
 const TTL_MS_DEFAULT = 300_000;
+const RSA_BITS_MIN = 2048;
 
-/** Signed tokens that were checked, and are known again without another check. */
+/** Maximum number of verified tokens in the cache. */
 export const KNOWN_TOKENS_MAX = 10_000;
 
-/** How a kind of algorithm signs, and what its keys are. */
-interface Algorithm {
-  readonly hash: string | null;
-  readonly keyType: string | undefined;
-  readonly curve?: string;
-  readonly options: { readonly padding?: number; readonly dsaEncoding?: "ieee-p1363" };
+/** Maximum length of a token in characters. */
+export const TOKEN_LENGTH_MAX = 8192;
+
+/** The key type or curve that each algorithm requires. */
+const KEY_KINDS: ReadonlyMap<string, string> = new Map(Object.entries({
+  HS256: "secret",
+  HS384: "secret",
+  HS512: "secret",
+  RS256: "rsa",
+  RS384: "rsa",
+  RS512: "rsa",
+  PS256: "rsa",
+  PS384: "rsa",
+  PS512: "rsa",
+  ES256: "prime256v1",
+  ES384: "secp384r1",
+  ES512: "secp521r1",
+  EdDSA: "ed25519",
+}));
+
+interface Keys {
+  readonly signing: KeyObject | undefined;
+  readonly verifying: KeyObject;
 }
 
-const CURVES: Readonly<Record<string, string>> = {
-  256: "prime256v1",
-  384: "secp384r1",
-  512: "secp521r1",
-};
-
-function algorithmOf(name: string): Algorithm {
-  if (name === "EdDSA") return { hash: null, keyType: "ed25519", options: {} };
-  const [, kind, bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(name) ?? [];
-  const hash = `sha${bits}`;
-  switch (kind) {
-    case "HS":
-      return { hash, keyType: undefined, options: {} };
-    case "RS":
-      return { hash, keyType: "rsa", options: {} };
-    case "PS":
-      return { hash, keyType: "rsa", options: { padding: constants.RSA_PKCS1_PSS_PADDING } };
-    case "ES":
-      return {
-        hash,
-        keyType: "ec",
-        curve: CURVES[bits!]!,
-        options: { dsaEncoding: "ieee-p1363" },
-      };
-  }
-  throw new ConfigError(
-    `Cannot sign tokens by ${name}: it must be HS, RS, PS or ES with 256, 384 or 512, or EdDSA`,
-  );
-}
-
-/** Signed tokens. */
+/** Issues and verifies JWTs. */
 export class JwtTokens implements Tokens {
   readonly mayLearn = false;
-  readonly #algorithm: Algorithm;
-  readonly #header: string;
-  readonly #privateKey: KeyObject | undefined;
-  readonly #publicKey: KeyObject;
+  readonly #algorithm: string;
+  readonly #keys: Keys;
   readonly #ttlMs: number;
   readonly #now: () => number;
-  readonly #known = new Map<string, { readonly caller: Caller; readonly endsAt: number }>();
+  readonly #verified = new LRUCache<string, { caller: Caller; expiresAt: number }>({
+    max: KNOWN_TOKENS_MAX,
+  });
 
   /**
-   * @param now the time, as `Date.now()`.
-   * @throws ConfigError when the algorithm is unknown, or a key is none for it
+   * @param now returns the time, like `Date.now`.
+   * @throws ConfigError if the algorithm is unknown or a key does not suit it.
    */
   constructor(options: JwtOptions, now: () => number = () => Date.now()) {
-    this.#algorithm = algorithmOf(options.signMethod);
-    this.#header = encode({ alg: options.signMethod, typ: "JWT" });
+    this.#algorithm = options.signMethod;
+    this.#keys = parseKeys(options);
     this.#ttlMs = options.ttlMs ?? TTL_MS_DEFAULT;
     this.#now = now;
-    const { privateKey, publicKey } = keysOf(options, this.#algorithm);
-    this.#privateKey = privateKey;
-    this.#publicKey = publicKey;
   }
 
-  /** The members need not be told. */
-  issue(user: string, revision: number): Promise<string> {
-    if (this.#privateKey === undefined) {
-      return Promise.reject(
-        new ConfigError("Cannot log in at this member, as it has no key to sign tokens with"),
+  async issue(user: string, revision: number): Promise<string> {
+    if (this.#keys.signing === undefined) {
+      throw new ConfigError("Cannot log in at this member, as it has no key to sign tokens with");
+    }
+    const { SignJWT } = await import("jose/jwt/sign");
+    const exp = Math.floor((this.#now() + this.#ttlMs) / 1000);
+    const token = await new SignJWT({ username: user, revision, exp })
+      .setProtectedHeader({ alg: this.#algorithm, typ: "JWT" })
+      .sign(this.#keys.signing);
+    if (token.length > TOKEN_LENGTH_MAX) {
+      throw new ConfigError(
+        `Cannot issue a token of more than ${TOKEN_LENGTH_MAX} characters: this one has ` +
+          `${token.length}. Use a shorter user name`,
       );
     }
-    const exp = Math.floor((this.#now() + this.#ttlMs) / 1000);
-    const content = `${this.#header}.${encode({ username: user, revision, exp })}`;
-    return Promise.resolve(`${content}.${this.#signatureOf(content).toString("base64url")}`);
+    return token;
   }
 
   find(token: string): Caller | undefined {
-    const known = this.#known.get(token) ?? this.#check(token);
-    return known !== undefined && known.endsAt > this.#now() ? known.caller : undefined;
+    const cached = this.#verified.get(token);
+    return cached !== undefined && cached.expiresAt > this.#now() ? cached.caller : undefined;
   }
 
-  #signatureOf(content: string): Buffer {
-    const { hash, keyType, options } = this.#algorithm;
-    if (keyType === undefined) return createHmac(hash!, this.#publicKey).update(content).digest();
-    return sign(hash, Buffer.from(content), { key: this.#privateKey!, ...options });
-  }
-
-  #isSigned(content: string, signature: Buffer): boolean {
-    const { hash, keyType, options } = this.#algorithm;
-    if (keyType !== undefined) {
-      return verify(hash, Buffer.from(content), { key: this.#publicKey, ...options }, signature);
-    }
-    const expected = this.#signatureOf(content);
-    return expected.length === signature.length && timingSafeEqual(expected, signature);
-  }
-
-  #check(token: string): { caller: Caller; endsAt: number } | undefined {
-    const [header, claims, signature, more] = token.split(".");
-    if (signature === undefined || more !== undefined) return undefined;
-    const { alg } = decode(header!);
-    if (alg !== decode(this.#header).alg) return undefined;
-    if (!this.#isSigned(`${header}.${claims}`, Buffer.from(signature, "base64url"))) {
-      return undefined;
-    }
-    const { username, revision, exp } = decode(claims!);
+  async verify(token: string): Promise<Caller | undefined> {
+    if (token.length > TOKEN_LENGTH_MAX || !isCanonical(token)) return undefined;
+    const { username, revision, exp } = await this.#verifiedClaims(token) ?? {};
     if (typeof username !== "string" || username === "") return undefined;
     if (!Number.isSafeInteger(revision) || typeof exp !== "number") return undefined;
-    const checked = {
-      caller: { user: username, revision: revision as number },
-      endsAt: exp * 1000,
-    };
-    if (this.#known.size === KNOWN_TOKENS_MAX) this.#known.clear();
-    this.#known.set(token, checked);
-    return checked;
+    const caller = { user: username, revision: revision as number };
+    this.#verified.set(token, { caller, expiresAt: exp * 1000 });
+    return this.find(token);
+  }
+
+  async #verifiedClaims(token: string): Promise<Record<string, unknown> | undefined> {
+    const { jwtVerify } = await import("jose/jwt/verify");
+    const options = { algorithms: [this.#algorithm], currentDate: new Date(this.#now()) };
+    // The constructor has validated the key, so a failure is the token's.
+    const verified = await jwtVerify(token, this.#keys.verifying, options).catch(() => undefined);
+    return verified?.payload;
   }
 }
 
-function keysOf(
-  { signMethod, privateKey, publicKey }: JwtOptions,
-  { keyType, curve }: Algorithm,
-): { readonly privateKey: KeyObject | undefined; readonly publicKey: KeyObject } {
-  const refuse = (why: string): never => {
-    throw new ConfigError(`Cannot sign tokens by ${signMethod}: ${why}`);
+/** Requires three parts in canonical base64url, so that re-encoded tokens cannot fill the cache. */
+function isCanonical(token: string): boolean {
+  const parts = token.split(".", 4);
+  return parts.length === 3 &&
+    parts.every((part) =>
+      /^[\w-]+$/.test(part) && Buffer.from(part, "base64url").toString("base64url") === part
+    );
+}
+
+function parseKeys({ signMethod, privateKey, publicKey }: JwtOptions): Keys {
+  const reject = (reason: string): never => {
+    throw new ConfigError(`Cannot sign tokens with ${signMethod}: ${reason}`);
   };
-  if (keyType === undefined) {
-    if (privateKey === undefined || privateKey.length === 0) refuse("a private key is needed");
-    const secret = createSecretKey(Buffer.from(privateKey as Uint8Array));
-    return { privateKey: secret, publicKey: secret };
+  const kind = KEY_KINDS.get(signMethod) ??
+    reject("the algorithm must be HS, RS, PS or ES with 256, 384 or 512, or EdDSA");
+  if (kind === "secret") {
+    const secret = Buffer.from((privateKey ?? reject("a private key is required")) as Uint8Array);
+    const bytesMin = Number(signMethod.slice(2)) / 8;
+    if (secret.length < bytesMin) {
+      reject(`the secret has only ${secret.length} bytes. Use at least ${bytesMin} random bytes`);
+    }
+    const key = createSecretKey(secret);
+    return { signing: key, verifying: key };
   }
-  const read = (make: (pem: Buffer) => KeyObject, pem: string | Uint8Array | undefined) => {
-    if (pem === undefined) return undefined;
+  const parse = (create: (pem: Buffer) => KeyObject, pem: string | Uint8Array | undefined) => {
     try {
-      return make(Buffer.from(pem as Uint8Array));
+      return pem === undefined ? undefined : create(Buffer.from(pem as Uint8Array));
     } catch (error) {
-      return refuse(`a key cannot be read: ${(error as Error).message}`);
+      return reject(`a key cannot be parsed: ${(error as Error).message}`);
     }
   };
-  const own = read(createPrivateKey, privateKey);
-  const derived = own && createPublicKey(own);
-  const known = read(createPublicKey, publicKey) ?? derived ?? refuse("a key is needed");
-  if (derived !== undefined && !sameKey(derived, known)) refuse("its two keys are no pair");
-  const { namedCurve } = known.asymmetricKeyDetails ?? {};
-  if (known.asymmetricKeyType !== keyType || curve !== undefined && namedCurve !== curve) {
-    refuse(`it takes another kind of key: found ${known.asymmetricKeyType} ${namedCurve ?? ""}`);
+  const signing = parse(createPrivateKey, privateKey);
+  const derived = signing && createPublicKey(signing);
+  const verifying = parse(createPublicKey, publicKey) ?? derived ?? reject("a key is required");
+  const pem = (key: KeyObject) => key.export({ type: "spki", format: "pem" });
+  if (derived !== undefined && pem(derived) !== pem(verifying)) {
+    reject("the public key does not match the private key");
   }
-  return { privateKey: own, publicKey: known };
-}
-
-function sameKey(a: KeyObject, b: KeyObject): boolean {
-  const [one, other] = [a, b].map((key) => key.export({ type: "spki", format: "pem" }));
-  return one === other;
-}
-
-function encode(value: Readonly<Record<string, unknown>>): string {
-  return Buffer.from(JSON.stringify(value)).toString("base64url");
-}
-
-/** An object; an empty one for what is none. */
-function decode(text: string): Readonly<Record<string, unknown>> {
-  try {
-    return { ...JSON.parse(Buffer.from(text, "base64url").toString()) };
-  } catch {
-    return {};
+  const { namedCurve, modulusLength = 0 } = verifying.asymmetricKeyDetails ?? {};
+  const found = verifying.asymmetricKeyType === "ec" ? namedCurve : verifying.asymmetricKeyType;
+  if (found !== kind) reject(`the key type is ${found}. Use a key of type ${kind}`);
+  if (kind === "rsa" && modulusLength < RSA_BITS_MIN) {
+    reject(`the key has only ${modulusLength} bits. Use at least ${RSA_BITS_MIN}`);
   }
+  return { signing, verifying };
 }

@@ -23,6 +23,8 @@ export interface Tokens {
   ): Promise<string>;
   /** Whose a token is; undefined when it is nobody's, or too old. */
   find(token: string): Caller | undefined;
+  /** Verifies and caches a signed token that `find` missed; undefined if it is invalid. */
+  verify?(token: string): Promise<Caller | undefined>;
   /** Whether another member may have made a token that this one does not know yet. */
   readonly mayLearn: boolean;
 }

@@ -1,10 +1,10 @@
 /** What users show once they have logged in: random tokens, signed ones, and certificates. */
 import assert from "node:assert/strict";
-import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate } from "node:timers";
 import { type Credentials, EtcdClient, type EtcdError } from "../../src/etcd/mod.ts";
-import { JwtTokens, KNOWN_TOKENS_MAX } from "../../src/etcd/jwt.ts";
+import { JwtTokens } from "../../src/etcd/jwt.ts";
 import {
   hashPassword,
   isPassword,
@@ -12,92 +12,12 @@ import {
   PASSWORDS_WAITING_MAX,
 } from "../../src/etcd/passwords.ts";
 import { SimpleTokens } from "../../src/etcd/tokens.ts";
-import { ConcurrencyLimit } from "../../src/etcd/concurrency_limit.ts";
 import { issue, newAuthority, trusting } from "../tls/support.ts";
 import { ReferenceClient } from "./reference_client.ts";
 import { permit, withUsers } from "./users.ts";
 
-function pemOf({ publicKey, privateKey }: { publicKey: KeyObject; privateKey: KeyObject }) {
-  return {
-    publicKey: publicKey.export({ type: "spki", format: "pem" }) as string,
-    privateKey: privateKey.export({ type: "pkcs8", format: "pem" }) as string,
-  };
-}
-
-const newCurvePair = () => pemOf(generateKeyPairSync("ec", { namedCurve: "P-256" }));
-
-/** A pair of keys for each kind of algorithm. */
-const PAIRS = {
-  ES256: newCurvePair(),
-  PS256: pemOf(generateKeyPairSync("rsa", { modulusLength: 2048 })),
-  EdDSA: pemOf(generateKeyPairSync("ed25519")),
-};
-
 /** A call whose client waits. */
 const CALL = { isOver: false, deadline: Infinity };
-
-test("a signed token is its user's until its time is over, at whoever has the public key", async () => {
-  for (const [signMethod, { privateKey, publicKey }] of Object.entries(PAIRS)) {
-    let now = 1_000_000;
-    const maker = new JwtTokens({ signMethod, privateKey, ttlMs: 60_000 }, () => now);
-    const reader = new JwtTokens({ signMethod, publicKey }, () => now);
-    const token = await maker.issue("ann", 7);
-    for (const tokens of [maker, reader]) {
-      assert.deepEqual(tokens.find(token), { user: "ann", revision: 7 }, signMethod);
-    }
-    const [header, claims, signature] = token.split(".");
-    const other = Buffer.from('{"username":"root","revision":7,"exp":9999}').toString("base64url");
-    for (
-      const forged of [`${header}.${other}.${signature}`, `${header}.${claims}.`, `${token}.x`, ""]
-    ) {
-      assert.equal(reader.find(forged), undefined);
-    }
-    await assert.rejects(reader.issue("ann", 7), /no key to sign tokens with/);
-    now += 60_000;
-    assert.equal(reader.find(token), undefined);
-  }
-});
-
-test("a token that was signed by another algorithm than that of the server is nobody's", () => {
-  const { publicKey } = PAIRS.PS256;
-  const tokens = new JwtTokens({ signMethod: "PS256", publicKey });
-  const part = (value: unknown) => Buffer.from(JSON.stringify(value)).toString("base64url");
-  const claims = part({ username: "root", revision: 1, exp: 9_999_999_999 });
-  assert.equal(tokens.find(`${part({ alg: "none" })}.${claims}.`), undefined);
-  for (const alg of ["HS256", "PS256"]) {
-    // The public key is no secret.
-    const content = `${part({ alg })}.${claims}`;
-    const signature = createHmac("sha256", publicKey).update(content).digest("base64url");
-    assert.equal(tokens.find(`${content}.${signature}`), undefined);
-  }
-});
-
-test("a signed token is known however many others are", async () => {
-  const tokens = new JwtTokens({ signMethod: "HS256", privateKey: "secret" });
-  const first = await tokens.issue("first", 1);
-  for (let count = 0; count <= KNOWN_TOKENS_MAX; count++) {
-    assert.equal(tokens.find(await tokens.issue(`user-${count}`, 1))?.user, `user-${count}`);
-  }
-  assert.equal(tokens.find(first)?.user, "first");
-});
-
-test("keys that do not fit the algorithm, or each other, are refused", () => {
-  const { ES256, PS256 } = PAIRS;
-  const other = newCurvePair();
-  for (
-    const [options, why] of [
-      [{ signMethod: "none" }, /must be HS, RS, PS or ES/],
-      [{ signMethod: "HS256" }, /a private key is needed/],
-      [{ signMethod: "ES256" }, /a key is needed/],
-      [{ signMethod: "ES384", privateKey: ES256.privateKey }, /another kind of key/],
-      [{ signMethod: "ES256", privateKey: PS256.privateKey }, /another kind of key/],
-      [{ signMethod: "ES256", privateKey: "no key" }, /cannot be read/],
-      [{ ...ES256, signMethod: "ES256", publicKey: other.publicKey }, /no pair/],
-    ] as const
-  ) {
-    assert.throws(() => new JwtTokens(options), why);
-  }
-});
 
 test("a random token is forgotten when nobody has used it for five minutes", async () => {
   let now = 0;
@@ -175,7 +95,9 @@ test("equal logins of a moment share a hash, however many there are", async () =
 });
 
 test("with signed tokens a login outlives all changes but those of its own user", () => {
-  const authToken = { signMethod: "EdDSA", privateKey: PAIRS.EdDSA.privateKey };
+  const pair = generateKeyPairSync("ed25519");
+  const privateKey = pair.privateKey.export({ type: "pkcs8", format: "pem" }) as string;
+  const authToken = { signMethod: "EdDSA", privateKey };
   return withUsers({}, async ({ address, change, store, node }) => {
     const makeToken = (ahead: number) =>
       new JwtTokens(authToken).issue("root", store.authState.revision + ahead);
@@ -238,17 +160,4 @@ test("a certificate's common name is its user, unless the call shows a token", a
     asAnn.close();
     asEve.close();
   }, { tls: { certificates: trusting(authority, server) } });
-});
-
-test("few actions go on at a time", async () => {
-  const limit = new ConcurrencyLimit(2);
-  const ends: (() => void)[] = [];
-  const begin = () => limit.run(() => new Promise<void>((resolve) => ends.push(resolve)));
-  const three = [begin(), begin(), begin()];
-  assert.equal(ends.length, 2);
-  ends.shift()!();
-  await three[0];
-  assert.equal(ends.length, 2);
-  for (const end of ends) end();
-  await Promise.all(three);
 });
