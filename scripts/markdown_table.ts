@@ -4,18 +4,11 @@
  * @module
  */
 
-/** A table; the first row is its heading. The first column stands left, all others right. */
+import { markdownTable as format } from "markdown-table";
+
+/** Formats a table whose first row is the header. All columns but the first are right-aligned. */
 export function markdownTable(rows: readonly (readonly string[])[]): string {
-  const widths = rows[0].map((_, column) => Math.max(...rows.map((row) => row[column].length), 4));
-  const line = (cells: readonly string[]): string =>
-    `| ${
-      cells.map((cell, at) => at === 0 ? cell.padEnd(widths[at]) : cell.padStart(widths[at]))
-        .join(" | ")
-    } |`;
-  const rule = widths.map((width, at) =>
-    at === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`
-  );
-  return [line(rows[0]), line(rule), ...rows.slice(1).map(line)].join("\n");
+  return format(rows, { align: rows[0].map((_, column) => column === 0 ? null : "r") });
 }
 
 /** A whole number. */

@@ -1,11 +1,13 @@
 /**
- * What is to happen, in the order of virtual time; things of the same moment happen in the order in
- * which they were scheduled. A binary heap.
+ * Scheduled actions, ordered by virtual time and then by insertion. The order is total, so a seed's
+ * replay does not depend on the heap implementation.
  *
  * @module
  */
 
-/** Something that happens. */
+import TinyQueue from "tinyqueue";
+
+/** A scheduled callback. */
 export type Action = () => void;
 
 interface Scheduled {
@@ -14,55 +16,23 @@ interface Scheduled {
   readonly action: Action;
 }
 
-/** The future. */
+/** A priority queue of actions. */
 export class EventQueue {
-  readonly #heap: Scheduled[] = [];
+  readonly #heap = new TinyQueue<Scheduled>([], (a, b) => a.time - b.time || a.order - b.order);
   #nextOrder = 0;
 
-  /** When the next thing happens, in microseconds; Infinity when nothing does. */
+  /** Time of the next action in microseconds; Infinity if the queue is empty. */
   get nextTime(): number {
-    return this.#heap.length === 0 ? Infinity : this.#heap[0].time;
+    return this.#heap.peek()?.time ?? Infinity;
   }
 
   /** Adds an action at `time`, in microseconds. */
   push(time: number, action: Action): void {
-    const heap = this.#heap;
-    const added: Scheduled = { time, order: this.#nextOrder++, action };
-    let position = heap.length;
-    heap.push(added);
-    while (position > 0) {
-      const parent = (position - 1) >> 1;
-      if (!isBefore(added, heap[parent])) break;
-      heap[position] = heap[parent];
-      position = parent;
-    }
-    heap[position] = added;
+    this.#heap.push({ time, order: this.#nextOrder++, action });
   }
 
-  /** Removes and returns the next action; undefined when there is none. */
+  /** Removes and returns the next action; undefined if the queue is empty. */
   pop(): Action | undefined {
-    const heap = this.#heap;
-    if (heap.length === 0) return undefined;
-    const next = heap[0];
-    const last = heap.pop()!;
-    if (heap.length > 0) sinkFromTop(heap, last);
-    return next.action;
+    return this.#heap.pop()?.action;
   }
-}
-
-function sinkFromTop(heap: Scheduled[], item: Scheduled): void {
-  let position = 0;
-  for (;;) {
-    let child = 2 * position + 1;
-    if (child >= heap.length) break;
-    if (child + 1 < heap.length && isBefore(heap[child + 1], heap[child])) child++;
-    if (!isBefore(heap[child], item)) break;
-    heap[position] = heap[child];
-    position = child;
-  }
-  heap[position] = item;
-}
-
-function isBefore(a: Scheduled, b: Scheduled): boolean {
-  return a.time < b.time || (a.time === b.time && a.order < b.order);
 }

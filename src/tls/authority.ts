@@ -6,6 +6,8 @@
  * @module
  */
 
+import { isIP } from "node:net";
+import ipaddr from "ipaddr.js";
 import { Buffer } from "node:buffer";
 import { createHash, createPrivateKey, randomBytes, webcrypto } from "node:crypto";
 import { Integer, OctetString, Utf8String } from "asn1js";
@@ -24,7 +26,6 @@ import {
 } from "pkijs";
 import { ConfigError } from "../raft/mod.ts";
 import { CertificateError } from "./errors.ts";
-import { ipAddressBytes } from "./ip_address.ts";
 import { messageOf } from "../base/message_of.ts";
 
 /** A certificate and its private key (ECDSA over P-256, PKCS #8), in PEM. */
@@ -264,4 +265,15 @@ function readCertificate(text: string): Certificate {
 
 function arrayBuffer(bytes: Uint8Array): ArrayBuffer {
   return new Uint8Array(bytes).buffer;
+}
+
+/** Returns the 4 or 16 bytes of an IP address. */
+function ipAddressBytes(address: string): Uint8Array {
+  // ipaddr.js also accepts octal, shortened and zoned forms, which do not belong in a certificate.
+  if (isIP(address) === 0 || address.includes("%")) {
+    throw new ConfigError(`An IP address must be IPv4 or IPv6: current value is "${address}"`);
+  }
+  // ipaddr.js parses "::1.2.3.4" as "::ffff:1.2.3.4". URL rewrites a dotted suffix in hexadecimal.
+  const host = isIP(address) === 4 ? address : new URL(`http://[${address}]`).hostname.slice(1, -1);
+  return Uint8Array.from(ipaddr.parse(host).toByteArray());
 }
