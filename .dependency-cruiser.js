@@ -83,7 +83,7 @@ const ENTRY_POINTS = [
   "tls/authority.ts",
   "grpc/client_options.ts",
   "grpc/listener.ts",
-  "grpc/channel.ts",
+  "grpc/client/mod.ts",
   "grpc/status.ts",
   "transport/address.ts",
   "transport/contract.ts",

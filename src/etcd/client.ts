@@ -19,7 +19,7 @@ import {
   rangeRequest,
   type TxnRequest,
 } from "../kv/messages.ts";
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import { EtcdAuth } from "./auth_client.ts";
 import { ConfigError } from "../raft/errors.ts";
 import { METHODS } from "./methods.ts";

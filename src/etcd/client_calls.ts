@@ -5,7 +5,7 @@
  * @module
  */
 
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import { GrpcStatus } from "../grpc/status.ts";
 import { ConfigError } from "../raft/errors.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./client_options.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-export type { ConnectionProblem, ConnectionProblemKind } from "../grpc/channel.ts";
+export type { ConnectionProblem, ConnectionProblemKind } from "../grpc/client/mod.ts";
 export * from "../grpc/status.ts";
 export { EtcdAuth } from "./auth_client.ts";
 export type { ApiMethod } from "./methods.ts";

@@ -5,10 +5,10 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { SecureClientSessionOptions } from "node:http2";
 import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 import { decode, encode } from "../base/protobuf/mod.ts";
-import { type CallFailure, type CallLimits, Channel } from "../grpc/channel.ts";
+import { type CallFailure, type CallLimits, Channel } from "../grpc/client/mod.ts";
 import { ConfigError } from "../raft/errors.ts";
 import { certificateIsForHost, certificateNames } from "../tls/mod.ts";
 import type { ApiMethod } from "./methods.ts";
@@ -94,17 +94,18 @@ export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endp
     );
   }
   const [, scheme = tls === undefined ? "http" : "https", address] = match;
-  const options = scheme === "https" ? secureOptions(address!, tls) : {};
-  return { name, channel: new Channel(`${scheme}://${address}`, options) };
+  const options = scheme === "https" ? secureOptions(address!, tls) : undefined;
+  return { name, channel: new Channel(address!, options) };
 }
 
 function secureOptions(
   address: string,
   tls: EtcdClientTls | undefined,
-): SecureClientSessionOptions {
+): ConnectionOptions {
   const { ca, certificate, privateKey, serverName = address.replace(/^\[|\]?:\d+$/g, "") } = tls ??
     {};
   return {
+    host: serverName,
     ca: bytesOf(ca),
     // An authority is trusted by itself, also where another one has signed it.
     allowPartialTrustChain: true,

@@ -8,7 +8,7 @@
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { ConfigError } from "../raft/errors.ts";
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import type { Credentials, EtcdClientTls } from "./client_options.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";
 import { EtcdError, type UnreachedEndpoint } from "./errors.ts";

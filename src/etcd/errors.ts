@@ -5,7 +5,7 @@
  */
 
 import { RaftError } from "../raft/errors.ts";
-import type { ConnectionProblem } from "../grpc/channel.ts";
+import type { ConnectionProblem } from "../grpc/client/mod.ts";
 import { GrpcStatus, grpcStatusName } from "../grpc/status.ts";
 
 /** An endpoint that a client has no connection to. */

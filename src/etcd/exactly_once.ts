@@ -6,7 +6,7 @@
  */
 
 import type { SessionPosition } from "../node/mod.ts";
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import { EtcdError, tellingError } from "./errors.ts";
 import { GrpcStatus } from "../grpc/status.ts";
 import type { SessionWrite } from "./session.ts";

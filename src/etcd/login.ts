@@ -5,7 +5,7 @@
  * @module
  */
 
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import { AUTH_STATUS } from "./auth_status.ts";
 import { METHODS } from "./methods.ts";
 import type { Credentials } from "./client_options.ts";

@@ -5,7 +5,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { steadyNow } from "../grpc/channel.ts";
+import { steadyNow } from "../grpc/client/mod.ts";
 import { GrpcStatus } from "../grpc/status.ts";
 import { encode } from "../base/protobuf/mod.ts";
 import { type Endpoint, toEtcdError } from "./endpoint.ts";

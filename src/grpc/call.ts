@@ -10,7 +10,7 @@ import { constants } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection, Timed } from "./connection.ts";
-import { wholeMessage } from "./messages.ts";
+import { wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "./metadata.ts";
 import type { Call } from "./methods.ts";
 import { MessageReader, type MessageSink } from "./requests.ts";

@@ -38,12 +38,17 @@ export class ClosableCredentials extends ChannelCredentials {
   /** The most recent socket error after the TCP handshake, such as a rejected certificate. */
   lastError: Error | undefined;
   readonly #tls: ConnectionOptions | undefined;
+  readonly #onConnect: ((socket: Socket) => void) | undefined;
   readonly #sockets = new Set<Socket>();
   #isClosed = false;
 
-  /** @param tls Options for `tls.connect`, with `host` or `servername`; undefined for plaintext. */
-  constructor(tls: ConnectionOptions | undefined) {
+  /**
+   * @param tls Options for `tls.connect`, with `host` or `servername`; undefined for plaintext.
+   * @param onConnect Called after each TCP handshake.
+   */
+  constructor(tls: ConnectionOptions | undefined, onConnect?: (socket: Socket) => void) {
     super();
+    this.#onConnect = onConnect;
     this.#tls = tls;
   }
 
@@ -63,7 +68,8 @@ export class ClosableCredentials extends ChannelCredentials {
 
   override _createSecureConnector(): experimental.SecureConnector {
     return {
-      connect: (socket) => this.#connect(socket),
+      connect: (socket) =>
+        this.#connect(socket).catch((error) => Promise.reject(this.lastError = error)),
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => CallCredentials.createEmpty(),
       destroy() {},
@@ -73,6 +79,7 @@ export class ClosableCredentials extends ChannelCredentials {
   #connect(tcp: Socket): Promise<experimental.SecureConnectResult> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) return reject(new Error("the channel is closed"));
+      this.#onConnect?.(tcp);
       const secure = this._isSecure();
       const socket = secure ? connect({ ...this.#tls, socket: tcp, ALPNProtocols: ["h2"] }) : tcp;
       this.#sockets.add(socket);

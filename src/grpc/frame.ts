@@ -21,3 +21,11 @@ export function frameOf(message: Uint8Array, restBytes = 0): Buffer {
   frame.set(message, PREFIX_BYTES);
   return frame;
 }
+
+/** Returns the message if `chunk` is exactly one uncompressed message within the size limit. */
+export function wholeMessage(chunk: Buffer, messageBytesMax: number): Buffer | undefined {
+  const length = chunk.length - PREFIX_BYTES;
+  const isWhole = length >= 0 && length <= messageBytesMax && chunk[0] === 0 &&
+    chunk.readUInt32BE(1) === length;
+  return isWhole ? chunk.subarray(PREFIX_BYTES) : undefined;
+}

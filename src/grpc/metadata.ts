@@ -43,12 +43,3 @@ export function encodeStatusMessage(text: string): string {
   }
   return encoded;
 }
-
-/** Reads a `grpc-message`; a malformed one as it is. */
-export function decodeStatusMessage(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}

@@ -1,7 +1,7 @@
 /**
  * A server of gRPC over the HTTP/2 of each runtime, for many clients that nobody vouches for: it limits
  * what each may take, and answers other requests of HTTP on the same port.
- * The side of clients is in `channel.ts`, a face of its own.
+ * The client has its own entry point, `client/mod.ts`.
  *
  * @module
  */
