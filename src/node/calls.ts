@@ -28,6 +28,9 @@ import type { SharedParts } from "./shared_parts.ts";
 
 const NO_COMMAND = new Uint8Array(0);
 
+/** Interval between checks for a member's handshake, in milliseconds. */
+const HANDSHAKE_POLL_MS = 20;
+
 /** What calls are carried out with. */
 export interface CallParts extends SharedParts {
   readonly regions: ReadonlyMap<number, Region>;
@@ -38,6 +41,8 @@ export interface CallParts extends SharedParts {
   };
   /** How long a call may take that does not say so, in milliseconds. */
   readonly requestTimeoutMs: number;
+  /** Maximum wait for the members' features before a region's first session, in milliseconds. */
+  readonly handshakeWaitMs: number;
   /** Changes the members of a region, wherever its leader is. */
   readonly change: (
     region: Region,
@@ -90,13 +95,18 @@ export class Calls {
     return this.#run("proposal", options, (region, deadline) => {
       const isCommand = operation === undefined || operation.kind === "command";
       const bytes = isCommand ? region.encode(command) : NO_COMMAND;
-      const session = operation && this.#encodeOperation(region, operation);
-      return ask<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
-        const told = caller as WaitingCaller<ProposalResult>;
-        const proposal = new ProposalRequest(bytes, deadline, session, told);
-        region.inbox.propose(proposal);
-        return proposal;
-      });
+      const session = operation && encodeSessionOperation(operation);
+      const submit = () =>
+        ask<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
+          const told = caller as WaitingCaller<ProposalResult>;
+          const proposal = new ProposalRequest(bytes, deadline, session, told);
+          region.inbox.propose(proposal);
+          return proposal;
+        });
+      if (operation === undefined || this.#unconfirmedNode(region, operation) === undefined) {
+        return submit();
+      }
+      return this.#whenSessionsConfirmed(operation, options, deadline, submit);
     });
   }
 
@@ -163,18 +173,48 @@ export class Calls {
     }
   }
 
-  /** @throws SessionError when a member could not apply it, ConfigError when it is malformed */
-  #encodeOperation({ sessions, peer }: Region, operation: SessionOperation): Uint8Array {
+  /**
+   * Returns a node that must confirm session support before `operation` is proposed. Any session
+   * entry permanently stops a member without support, so a region's first one needs confirmation
+   * from all members. Later ones do not: sessions must stay available while a member is down.
+   *
+   * @throws SessionError if a member is known to lack support.
+   */
+  #unconfirmedNode({ sessions, peer }: Region, operation: SessionOperation): number | undefined {
     if (sessions === undefined) {
       const text = "the state machine supports no client sessions: it has no resultCodec";
       throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
     }
-    const stranger = operation.kind === "open"
-      ? this.#parts.members.lacking(peer, SESSIONS_FEATURE)
-      : undefined;
-    if (stranger === undefined) return encodeSessionOperation(operation);
-    const text = `node ${stranger} cannot apply what concerns client sessions: it would end`;
+    if (sessions.wasUsed && operation.kind !== "open") return undefined;
+    const { lacking, unknown } = this.#parts.members.support(peer, SESSIONS_FEATURE);
+    if (lacking === undefined) return sessions.wasUsed ? undefined : unknown;
+    const text = `node ${lacking} does not support client sessions: upgrade or remove it`;
     throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+  }
+
+  /** Calls `submit` once session support is confirmed, allowing time for handshakes in flight. */
+  async #whenSessionsConfirmed<Result>(
+    operation: SessionOperation,
+    options: RequestOptions,
+    deadline: number,
+    submit: () => Promise<Result>,
+  ): Promise<Result> {
+    const { clock, handshakeWaitMs } = this.#parts;
+    // This replica may not have applied an earlier session or the member's removal yet.
+    await this.read(options);
+    // Leave the caller half of its remaining time to write without a session.
+    const end = this.now() + Math.min(handshakeWaitMs, (deadline - this.now()) / 2);
+    for (;;) {
+      const nodeId = this.#unconfirmedNode(this.region(options.regionId), operation);
+      // `submit` rejects a cancelled call without proposing it.
+      if (nodeId === undefined || options.signal?.aborted) return await submit();
+      if (this.now() >= end) {
+        const text = `node ${nodeId} is unreachable and may not support client sessions: ` +
+          "start or remove it before opening the first session";
+        throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+      }
+      await new Promise<void>((resolve) => clock.after(HANDSHAKE_POLL_MS, resolve));
+    }
   }
 }
 

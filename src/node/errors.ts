@@ -169,8 +169,8 @@ export class NodeRequestError extends RaftError {
  * - `SEQUENCE_AHEAD`: the number is too far above what the client has acknowledged; the command is not
  *   applied.
  * - `RESULT_FORGOTTEN`: the command took effect once, and its result was too large to be kept, or cannot be read.
- * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`, or another member does not
- *   know client sessions.
+ * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`, or another member has not
+ *   confirmed session support.
  */
 export type SessionErrorCode =
   | "SESSION_EXPIRED"

@@ -113,11 +113,14 @@ export class NodeMembers {
     return [...new Set(nodes)].filter((nodeId) => nodeId !== 0 && nodeId !== this.#nodeId);
   }
 
-  /** A node that hosts a member, is known, and has not named this feature. */
-  lacking(peer: Peer, feature: string): number | undefined {
-    return this.otherNodes(peer).find((nodeId) =>
-      this.#transport.featuresOf(nodeId)?.includes(feature) === false
-    );
+  /** Finds a member's node that lacks a feature, and one that has not completed a handshake yet. */
+  support(peer: Peer, feature: string): { lacking?: number; unknown?: number } {
+    const nodes = this.otherNodes(peer);
+    const supports = (nodeId: number) => this.#transport.featuresOf(nodeId)?.includes(feature);
+    return {
+      lacking: nodes.find((nodeId) => supports(nodeId) === false),
+      unknown: nodes.find((nodeId) => supports(nodeId) === undefined),
+    };
   }
 
   /** Where the members of a region live, those whose node is known. */

@@ -102,7 +102,8 @@ export function createParts(
   const inquire = watch.inquire.bind(watch);
   const { requestTimeoutMs, regions } = checked;
   const servesSessions = regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
-  const calls = new Calls({ ...shared, founding, change, requestTimeoutMs });
+  const handshakeWaitMs = electionTick * checked.tickMs;
+  const calls = new Calls({ ...shared, founding, change, requestTimeoutMs, handshakeWaitMs });
   return {
     ...shared,
     options,

@@ -73,6 +73,8 @@ export class MemoryNode implements Transport {
   private readonly queueMessagesMax: number;
   private readonly counts: TransportCounters = new TransportCounters();
   private readonly neighbours = new Map<number, Neighbour>();
+  /** Last features of the nodes that closed while this one was running. */
+  private readonly lastFeatures = new Map<number, readonly string[] | undefined>();
   private handler: TransportHandler | undefined;
   private closed = false;
   private identity = "";
@@ -203,7 +205,9 @@ export class MemoryNode implements Transport {
   }
 
   featuresOf(nodeId: number): readonly string[] | undefined {
-    return this.neighbours.has(nodeId) ? this.network.find(nodeId)?.handler?.features : undefined;
+    if (!this.neighbours.has(nodeId)) return undefined;
+    const handler = this.network.find(nodeId)?.handler;
+    return handler === undefined ? this.lastFeatures.get(nodeId) : handler.features ?? [];
   }
 
   counters(): TransportCounters {
@@ -214,6 +218,9 @@ export class MemoryNode implements Transport {
   async close(): Promise<void> {
     this.closed = true;
     this.network.detach(this);
+    for (const nodeId of this.neighbours.keys()) {
+      this.network.find(nodeId)?.lastFeatures.set(this.nodeId, this.handler?.features);
+    }
     this.neighbours.clear();
   }
 

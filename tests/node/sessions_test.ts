@@ -60,6 +60,55 @@ test("no session is opened while a member has no codec for results, as its entry
   });
 });
 
+/** Stops node 3 and restarts the others, which forget its features. */
+async function restartWithoutNode3(cluster: TestCluster): Promise<void> {
+  for (const nodeId of [...cluster.nodes.keys()]) await cluster.crash(nodeId);
+  for (const nodeId of [1, 2]) await cluster.start(nodeId);
+  await cluster.leader();
+}
+
+test("no session entry is proposed while a member without session support is down", () =>
+  withCluster({
+    machine: (state, nodeId) =>
+      nodeId === 3 ? new ListMachine(state) : SESSIONS.machine!(state, nodeId, 1),
+  }, async (cluster) => {
+    const expectRejections = async (message: RegExp) => {
+      const expected = { code: "SESSIONS_UNSUPPORTED", mayHaveTakenEffect: false, message };
+      for (const node of cluster.nodes.values()) {
+        await assert.rejects(cluster.complete(node.openSessionId()), expected);
+        await assert.rejects(cluster.complete(node.closeSessionId("5-1")), expected);
+        await assert.rejects(cluster.complete(node.propose(command("x"), at("5-1", 1))), expected);
+      }
+    };
+    await cluster.leader();
+    await cluster.crash(3);
+    await expectRejections(/node 3 does not support/);
+    await restartWithoutNode3(cluster);
+    await expectRejections(/node 3 is unreachable/);
+    const returned = await cluster.start(3);
+    await cluster.complete(returned.propose(command("a")));
+  }));
+
+test("the first session waits for a member that is still connecting", () =>
+  withCluster({}, async (cluster) => {
+    await restartWithoutNode3(cluster);
+    const opening = cluster.node(1).openSessionId();
+    await cluster.ticks(3);
+    assert.equal(cluster.node(1).status().sessions, 0);
+    await cluster.start(3);
+    await cluster.complete(opening);
+    assert.equal(cluster.node(1).status().sessions, 1);
+  }));
+
+test("a region that has used sessions opens them while a member is down, even after a restart", () =>
+  withCluster({}, async (cluster) => {
+    const leader = cluster.node(await cluster.leader());
+    await cluster.complete(leader.closeSessionId(await openId(cluster, leader)));
+    await restartWithoutNode3(cluster);
+    await openId(cluster, cluster.node(1));
+    assert.equal(cluster.node(1).status().sessions, 1);
+  }));
+
 test("a command that is repeated takes effect once, with the same result, on every member", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
@@ -376,7 +425,7 @@ test("no session is opened while a member would not understand it", () =>
     await settle();
     await cluster.leader();
     const error = await expectCode(cluster.node(1).openSession(), "SESSIONS_UNSUPPORTED");
-    assert.match(error.message, /node 3 cannot apply what concerns client sessions/);
+    assert.match(error.message, /node 3 does not support client sessions/);
     await cluster.complete(cluster.node(1).propose(command("a")));
   }));
 

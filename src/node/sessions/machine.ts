@@ -85,6 +85,11 @@ export class SessionMachine {
     this.reload();
   }
 
+  /** Whether a session was ever opened in this region, as of the last applied entry. */
+  get wasUsed(): boolean {
+    return this.#table.wasUsed;
+  }
+
   /** How many sessions there are, what is kept for them, and what was counted. */
   status(): SessionStatus {
     const { size: sessions, resultBytes: sessionResultBytes } = this.#table;

@@ -64,6 +64,7 @@ export class SessionTable {
   readonly #limits: SessionLimits;
   #account: ResultAccount;
   #nowMs = 0;
+  #wasUsed = false;
   /** What has changed since the last call of `record`. */
   #changes: SessionChange[] = [];
   #touched = new Set<number>();
@@ -84,6 +85,11 @@ export class SessionTable {
   /** How many sessions there are. */
   get size(): number {
     return this.#sessions.size;
+  }
+
+  /** Whether a session was ever opened. Persisted as the presence of the clock row. */
+  get wasUsed(): boolean {
+    return this.#wasUsed;
   }
 
   /** The clock of the sessions, in milliseconds. */
@@ -115,6 +121,7 @@ export class SessionTable {
     for (const { bytes } of sessions) this.#account.bytes += bytes;
     const clock = sessionRows.get(CLOCK);
     this.#nowMs = clock === undefined ? 0 : read48(clock, 0);
+    this.#wasUsed = clock !== undefined;
     this.#changes = [];
     this.#touched.clear();
     this.#ended.clear();
@@ -182,6 +189,7 @@ export class SessionTable {
     });
     this.#count(owner, 1);
     this.#touched.add(index);
+    if (!this.#wasUsed) this.#advance(0);
     this.#counters.sessionsOpened++;
     return { type: "opened", session: { index, nonce } };
   }
@@ -249,6 +257,7 @@ export class SessionTable {
   #advance(elapsedMs: number): void {
     this.#nowMs = Math.min(this.#nowMs + elapsedMs, CLOCK_MS_MAX);
     this.#clockChanged = true;
+    this.#wasUsed = true;
     for (const { index, usedMs, timeoutMs } of this.#sessions.values()) {
       if (this.#nowMs - usedMs < timeoutMs) continue;
       this.#end(index);
