@@ -16,6 +16,7 @@ const FIELD_RULES: Readonly<
   Record<string, { name?: string } & Partial<Pick<FieldRule, "overflow" | "always">>>
 > = {
   "eraftpb.Entry.entry_type": { name: "type" },
+  "eraftpb.Member.id": { name: "peerId" },
   "eraftpb.Message.msg_type": { name: "type" },
   "eraftpb.Message.priority": { overflow: "reject" },
   "flaredb.kv.SnapshotHeader.purged_links": { overflow: "reject" },

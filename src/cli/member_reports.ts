@@ -9,13 +9,11 @@ import process from "node:process";
 import type { CallTimes, Histogram } from "../etcd/mod.ts";
 import type { KvStore } from "../kv/mod.ts";
 import type { Node, Observer } from "../node/mod.ts";
+import { DashboardReport, PeerRequest } from "../proto/generated/raft.ts";
 import type { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { GrpcTransport } from "../transport/grpc/mod.ts";
 import type { TransportHandler } from "../transport/contract.ts";
 import { VERSION } from "./version.ts";
-
-/** Requests a report. All other requests between nodes are JSON. */
-const REPORT_REQUEST = "flaredb.report.v1";
 
 /** The least time between two requests to a member, in milliseconds. */
 const REQUEST_INTERVAL_MS = 900;
@@ -102,6 +100,13 @@ export function reportOf({ node, store, storage, elections, callTimes }: Reporte
   };
 }
 
+function decodeReport(bytes: Uint8Array): MemberReport {
+  const report = DashboardReport.decode(bytes);
+  const empty = { bounds: [], counts: [] };
+  const problem = report.problem || undefined;
+  return { reads: empty, writes: empty, syncs: empty, ...report, problem } as MemberReport;
+}
+
 function counted({ bounds, counts }: Histogram) {
   return { bounds, counts };
 }
@@ -117,8 +122,9 @@ export class ReportingTransport extends GrpcTransport {
   override start(handler: TransportHandler): Promise<void> {
     const respond = handler.respond?.bind(handler);
     handler.respond = async (fromNodeId, request) => {
-      const isForReport = new TextDecoder().decode(request) === REPORT_REQUEST;
-      if (isForReport) return new TextEncoder().encode(JSON.stringify(this.report()));
+      if (PeerRequest.decode(request).request === "dashboard") {
+        return DashboardReport.encode(this.report());
+      }
       return await respond!(fromNodeId, request);
     };
     return super.start(handler);
@@ -155,12 +161,12 @@ export class ReportingTransport extends GrpcTransport {
     this.#latest.set(nodeId, latest);
     if (now - latest.requestedAt < REQUEST_INTERVAL_MS) return undefined;
     latest.requestedAt = now;
-    const request = new TextEncoder().encode(REPORT_REQUEST);
+    const request = PeerRequest.encode({ dashboard: {} });
     return this.request(nodeId, request, REQUEST_TIMEOUT_MS).then((response) => {
-      latest.report = JSON.parse(new TextDecoder().decode(response)) as MemberReport;
+      latest.report = decodeReport(response);
       latest.at = performance.now();
-    }, () => {
-      // It is down, or of an older version: its last report grows old.
+    }).catch(() => {
+      // The member is down or sent no valid report; its last one ages.
     });
   }
 }

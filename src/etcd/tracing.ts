@@ -11,6 +11,7 @@
 
 import { type Call, GrpcStatus, type Method, type Respond, type StatusError } from "../grpc/mod.ts";
 import type { NodeOptions, Observer } from "../node/mod.ts";
+import { type TraceContext, TraceContexts } from "../proto/generated/raft.ts";
 import { createEntry, createMessage, type Message } from "../raft/mod.ts";
 
 /** What is used of a span of OpenTelemetry. */
@@ -56,12 +57,6 @@ interface TracedNode {
   read(...options: never[]): Promise<unknown>;
 }
 
-/** The headers of a context, and the entry of its message that it belongs to. */
-interface EntryHeaders {
-  readonly entry: number;
-  readonly [header: string]: unknown;
-}
-
 /** `SpanKind.SERVER` */
 const SERVER = 1;
 /** `SpanStatusCode.ERROR` */
@@ -79,9 +74,6 @@ const FAULTS: ReadonlySet<number> = new Set([
 
 /** How members ask each other; see `proto/raft_service.proto`. */
 const FROM_MEMBER = servedSpan("flaredb.raft.v1.RaftService/Deliver");
-
-const ENCODER = new TextEncoder();
-const DECODER = new TextDecoder();
 
 /**
  * Traces the calls of one member: for `EtcdServer`, and its `observer` and `transport` for the member's
@@ -252,9 +244,10 @@ export class Tracing {
     if (contexts === undefined) return;
     const { propagation, trace, ROOT_CONTEXT } = this.#api;
     try {
-      for (const headers of JSON.parse(DECODER.decode(contexts)) as EntryHeaders[]) {
-        const { command } = entries[headers.entry];
-        const parent = propagation.extract(ROOT_CONTEXT, headers);
+      for (const { entry, headers } of TraceContexts.decode(contexts).contexts) {
+        const { command } = entries[entry];
+        const carrier = Object.fromEntries(headers.map(({ name, value }) => [name, value]));
+        const parent = propagation.extract(ROOT_CONTEXT, carrier);
         if (trace.getSpanContext(parent) === undefined) continue;
         const spans = this.#asked.get(command) ?? [];
         spans.push(this.#tracer.startSpan(`raft ${type}`, FROM_MEMBER, parent));
@@ -265,10 +258,10 @@ export class Tracing {
     }
   }
 
-  #headers(context: unknown, entry: number): EntryHeaders {
-    const headers = { entry };
-    this.#api.propagation.inject(context, headers);
-    return headers;
+  #headers(context: unknown, entry: number): TraceContext {
+    const carrier: Record<string, string> = {};
+    this.#api.propagation.inject(context, carrier);
+    return { entry, headers: Object.entries(carrier).map(([name, value]) => ({ name, value })) };
   }
 
   /** Ends the spans of what another member asked for. */
@@ -285,8 +278,8 @@ function servedSpan(name: string) {
   return { kind: SERVER, attributes };
 }
 
-function encode(traced: readonly EntryHeaders[]): Uint8Array {
-  return ENCODER.encode(JSON.stringify(traced));
+function encode(contexts: readonly TraceContext[]): Uint8Array {
+  return TraceContexts.encode({ contexts });
 }
 
 /** The object with some methods replaced. */

@@ -1,49 +1,85 @@
 /**
- * The founding as bytes: what founders ask and answer, and what is on their disks. JSON with a version, as
- * these are rare.
+ * Bootstrap encodings: protobuf reports between nodes, and a versioned JSON record on disk.
  *
  * @module
  */
 
 import { randomBytes } from "node:crypto";
+import * as pb from "../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "./errors.ts";
 import type { FoundingDisks, FoundingRecord, FoundingReport } from "./founding.ts";
-import { decodeRecord, encodeRecord, isId } from "./records.ts";
+import { decodePayload, isId } from "./payloads.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
+const RECORD_VERSION = 1;
 
-/** Encodes what a node says of itself, in a request as in a response. */
-export function encodeFoundingReport(report: FoundingReport): Uint8Array {
-  return encodeRecord({ ask: "founding", ...report });
+/** Encodes a report as a `PeerRequest`. */
+export function encodeBootstrapRequest(report: FoundingReport): Uint8Array {
+  return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
 }
 
-/** What a node says of itself; undefined when the request is about something else. */
-export function readFoundingReport(bytes: Uint8Array): FoundingReport | undefined {
-  const { ask, disk, origin, founders, disks, isFounded } = decodeRecord(bytes) ?? {};
-  if (ask !== "founding") return undefined;
-  if (!isDisk(disk) || !isDisks(disks) || typeof isFounded !== "boolean") return undefined;
-  if (typeof origin !== "string") return undefined;
-  if (!Array.isArray(founders) || !founders.every(isId)) return undefined;
-  return { disk, origin, founders, disks, isFounded };
+/**
+ * Decodes a `PeerRequest`; returns undefined if it is not a bootstrap request.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
+export function decodeBootstrapRequest(bytes: Uint8Array): FoundingReport | undefined {
+  const { bootstrap } = decodePayload(pb.PeerRequest, bytes);
+  return bootstrap && fromMessage(bootstrap);
 }
 
-/** Decodes a response. @throws NodeRequestError when it is none that this version understands */
-export function decodeFoundingReport(bytes: Uint8Array): FoundingReport {
-  const report = readFoundingReport(bytes);
-  if (report === undefined) throw new NodeRequestError("what another founder said cannot be read");
-  return report;
+/** Encodes a report as a `BootstrapReport`. */
+export function encodeBootstrapResponse(report: FoundingReport): Uint8Array {
+  return pb.BootstrapReport.encode(toMessage(report));
 }
 
-/** Encodes what a disk keeps. */
+/**
+ * Decodes a `BootstrapReport`.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
+export function decodeBootstrapResponse(bytes: Uint8Array): FoundingReport {
+  return fromMessage(decodePayload(pb.BootstrapReport, bytes));
+}
+
+function toMessage(report: FoundingReport): pb.BootstrapReport {
+  return {
+    diskId: report.disk,
+    origin: report.origin,
+    initialNodes: report.founders,
+    disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
+    complete: report.isFounded,
+  };
+}
+
+function fromMessage(message: pb.BootstrapReport): FoundingReport {
+  const { diskId, origin, initialNodes, complete } = message;
+  const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
+  if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
+    throw new NodeRequestError(
+      "invalid BootstrapReport: node IDs must be >= 1, disk IDs 32 lowercase hexadecimal digits",
+    );
+  }
+  if (complete && disks.length === 0) {
+    throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
+  }
+  return { disk: diskId, origin, founders: initialNodes, disks, isFounded: complete };
+}
+
+/** Encodes the stored bootstrap record. */
 export function encodeFoundingRecord(record: FoundingRecord): string {
   const { disk, origin, disks, isFounded } = record;
-  return new TextDecoder().decode(encodeRecord({ disk, origin, disks, isFounded }));
+  return JSON.stringify({ version: RECORD_VERSION, disk, origin, disks, isFounded });
 }
 
-/** Decodes what a disk keeps. @throws RecoveryError when it is none that this version understands */
+/**
+ * Decodes the stored bootstrap record.
+ *
+ * @throws RecoveryError if its format is unknown.
+ */
 export function decodeFoundingRecord(text: string): FoundingRecord {
-  const { disk, origin, disks, isFounded } = decodeRecord(new TextEncoder().encode(text)) ?? {};
-  const isKnown = isDisk(disk) && isDisks(disks);
+  const { version, disk, origin, disks, isFounded } = parseObject(text);
+  const isKnown = version === RECORD_VERSION && isDisk(disk) && isDisks(disks);
   if (isKnown && typeof origin === "string" && typeof isFounded === "boolean") {
     return { disk, origin, disks, isFounded };
   }
@@ -69,6 +105,14 @@ export function restoredFounding(origin: string): string {
 export function soleFounding(nodeId: number): string {
   const disk = randomDisk();
   return encodeFoundingRecord({ disk, origin: "", disks: [[nodeId, disk]], isFounded: true });
+}
+
+function parseObject(text: string): Record<string, unknown> {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    return {};
+  }
 }
 
 function randomDisk(): string {

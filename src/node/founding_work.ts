@@ -10,10 +10,11 @@ import type { CheckedNodeOptions } from "./checked_options.ts";
 import { CancelledError, OverloadedError, StoppedError, TimedOutError } from "./errors.ts";
 import { Founding, type FoundingRecord, type FoundingReport } from "./founding.ts";
 import {
+  decodeBootstrapResponse,
   decodeFoundingRecord,
-  decodeFoundingReport,
+  encodeBootstrapRequest,
+  encodeBootstrapResponse,
   encodeFoundingRecord,
-  encodeFoundingReport,
 } from "./founding_codec.ts";
 import type { NodeOptions } from "./options.ts";
 import type { SharedParts } from "./shared_parts.ts";
@@ -137,7 +138,7 @@ export class FoundingWork {
     // What is being saved must not be denied.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#stopped) throw new StoppedError(false);
-    const response = encodeFoundingReport(founding.report);
+    const response = encodeBootstrapResponse(founding.report);
     this.#proceed();
     return response;
   }
@@ -189,7 +190,7 @@ export class FoundingWork {
     }
     const asked = founding.ask();
     if (asked.length === 0) return;
-    const report = encodeFoundingReport(founding.report);
+    const report = encodeBootstrapRequest(founding.report);
     for (const { nodeId, request } of asked) void this.#ask(nodeId, request, report);
   }
 
@@ -208,7 +209,7 @@ export class FoundingWork {
     let response: FoundingReport | undefined;
     try {
       const bytes = await transport.request(nodeId, report, REQUEST_MS);
-      response = decodeFoundingReport(bytes);
+      response = decodeBootstrapResponse(bytes);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       logger.debug(`the founding: ${error.message}`);

@@ -1,11 +1,13 @@
 /**
  * The members of a region as its log has made them: where each lives, and which ids are used up. The
  * storage keeps the list beside the configuration and snapshots carry it, so every member has the same
- * one at the same index. Configuration changes say in their context where members live, as JSON.
+ * one at the same index. Configuration changes carry member addresses in a `ConfChangeContext`.
  *
  * @module
  */
 
+import * as pb from "../proto/generated/raft.ts";
+import { WireError } from "../proto/mod.ts";
 import {
   type ConfChangeV2,
   type MemberList,
@@ -14,7 +16,7 @@ import {
   type PeerId,
 } from "../raft/mod.ts";
 import { isAddress } from "../transport/address.ts";
-import { decodeRecord, encodeRecord, isId } from "./records.ts";
+import { isId } from "./payloads.ts";
 
 /** What the context of a configuration change says. */
 export interface ChangeContext {
@@ -55,39 +57,40 @@ export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId 
   )?.peerId;
 }
 
-/** Encodes what goes with a change. */
+/** Encodes the context of a configuration change. */
 export function encodeChangeContext({ id, members }: ChangeContext): Uint8Array {
-  return encodeRecord({ id, members });
+  const [proposer, epoch, sequence] = id;
+  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, members });
 }
 
-/** What goes with a change; undefined when it is nothing that this version wrote. */
+/** Decodes the context of a configuration change; returns undefined if absent or malformed. */
 export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
-  const { id, members } = (context && decodeRecord(context)) ?? {};
-  if (!Array.isArray(id) || id.length !== 3 || !id.every(Number.isSafeInteger)) return undefined;
-  if (!Array.isArray(members)) return undefined;
-  const records = members.map((record) => readMemberRecord(record?.peerId, record));
-  if (records.includes(undefined)) return undefined;
-  return { id: [id[0], id[1], id[2]], members: records as MemberRecord[] };
+  if (context === undefined) return undefined;
+  try {
+    const { proposer, epoch, sequence, members } = pb.ConfChangeContext.decode(context);
+    if (!members.every(hasIds)) return undefined;
+    return { id: [proposer, epoch, sequence], members: members.map(fromMember) };
+  } catch (error) {
+    // A committed change takes effect regardless of its context.
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
 }
 
-/** A record as it was written, without what is no address; undefined when its ids cannot be read. */
-export function readMemberRecord(
-  peerId: unknown,
-  value: Record<string, unknown> | undefined,
-): MemberRecord | undefined {
-  const nodeId = value?.nodeId;
-  if (!isId(peerId) || !isId(nodeId)) return undefined;
+/** Converts `eraftpb.Member` to a record, omitting default values and invalid addresses. */
+export function fromMember(member: pb.Member): MemberRecord {
+  const { peerId, nodeId, address, clientAddress, becomesVoter, replaces } = member;
   return {
     peerId,
     nodeId,
-    ...(isKnownAddress(value!.address) ? { address: value!.address } : {}),
-    ...(isKnownAddress(value!.clientAddress) ? { clientAddress: value!.clientAddress } : {}),
-    ...(value!.becomesVoter === true ? { becomesVoter: true } : {}),
-    ...(isId(value!.replaces) ? { replaces: value!.replaces } : {}),
+    ...(isAddress(address) && { address }),
+    ...(isAddress(clientAddress) && { clientAddress }),
+    ...(becomesVoter && { becomesVoter }),
+    ...(isId(replaces) && { replaces }),
   };
 }
 
-/** Whether something is an address, as another node or version wrote it. */
-export function isKnownAddress(value: unknown): value is string {
-  return typeof value === "string" && isAddress(value);
+/** Returns whether a member has a valid peer ID and node ID. */
+export function hasIds(member: pb.Member): boolean {
+  return isId(member.peerId) && isId(member.nodeId);
 }

@@ -1,11 +1,12 @@
 /**
- * What nodes ask each other about members, as bytes: JSON with a version, as these are rare. A node
- * that does not lead asks the leader to change the members; one that knows no leader asks the others
- * what became of it.
+ * Membership requests between nodes (`proto/peer.proto`). A follower forwards changes to the
+ * leader, and a replica without a leader queries the others for its role.
  *
  * @module
  */
 
+import * as pb from "../proto/generated/raft.ts";
+import type { Init } from "../proto/mod.ts";
 import type { MemberRecord, PeerId, RaftError } from "../raft/mod.ts";
 import {
   MembershipError,
@@ -15,10 +16,14 @@ import {
   RequestError,
   TimedOutError,
 } from "./errors.ts";
+import { isAddress } from "../transport/address.ts";
 import type { Transport } from "../transport/contract.ts";
 import type { MemberChange, MemberChangeResult } from "./events.ts";
-import { decodeRecord, encodeRecord, isId } from "./records.ts";
-import { isKnownAddress, readMemberRecord } from "./member_list.ts";
+import { decodePayload, isId } from "./payloads.ts";
+import { fromMember, hasIds } from "./member_list.ts";
+
+/** Indexed by `MemberRoleResponse.Role`. */
+const ROLES = [undefined, "voter", "learner", "none", "removed"] as const;
 
 /** What a replica is to its region, as another member sees it. */
 export interface Standing {
@@ -65,103 +70,140 @@ export type MemberRequest =
     readonly address?: string;
   };
 
-/** Encodes a request. */
+/** Encodes a `PeerRequest`. */
 export function encodeMemberRequest(request: MemberRequest): Uint8Array {
-  return encodeRecord(request);
+  if (request.ask === "standing") return pb.PeerRequest.encode({ memberRole: request });
+  const { regionId, deadlineMs, change } = request;
+  const timeoutMs = Math.min(deadlineMs, Number.MAX_SAFE_INTEGER);
+  return pb.PeerRequest.encode({ memberChange: { regionId, timeoutMs, ...changeField(change) } });
 }
 
-/** @throws NodeRequestError when it is none that this version can answer */
+/**
+ * Decodes a `PeerRequest` about members.
+ *
+ * @throws NodeRequestError if it is malformed or of another kind.
+ */
 export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
-  const { ask, regionId, peerId, address, change, deadlineMs } = decode(bytes);
-  if (isId(regionId) && ask === "standing" && isId(peerId)) {
-    return { ask, regionId, peerId, ...(isKnownAddress(address) ? { address } : {}) };
+  const { request, memberRole, memberChange } = decodePayload(pb.PeerRequest, bytes);
+  if (request === "memberRole") {
+    const { regionId, peerId, address } = memberRole!;
+    return {
+      ask: "standing",
+      ...positive({ regionId, peerId }),
+      ...(isAddress(address) && { address }),
+    };
   }
-  if (isId(regionId) && ask === "change" && isId(deadlineMs)) {
-    return { ask, regionId, deadlineMs, change: readChange(change) };
+  if (request === "memberChange") {
+    const { regionId, timeoutMs } = memberChange!;
+    positive({ regionId, timeoutMs });
+    return { ask: "change", regionId, deadlineMs: timeoutMs, change: readChange(memberChange!) };
   }
-  throw new NodeRequestError(`this version cannot answer the request ${JSON.stringify(ask)}`);
+  throw new NodeRequestError(`unsupported kind of PeerRequest: ${request ?? "unknown"}`);
 }
 
-/** Encodes what a region's leader made of a change: a result, or why there is none. */
+/** Encodes a `MemberChangeResponse`. */
 export function encodeChangeOutcome(outcome: MemberChangeResult | RequestError): Uint8Array {
   if (!(outcome instanceof RequestError)) {
-    const { index, voters, learners } = outcome;
-    return encodeRecord({ result: { index, voters, learners } });
+    return pb.MemberChangeResponse.encode({ result: outcome });
   }
   const { code, message, mayHaveTakenEffect } = outcome;
   const leader = outcome instanceof NotLeaderError
     ? { leaderPeerId: outcome.leaderPeerId, leaderNodeId: outcome.leaderNodeId }
     : {};
-  return encodeRecord({ error: { code, message, mayHaveTakenEffect, ...leader } });
+  const error = { code, message, noEffect: !mayHaveTakenEffect, ...leader };
+  return pb.MemberChangeResponse.encode({ error });
 }
 
-/** @throws the error it holds; NodeRequestError when it cannot be read. */
+/**
+ * Decodes a `MemberChangeResponse`.
+ *
+ * @throws the error that it carries, or NodeRequestError if it is malformed.
+ */
 export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
-  const { result, error } = decode(bytes) as Record<string, Record<string, unknown> | undefined>;
-  if (error !== undefined) throw readError(error);
-  if (isId(result?.index) && isIds(result.voters) && isIds(result.learners)) {
-    return { index: result.index, voters: result.voters, learners: result.learners };
+  const { outcome, result, error } = decodePayload(pb.MemberChangeResponse, bytes);
+  if (outcome === "error") throw readError(error!);
+  const { index = 0, voters = [], learners = [] } = result ?? {};
+  if (voters.length > 0 && [index, ...voters, ...learners].every(isId)) {
+    return { index, voters, learners };
   }
-  throw new NodeRequestError("the outcome of a change of members cannot be read");
+  throw new NodeRequestError("invalid MemberChangeResponse: it needs an index and voters >= 1");
 }
 
-/** Encodes a standing. */
-export function encodeStanding(standing: Standing): Uint8Array {
-  return encodeRecord(standing);
+/** Encodes a `MemberRoleResponse`. */
+export function encodeStanding({ role, members }: Standing): Uint8Array {
+  return pb.MemberRoleResponse.encode({
+    role: ROLES.indexOf(role),
+    members,
+  });
 }
 
-/** @throws NodeRequestError when it cannot be read */
+/**
+ * Decodes a `MemberRoleResponse`.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
 export function decodeStanding(bytes: Uint8Array): Standing {
-  const { role, members } = decode(bytes);
-  const records = Array.isArray(members)
-    ? members.map((member) => readMemberRecord(member?.peerId, member))
-    : [undefined];
-  for (const one of ["voter", "learner", "none", "removed"] as const) {
-    if (role !== one || records.includes(undefined)) continue;
-    return { role: one, members: records as MemberRecord[] };
+  const response = decodePayload(pb.MemberRoleResponse, bytes);
+  const role = ROLES[response.role];
+  if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
+  return { role, members: response.members.map(readMember) };
+}
+
+function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
+  switch (change.kind) {
+    case "add-learner":
+      return { addLearner: change.member };
+    case "update":
+      return { update: change.member };
+    case "promote":
+      return { promote: change };
+    case "remove":
+      return { remove: change };
+    case "swap":
+      return { swap: change };
   }
-  throw new NodeRequestError(`unknown standing ${JSON.stringify(role)}`);
 }
 
-/** @throws NodeRequestError when it is no record of this version */
-function decode(bytes: Uint8Array): Record<string, unknown> {
-  const record = decodeRecord(bytes);
-  if (record !== undefined) return record;
-  throw new NodeRequestError("what another node said cannot be read: it is of another version");
-}
-
-function readChange(value: unknown): MemberChange {
-  const change = (value ?? {}) as Record<string, unknown>;
-  const { kind, peerId, removed, promoted } = change;
-  if (kind === "add-learner" || kind === "update") return { kind, member: readMember(change) };
-  if (kind === "promote" && isId(peerId)) return { kind, peerId };
-  if (kind === "remove" && isId(peerId)) return { kind, peerId, force: change.force === true };
-  if (kind === "swap" && isId(removed) && isId(promoted)) return { kind, removed, promoted };
-  throw new NodeRequestError(`this version knows no such change of members: ${String(kind)}`);
-}
-
-function readMember({ member }: Record<string, unknown>): MemberRecord {
-  const value = (member ?? {}) as Record<string, unknown>;
-  const record = readMemberRecord(value.peerId, value);
-  if (record === undefined) {
-    throw new NodeRequestError("a member that shall be added lacks its ids");
+function readChange(request: pb.MemberChangeRequest): MemberChange {
+  switch (request.change) {
+    case "addLearner":
+      return { kind: "add-learner", member: readChangedMember(request.addLearner!) };
+    case "update":
+      return { kind: "update", member: readChangedMember(request.update!) };
+    case "promote":
+      return { kind: "promote", ...positive(request.promote!) };
+    case "remove":
+      return { kind: "remove", ...positive(request.remove!) };
+    case "swap":
+      return { kind: "swap", ...positive(request.swap!) };
+    default:
+      throw new NodeRequestError("unsupported kind of membership change");
   }
-  if (record.address !== value.address || record.clientAddress !== value.clientAddress) {
-    throw new NodeRequestError("a member cannot listen where it is said to");
-  }
-  return record;
 }
 
-function readError(error: Record<string, unknown>): RaftError {
-  const { code, message, mayHaveTakenEffect } = error;
-  if (code === "NOT_LEADER") {
-    return new NotLeaderError(Number(error.leaderPeerId), Number(error.leaderNodeId));
-  }
-  const mayHave = mayHaveTakenEffect !== false;
-  if (code === "TIMED_OUT") return new TimedOutError("change of members", mayHave);
-  return new MembershipError(code as MembershipErrorCode, String(message), mayHave);
+function readMember(member: pb.Member): MemberRecord {
+  if (hasIds(member)) return fromMember(member);
+  throw new NodeRequestError("a member's peer ID and node ID must be >= 1");
 }
 
-function isIds(value: unknown): value is number[] {
-  return Array.isArray(value) && value.every(isId);
+function readChangedMember(member: pb.Member): MemberRecord {
+  if ([member.address, member.clientAddress].some((text) => text !== "" && !isAddress(text))) {
+    throw new NodeRequestError("a member's addresses must be host:port");
+  }
+  return readMember(member);
+}
+
+function readError(error: pb.MemberChangeError): RaftError {
+  const { code, message, noEffect } = error;
+  if (code === "NOT_LEADER") return new NotLeaderError(error.leaderPeerId, error.leaderNodeId);
+  if (code === "TIMED_OUT") return new TimedOutError("change of members", !noEffect);
+  return new MembershipError(code as MembershipErrorCode, message, !noEffect);
+}
+
+/** Returns `fields` after checking that none of its unsigned integers is missing. */
+function positive<Fields extends object>(fields: Fields): Fields {
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === 0) throw new NodeRequestError(`${name} must be >= 1: current value is 0`);
+  }
+  return fields;
 }

@@ -11,7 +11,7 @@ import type { CheckedNodeOptions } from "./checked_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./core.ts";
 import { Directory } from "./directory.ts";
 import { NodeRequestError } from "./errors.ts";
-import { readFoundingReport } from "./founding_codec.ts";
+import { decodeBootstrapRequest } from "./founding_codec.ts";
 import { FoundingWork } from "./founding_work.ts";
 import { MemberForwarding } from "./member_forwarding.ts";
 import { MemberWatch } from "./member_watch.ts";
@@ -94,7 +94,7 @@ export function createParts(
     begin,
   });
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
-    const report = readFoundingReport(request);
+    const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await founding.respond(fromNodeId, report);
     if (founding.isComplete) return await forwarding.respond(fromNodeId, request);
     throw new NodeRequestError(`the cluster is not founded: ${founding.waitsFor}`);

@@ -15,6 +15,7 @@ import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { serve } from "../../src/cli/serve.ts";
 import { Tracing } from "../../src/etcd/mod.ts";
 import { Node } from "../../src/node/mod.ts";
+import { TraceContexts } from "../../src/proto/generated/raft.ts";
 import { createEntry, createMessage, type Message } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
@@ -159,8 +160,7 @@ test("a damaged context of another member is not traced, and what it came with c
     await nodes[0]!.read();
     const follower = tracing.node(nodes.find((node) => node.status().role === "follower")!);
     const client = api.propagation.extract(api.ROOT_CONTEXT, HEADERS);
-    const namesWith = async (context: string | undefined, count: number) => {
-      const bytes = context === undefined ? undefined : Buffer.from(context, "latin1");
+    const namesWith = async (bytes: Uint8Array | undefined, count: number) => {
       damage = (sound) => bytes ?? sound;
       await api.context.with(client, async () => {
         await follower.propose(Uint8Array.of(1));
@@ -171,19 +171,21 @@ test("a damaged context of another member is not traced, and what it came with c
     const own = ["raft apply", "raft commit"];
     const traced = [...own, "raft propose", "raft read", "raft read-index"];
     assert.deepEqual(await namesWith(undefined, traced.length), traced);
+    const encode = (entry: number, value: string) =>
+      TraceContexts.encode({ contexts: [{ entry, headers: [{ name: "traceparent", value }] }] });
     for (
       const context of [
-        "\xff\x00",
-        '[{"entry":0,"traceparent":"00-0af7',
-        "7",
-        "[null]",
-        `[{"entry":9,"traceparent":"${HEADERS.traceparent}"}]`,
-        '[{"entry":0,"traceparent":7}]',
-        '[{"entry":0,"traceparent":"00-0-0-01"}]',
+        Buffer.from([0xff, 0]),
+        encode(0, HEADERS.traceparent).subarray(0, 25),
+        Buffer.from("7"),
+        TraceContexts.encode({ contexts: [{}] }),
+        encode(9, HEADERS.traceparent),
+        encode(0, ""),
+        encode(0, "00-0-0-01"),
       ]
     ) {
       const untraced = [...own, "raft read"];
-      assert.deepEqual(await namesWith(context, untraced.length), untraced, context);
+      assert.deepEqual(await namesWith(context, untraced.length), untraced, context.join());
     }
   } finally {
     await Promise.all(nodes.map((node) => node.stop()));

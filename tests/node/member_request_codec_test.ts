@@ -20,8 +20,14 @@ import {
   type Standing,
 } from "../../src/node/member_requests.ts";
 import type { MemberChange } from "../../src/node/mod.ts";
-
-const bytes = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
+import {
+  decodeBootstrapRequest,
+  decodeBootstrapResponse,
+  encodeBootstrapRequest,
+  encodeBootstrapResponse,
+} from "../../src/node/founding_codec.ts";
+import { decodeChangeContext, encodeChangeContext } from "../../src/node/member_list.ts";
+import * as pb from "../../src/proto/generated/raft.ts";
 
 test("questions survive the round trip", () => {
   const member = { peerId: 4, nodeId: 40, address: "a:1", becomesVoter: true, replaces: 2 };
@@ -74,50 +80,78 @@ test("the outcome of a change survives the round trip, errors with what they say
 test("no answer about members is longer for what is no address", () => {
   const address = `${"a".repeat(70_000)}:1`;
   const members = [{ peerId: 1, nodeId: 1, address }, { peerId: 2, nodeId: 2, address: "b:1" }];
-  const told = decodeStanding(bytes({ version: 1, role: "voter", matchIndex: 0, members }));
+  const told = decodeStanding(encodeStanding({ role: "voter", members }));
   assert.deepEqual(told.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
-  const change = { kind: "update", member: members[0] };
-  const request = { version: 1, ask: "change", regionId: 1, deadlineMs: 1, change };
-  assert.throws(() => decodeMemberRequest(bytes(request)), /cannot listen where it is said to/);
+  const change = { kind: "update", member: members[0] } as const;
+  const request = encodeMemberRequest({ ask: "change", regionId: 1, deadlineMs: 1, change });
+  assert.throws(() => decodeMemberRequest(request), /addresses must be host:port/);
 });
 
-test("what cannot be understood is a NodeRequestError", () => {
-  const version = 1;
-  const wrong: unknown[] = [
-    [],
-    null,
-    {},
-    { version: 2, ask: "standing", regionId: 1, peerId: 1 },
-    { version, ask: "standing", regionId: 0, peerId: 1 },
-    { version, ask: "standing", regionId: 1, peerId: 2 ** 53 },
-    { version, ask: "weather", regionId: 1 },
-    { version, ask: "change", regionId: 1, deadlineMs: 1 },
-    { version, ask: "change", regionId: 1, deadlineMs: 1, change: { kind: "promote" } },
-    { version, ask: "change", regionId: 1, deadlineMs: 1, change: { kind: "split", peerId: 1 } },
-    {
-      version,
-      ask: "change",
-      regionId: 1,
-      deadlineMs: 1,
-      change: { kind: "add-learner", member: { peerId: 1 } },
-    },
-    { version, ask: "change", regionId: 1, change: { kind: "promote", peerId: 1 } },
-  ];
-  for (const value of wrong) {
-    assert.throws(() => decodeMemberRequest(bytes(value)), NodeRequestError, JSON.stringify(value));
+test("malformed requests and responses throw NodeRequestError", () => {
+  const change = { regionId: 1, timeoutMs: 1 };
+  const unsafePeerId = Uint8Array.of(0x08, 1, 0x10, ...Array(7).fill(0x80), 0x10);
+  for (
+    const request of [
+      {},
+      { dashboard: {} },
+      { memberRole: { peerId: 1 } },
+      { memberRole: unsafePeerId },
+      { memberChange: change },
+      { memberChange: { ...change, promote: {} } },
+      { memberChange: { ...change, remove: { force: true } } },
+      { memberChange: { ...change, swap: { removed: 1 } } },
+      { memberChange: { ...change, addLearner: { peerId: 1, nodeId: 0 } } },
+      { memberChange: { regionId: 1, promote: { peerId: 1 } } },
+    ]
+  ) {
+    const bytes = pb.PeerRequest.encode(request);
+    assert.throws(() => decodeMemberRequest(bytes), NodeRequestError, JSON.stringify(request));
   }
-  assert.throws(() => decodeMemberRequest(Uint8Array.of(0xff)), NodeRequestError);
-  assert.throws(() => decodeStanding(bytes({ version, role: "voter" })), NodeRequestError);
-  assert.throws(
-    () => decodeStanding(bytes({ version, role: "boss", members: [] })),
-    NodeRequestError,
-  );
-  assert.throws(
-    () => decodeStanding(bytes({ version, role: "voter", members: [{}] })),
-    NodeRequestError,
-  );
-  assert.throws(
-    () => decodeChangeOutcome(bytes({ version, result: { index: 1 } })),
-    NodeRequestError,
-  );
+  for (const response of [{}, { role: 9 }, { role: 1, members: [{}] }]) {
+    assert.throws(() => decodeStanding(pb.MemberRoleResponse.encode(response)), NodeRequestError);
+  }
+  for (const response of [{}, { result: { index: 1 } }, { result: { voters: [1] } }]) {
+    const bytes = pb.MemberChangeResponse.encode(response);
+    assert.throws(() => decodeChangeOutcome(bytes), NodeRequestError);
+  }
+  for (const decode of [decodeMemberRequest, decodeStanding, decodeChangeOutcome]) {
+    assert.throws(() => decode(Uint8Array.of(0xff)), NodeRequestError);
+  }
+});
+
+test("a change error without no_effect may have taken effect", () => {
+  const bytes = pb.MemberChangeResponse.encode({ error: { code: "TIMED_OUT" } });
+  assert.throws(() => decodeChangeOutcome(bytes), { mayHaveTakenEffect: true });
+});
+
+test("bootstrap reports round-trip, and invalid ones are rejected", () => {
+  const disk = "a".repeat(32);
+  const report = {
+    disk,
+    origin: "backup",
+    founders: [1],
+    disks: [[1, disk]],
+    isFounded: true,
+  } as const;
+  assert.deepEqual(decodeBootstrapRequest(encodeBootstrapRequest(report)), report);
+  assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);
+  for (
+    const invalid of [{ disk: "A".repeat(32) }, { founders: [0] }, { disks: [] }, {
+      disks: [[0, disk]],
+    }, { disks: [[1, "x"]] }] as const
+  ) {
+    const bytes = encodeBootstrapResponse({ ...report, ...invalid });
+    assert.throws(() => decodeBootstrapResponse(bytes), NodeRequestError);
+  }
+});
+
+test("change contexts round-trip, and malformed ones are ignored", () => {
+  const context = {
+    id: [1, 2 ** 48 - 1, 3],
+    members: [{ peerId: 4, nodeId: 5, address: "a:1" }],
+  } as const;
+  const bytes = encodeChangeContext(context);
+  assert.deepEqual(decodeChangeContext(bytes), context);
+  assert.equal(decodeChangeContext(bytes.subarray(0, -1)), undefined);
+  assert.equal(decodeChangeContext(pb.ConfChangeContext.encode({ members: [{}] })), undefined);
 });

@@ -8,7 +8,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
   "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state"}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
   "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"}}},
-  "eraftpb.Member": {"fields":{"id":{"id":1,"type":"uint64"},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"}}},
+  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"}}},
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata"}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
   "eraftpb.Message": {"fields":{"type":{"id":1,"type":".eraftpb.MessageType","options":{"protoName":"msg_type"}},"to":{"id":2,"type":"uint64"},"from":{"id":3,"type":"uint64"},"term":{"id":4,"type":"uint64"},"logTerm":{"id":5,"type":"uint64","options":{"protoName":"log_term"}},"index":{"id":6,"type":"uint64"},"entries":{"id":7,"type":".eraftpb.Entry","rule":"repeated"},"commit":{"id":8,"type":"uint64"},"snapshot":{"id":9,"type":".eraftpb.Snapshot"},"reject":{"id":10,"type":"bool"},"rejectHint":{"id":11,"type":"uint64","options":{"protoName":"reject_hint"}},"context":{"id":12,"type":"bytes"},"requestSnapshot":{"id":13,"type":"uint64","options":{"protoName":"request_snapshot"}},"deprecatedPriority":{"id":14,"type":"uint64","options":{"protoName":"deprecated_priority"}},"commitTerm":{"id":15,"type":"uint64","options":{"protoName":"commit_term"}},"priority":{"id":16,"type":"int64","options":{"overflow":"reject"}}}},
@@ -19,6 +19,27 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard"]}}},
+  "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"}}},
+  "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
+  "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
+  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
+  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap"]}}},
+  "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
+  "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
+  "flaredb.raft.v1.MemberSwap": {"fields":{"removed":{"id":1,"type":"uint64"},"promoted":{"id":2,"type":"uint64"}}},
+  "flaredb.raft.v1.MemberChangeResponse": {"fields":{"result":{"id":1,"type":".flaredb.raft.v1.MemberChangeResult"},"error":{"id":2,"type":".flaredb.raft.v1.MemberChangeError"}},"oneofs":{"outcome":{"oneof":["result","error"]}}},
+  "flaredb.raft.v1.MemberChangeResult": {"fields":{"index":{"id":1,"type":"uint64"},"voters":{"id":2,"type":"uint64","rule":"repeated"},"learners":{"id":3,"type":"uint64","rule":"repeated"}}},
+  "flaredb.raft.v1.MemberChangeError": {"fields":{"code":{"id":1,"type":"string"},"message":{"id":2,"type":"string"},"noEffect":{"id":3,"type":"bool","options":{"protoName":"no_effect"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"leaderNodeId":{"id":5,"type":"uint64","options":{"protoName":"leader_node_id"}}}},
+  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"}}},
+  "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
+  "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
+  "flaredb.raft.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
+  "flaredb.raft.v1.DashboardRequest": {"fields":{}},
+  "flaredb.raft.v1.DashboardReport": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":2,"type":"string"},"term":{"id":3,"type":"uint64"},"leaderNodeId":{"id":4,"type":"uint64","options":{"protoName":"leader_node_id"}},"commitIndex":{"id":5,"type":"uint64","options":{"protoName":"commit_index"}},"lastApplied":{"id":6,"type":"uint64","options":{"protoName":"last_applied"}},"lastIndex":{"id":7,"type":"uint64","options":{"protoName":"last_index"}},"problem":{"id":8,"type":"string"},"followers":{"id":9,"type":".flaredb.raft.v1.DashboardFollower","rule":"repeated"},"version":{"id":10,"type":"string"},"startedAt":{"id":11,"type":"double","options":{"protoName":"started_at"}},"cpuSeconds":{"id":12,"type":"double","options":{"protoName":"cpu_seconds"}},"memoryBytes":{"id":13,"type":"uint64","options":{"protoName":"memory_bytes"}},"revision":{"id":14,"type":"uint64"},"bytes":{"id":15,"type":"uint64"},"inUseBytes":{"id":16,"type":"uint64","options":{"protoName":"in_use_bytes"}},"elections":{"id":17,"type":".flaredb.raft.v1.DashboardElection","rule":"repeated"},"reads":{"id":18,"type":".flaredb.raft.v1.DashboardHistogram"},"writes":{"id":19,"type":".flaredb.raft.v1.DashboardHistogram"},"syncs":{"id":20,"type":".flaredb.raft.v1.DashboardHistogram"}}},
+  "flaredb.raft.v1.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
+  "flaredb.raft.v1.DashboardElection": {"fields":{"at":{"id":1,"type":"uint64"},"term":{"id":2,"type":"uint64"},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":4,"type":"string"}}},
+  "flaredb.raft.v1.DashboardHistogram": {"fields":{"bounds":{"id":1,"type":"double","rule":"repeated"},"counts":{"id":2,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"}}},
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"}}},
   "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated"}}},
@@ -78,7 +99,7 @@ export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.Mem
 /** Where a member lives. */
 export interface Member {
   /** `eraftpb.Member.id`. */
-  readonly id: number;
+  readonly peerId: number;
   /** `eraftpb.Member.node_id`. */
   readonly nodeId: number;
   /** where its node listens for other nodes, host:port */
@@ -205,11 +226,295 @@ export interface ConfChangeV2 {
 /** Codec of `eraftpb.ConfChangeV2`. */
 export const ConfChangeV2: Codec<ConfChangeV2> = /* @__PURE__ */ codec(".eraftpb.ConfChangeV2");
 
+/** `AskRequest.body`. The kind of request determines the type of `AskResponse.body`. */
+export interface PeerRequest {
+  /** Response: the receiver's BootstrapReport. */
+  readonly bootstrap?: BootstrapReport;
+  /** Response: MemberRoleResponse. */
+  readonly memberRole?: MemberRoleRequest;
+  /** Response: MemberChangeResponse. */
+  readonly memberChange?: MemberChangeRequest;
+  /** Response: DashboardReport. */
+  readonly dashboard?: DashboardRequest;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard";
+}
+/** Codec of `flaredb.raft.v1.PeerRequest`. */
+export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
+
+/** A node's bootstrap state. */
+export interface BootstrapReport {
+  /** Random ID of the node's data directory: 32 lowercase hexadecimal digits. */
+  readonly diskId: string;
+  /** Identifies the backup that the node was restored from; empty for a new cluster. */
+  readonly origin: string;
+  /** IDs of the initial nodes, ascending, including the sender. Empty on a joining node. */
+  readonly initialNodes: readonly number[];
+  /** The durably recorded disks of the initial nodes, ascending by node ID; empty until recorded. */
+  readonly disks: readonly BootstrapDisk[];
+  /** Whether bootstrap is durably complete. `disks` never changes afterwards. */
+  readonly complete: boolean;
+}
+/** Codec of `flaredb.raft.v1.BootstrapReport`. */
+export const BootstrapReport: Codec<BootstrapReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapReport");
+
+/** `flaredb.raft.v1.BootstrapDisk`. */
+export interface BootstrapDisk {
+  /** `flaredb.raft.v1.BootstrapDisk.node_id`. */
+  readonly nodeId: number;
+  /** `flaredb.raft.v1.BootstrapDisk.disk_id`. */
+  readonly diskId: string;
+}
+/** Codec of `flaredb.raft.v1.BootstrapDisk`. */
+export const BootstrapDisk: Codec<BootstrapDisk> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapDisk");
+
+/** Looks up a peer's role and the member list. Any member can respond from its applied state. */
+export interface MemberRoleRequest {
+  /** `flaredb.raft.v1.MemberRoleRequest.region_id`. */
+  readonly regionId: number;
+  /** `flaredb.raft.v1.MemberRoleRequest.peer_id`. */
+  readonly peerId: number;
+  /** The sender's current host:port, if `peer_id` is its own peer. Optional. */
+  readonly address: string;
+}
+/** Codec of `flaredb.raft.v1.MemberRoleRequest`. */
+export const MemberRoleRequest: Codec<MemberRoleRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleRequest");
+
+/** `flaredb.raft.v1.MemberRoleResponse`. */
+export interface MemberRoleResponse {
+  /** `flaredb.raft.v1.MemberRoleResponse.role`. */
+  readonly role: number;
+  /** `flaredb.raft.v1.MemberRoleResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** Codec of `flaredb.raft.v1.MemberRoleResponse`. */
+export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleResponse");
+
+/** A membership change forwarded to the leader, which responds after applying it. */
+export interface MemberChangeRequest {
+  /** `flaredb.raft.v1.MemberChangeRequest.region_id`. */
+  readonly regionId: number;
+  /** At least 1. */
+  readonly timeoutMs: number;
+  /** `flaredb.raft.v1.MemberChangeRequest.add_learner`. */
+  readonly addLearner?: Member;
+  /** Changes the addresses that are not empty. */
+  readonly update?: Member;
+  /** `flaredb.raft.v1.MemberChangeRequest.promote`. */
+  readonly promote?: MemberPromotion;
+  /** `flaredb.raft.v1.MemberChangeRequest.remove`. */
+  readonly remove?: MemberRemoval;
+  /** `flaredb.raft.v1.MemberChangeRequest.swap`. */
+  readonly swap?: MemberSwap;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap";
+}
+/** Codec of `flaredb.raft.v1.MemberChangeRequest`. */
+export const MemberChangeRequest: Codec<MemberChangeRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeRequest");
+
+/** `flaredb.raft.v1.MemberPromotion`. */
+export interface MemberPromotion {
+  /** `flaredb.raft.v1.MemberPromotion.peer_id`. */
+  readonly peerId: number;
+}
+/** Codec of `flaredb.raft.v1.MemberPromotion`. */
+export const MemberPromotion: Codec<MemberPromotion> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberPromotion");
+
+/** `flaredb.raft.v1.MemberRemoval`. */
+export interface MemberRemoval {
+  /** `flaredb.raft.v1.MemberRemoval.peer_id`. */
+  readonly peerId: number;
+  /** Skips the check that a quorum of the remaining voters is active. */
+  readonly force: boolean;
+}
+/** Codec of `flaredb.raft.v1.MemberRemoval`. */
+export const MemberRemoval: Codec<MemberRemoval> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRemoval");
+
+/** Replaces a voter with a learner through joint consensus. */
+export interface MemberSwap {
+  /** `flaredb.raft.v1.MemberSwap.removed`. */
+  readonly removed: number;
+  /** `flaredb.raft.v1.MemberSwap.promoted`. */
+  readonly promoted: number;
+}
+/** Codec of `flaredb.raft.v1.MemberSwap`. */
+export const MemberSwap: Codec<MemberSwap> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberSwap");
+
+/** `flaredb.raft.v1.MemberChangeResponse`. */
+export interface MemberChangeResponse {
+  /** `flaredb.raft.v1.MemberChangeResponse.result`. */
+  readonly result?: MemberChangeResult;
+  /** `flaredb.raft.v1.MemberChangeResponse.error`. */
+  readonly error?: MemberChangeError;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly outcome?: "result" | "error";
+}
+/** Codec of `flaredb.raft.v1.MemberChangeResponse`. */
+export const MemberChangeResponse: Codec<MemberChangeResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeResponse");
+
+/** The configuration after the change, and the log index at which it took effect. */
+export interface MemberChangeResult {
+  /** `flaredb.raft.v1.MemberChangeResult.index`. */
+  readonly index: number;
+  /** `flaredb.raft.v1.MemberChangeResult.voters`. */
+  readonly voters: readonly number[];
+  /** `flaredb.raft.v1.MemberChangeResult.learners`. */
+  readonly learners: readonly number[];
+}
+/** Codec of `flaredb.raft.v1.MemberChangeResult`. */
+export const MemberChangeResult: Codec<MemberChangeResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeResult");
+
+/** `flaredb.raft.v1.MemberChangeError`. */
+export interface MemberChangeError {
+  /** An error code from docs/operations.md, such as NOT_LEADER or QUORUM_AT_RISK. */
+  readonly code: string;
+  /** `flaredb.raft.v1.MemberChangeError.message`. */
+  readonly message: string;
+  /** Set only if the change has not taken effect and never will. */
+  readonly noEffect: boolean;
+  /** With NOT_LEADER: the leader, or 0 if unknown. */
+  readonly leaderPeerId: number;
+  /** `flaredb.raft.v1.MemberChangeError.leader_node_id`. */
+  readonly leaderNodeId: number;
+}
+/** Codec of `flaredb.raft.v1.MemberChangeError`. */
+export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeError");
+
+/** `ConfChange.context` and `ConfChangeV2.context`. */
+export interface ConfChangeContext {
+  /** The request ID: the proposing peer, its random number per start, and a counter. All may be 0. */
+  readonly proposer: number;
+  /** `flaredb.raft.v1.ConfChangeContext.epoch`. */
+  readonly epoch: number;
+  /** `flaredb.raft.v1.ConfChangeContext.sequence`. */
+  readonly sequence: number;
+  /** Each replaces the record with the same ID in the member list. */
+  readonly members: readonly Member[];
+}
+/** Codec of `flaredb.raft.v1.ConfChangeContext`. */
+export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");
+
+/** `Message.context` of a MsgPropose, and `Entry.context` in a MsgReadIndex. */
+export interface TraceContexts {
+  /** `flaredb.raft.v1.TraceContexts.contexts`. */
+  readonly contexts: readonly TraceContext[];
+}
+/** Codec of `flaredb.raft.v1.TraceContexts`. */
+export const TraceContexts: Codec<TraceContexts> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContexts");
+
+/** `flaredb.raft.v1.TraceContext`. */
+export interface TraceContext {
+  /** Position of the traced entry in `Message.entries`. */
+  readonly entry: number;
+  /** Propagation headers, such as `traceparent` of W3C Trace Context. */
+  readonly headers: readonly TraceHeader[];
+}
+/** Codec of `flaredb.raft.v1.TraceContext`. */
+export const TraceContext: Codec<TraceContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContext");
+
+/** `flaredb.raft.v1.TraceHeader`. */
+export interface TraceHeader {
+  /** `flaredb.raft.v1.TraceHeader.name`. */
+  readonly name: string;
+  /** `flaredb.raft.v1.TraceHeader.value`. */
+  readonly value: string;
+}
+/** Codec of `flaredb.raft.v1.TraceHeader`. */
+export const TraceHeader: Codec<TraceHeader> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceHeader");
+
+/** `flaredb.raft.v1.DashboardRequest`. */
+export interface DashboardRequest {
+}
+/** Codec of `flaredb.raft.v1.DashboardRequest`. */
+export const DashboardRequest: Codec<DashboardRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardRequest");
+
+/** A member's status, for display only. */
+export interface DashboardReport {
+  /** `flaredb.raft.v1.DashboardReport.node_id`. */
+  readonly nodeId: number;
+  /** "follower", "pre-candidate", "candidate" or "leader". */
+  readonly role: string;
+  /** `flaredb.raft.v1.DashboardReport.term`. */
+  readonly term: number;
+  /** `flaredb.raft.v1.DashboardReport.leader_node_id`. */
+  readonly leaderNodeId: number;
+  /** `flaredb.raft.v1.DashboardReport.commit_index`. */
+  readonly commitIndex: number;
+  /** `flaredb.raft.v1.DashboardReport.last_applied`. */
+  readonly lastApplied: number;
+  /** `flaredb.raft.v1.DashboardReport.last_index`. */
+  readonly lastIndex: number;
+  /** Empty on a healthy member. */
+  readonly problem: string;
+  /** Only on the leader. */
+  readonly followers: readonly DashboardFollower[];
+  /** `flaredb.raft.v1.DashboardReport.version`. */
+  readonly version: string;
+  /** Process start, in Unix milliseconds. */
+  readonly startedAt: number;
+  /** `flaredb.raft.v1.DashboardReport.cpu_seconds`. */
+  readonly cpuSeconds: number;
+  /** `flaredb.raft.v1.DashboardReport.memory_bytes`. */
+  readonly memoryBytes: number;
+  /** Revision, file size and used size of the key-value store. */
+  readonly revision: number;
+  /** `flaredb.raft.v1.DashboardReport.bytes`. */
+  readonly bytes: number;
+  /** `flaredb.raft.v1.DashboardReport.in_use_bytes`. */
+  readonly inUseBytes: number;
+  /** `flaredb.raft.v1.DashboardReport.elections`. */
+  readonly elections: readonly DashboardElection[];
+  /** `flaredb.raft.v1.DashboardReport.reads`. */
+  readonly reads?: DashboardHistogram;
+  /** `flaredb.raft.v1.DashboardReport.writes`. */
+  readonly writes?: DashboardHistogram;
+  /** `flaredb.raft.v1.DashboardReport.syncs`. */
+  readonly syncs?: DashboardHistogram;
+}
+/** Codec of `flaredb.raft.v1.DashboardReport`. */
+export const DashboardReport: Codec<DashboardReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardReport");
+
+/** `flaredb.raft.v1.DashboardFollower`. */
+export interface DashboardFollower {
+  /** `flaredb.raft.v1.DashboardFollower.node_id`. */
+  readonly nodeId: number;
+  /** `flaredb.raft.v1.DashboardFollower.match_index`. */
+  readonly matchIndex: number;
+  /** "probe", "replicate" or "snapshot". */
+  readonly state: string;
+}
+/** Codec of `flaredb.raft.v1.DashboardFollower`. */
+export const DashboardFollower: Codec<DashboardFollower> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardFollower");
+
+/** A node's transition to "candidate" or "leader". */
+export interface DashboardElection {
+  /** Unix milliseconds. */
+  readonly at: number;
+  /** `flaredb.raft.v1.DashboardElection.term`. */
+  readonly term: number;
+  /** `flaredb.raft.v1.DashboardElection.node_id`. */
+  readonly nodeId: number;
+  /** `flaredb.raft.v1.DashboardElection.role`. */
+  readonly role: string;
+}
+/** Codec of `flaredb.raft.v1.DashboardElection`. */
+export const DashboardElection: Codec<DashboardElection> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardElection");
+
+/** Latencies since the process started. */
+export interface DashboardHistogram {
+  /** Upper bounds of the buckets, in seconds. */
+  readonly bounds: readonly number[];
+  /** One count per bucket, then the count above the last bound. */
+  readonly counts: readonly number[];
+}
+/** Codec of `flaredb.raft.v1.DashboardHistogram`. */
+export const DashboardHistogram: Codec<DashboardHistogram> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardHistogram");
+
 /** What one node asks another, and who asks whom. */
 export interface AskRequest {
   /** `flaredb.raft.v1.AskRequest.hello`. */
   readonly hello?: Hello;
-  /** What is asked: at most 64 KiB. */
+  /** An encoded PeerRequest (peer.proto). At most 64 KiB. */
   readonly body: Uint8Array;
 }
 /** Codec of `flaredb.raft.v1.AskRequest`. */
@@ -217,7 +522,7 @@ export const AskRequest: Codec<AskRequest> = /* @__PURE__ */ codec(".flaredb.raf
 
 /** `flaredb.raft.v1.AskResponse`. */
 export interface AskResponse {
-  /** At most 64 KiB. */
+  /** The encoded response that PeerRequest specifies. At most 64 KiB. */
   readonly body: Uint8Array;
 }
 /** Codec of `flaredb.raft.v1.AskResponse`. */
@@ -253,7 +558,7 @@ export interface Hello {
   readonly fromNode: number;
   /** `flaredb.raft.v1.Hello.to_node`. */
   readonly toNode: number;
-  /** What the dialer understands beyond this version; names the listener does not know are ignored. At most 64, each at most 128 bytes. `client-sessions`: it can apply entries of client sessions, whose context has version 128. None is opened while a connected node of the region does not name this. */
+  /** What the dialer understands beyond this version; names the listener does not know are ignored. At most 64, each at most 128 bytes. `client-sessions`: it can apply entries of client sessions, whose context has version 128. A region's first session requires it in the Welcome of every member. */
   readonly features: readonly string[];
   /** Names the cluster as it was founded: 32 hexadecimal digits. Two clusters of one name differ in it. Empty on a node that takes no part yet: it may only ask. */
   readonly identity: string;
