@@ -360,7 +360,10 @@ export class EtcdClient {
     throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
   }
 
-  /** Closes the connections; calls under way fail. Idempotent. */
+  /**
+   * Closes the connections; calls in flight fail. Idempotent. grpc-js cannot abort a pending TCP
+   * handshake, which keeps the process alive until it completes or the system times it out.
+   */
   close(): void {
     this.#endpoints.close();
   }

@@ -87,7 +87,7 @@ function isNeverTaken(status: number, details: string): boolean {
 /** Prepares a connection, which is made when it is first used. @throws ConfigError */
 export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endpoint {
   const match = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(name);
-  if (match === null) {
+  if (match === null || !URL.canParse(`http://${match[2]}`)) {
     throw new ConfigError(
       `Cannot create client as an endpoint must be host:port, with http:// or https:// or without: ` +
         `found ${JSON.stringify(name)}`,

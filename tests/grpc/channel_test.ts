@@ -143,3 +143,17 @@ for (const [name, tls] of [["HTTP/2", undefined], ["TLS", {}]] as const) {
     await Promise.all([failed, new Promise((closed) => server.close(closed))]);
   });
 }
+
+test("a malformed address is rejected before grpc-js can reinterpret it", () => {
+  for (const endpoint of ["::1:2379", "[x:2379", "127.0.0.1:99999"]) {
+    assert.throws(() => new EtcdClient({ endpoints: [endpoint] }), /must be host:port/);
+  }
+});
+
+test("the receive window lets a distant server send 16 MiB per round trip", async () => {
+  const [texts] = await read((stream) => {
+    const size = String(stream.session!.remoteSettings.initialWindowSize);
+    return respond(stream, [frameOf(Buffer.from(size))]);
+  });
+  assert.deepEqual(texts, [String(16 * 2 ** 20)]);
+});

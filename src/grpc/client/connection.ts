@@ -103,7 +103,8 @@ export class ClientConnection {
   }
 
   #fail(): void {
-    if (this.isAccepted) return this.destroy(handshakeProblem(this.#credentials.lastError));
+    const tlsError = this.#credentials._isSecure() ? this.#credentials.lastError : undefined;
+    if (this.isAccepted) return this.destroy(handshakeProblem(tlsError));
     // grpc-js exposes DNS and TCP errors only in the status of a call, which fails locally here.
     this.probe((error) => this.destroy(dialProblem(error?.details ?? "unknown cause")));
   }

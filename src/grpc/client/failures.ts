@@ -114,7 +114,7 @@ export function dialProblem(details: string): ConnectionProblem {
   return { kind: "unreachable", text: `the address cannot be reached (${cause})` };
 }
 
-/** Describes a failed TLS or HTTP/2 handshake, given the socket's error, if any. */
+/** Describes a failed TLS or HTTP/2 handshake, given the TLS socket's error, if any. */
 export function handshakeProblem(error: NodeJS.ErrnoException | undefined): ConnectionProblem {
   if (error === undefined || error.code === "ECONNRESET" || error.code === "EPIPE") {
     const text = "it closes new connections at once: it may speak TLS only, refuse the " +
