@@ -45,7 +45,7 @@ const MODULES = {
   },
   kv: {
     imports: ["raft", "proto", "base", "node/state_machine.ts", "node/clock.ts"],
-    packages: ["lru-cache"],
+    packages: ["@flatten-js/interval-tree"],
   },
   etcd: {
     imports: ["raft", "proto", "base", "tls", "grpc", "transport/address.ts", "node", "kv"],

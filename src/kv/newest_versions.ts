@@ -3,6 +3,9 @@
  * before, and a read of one key is answered with the newest: without this a put costs a third more,
  * and a read ten times as much.
  *
+ * Two generations of maps approximate LRU. lru-cache 11.6.6 costs about 1.5 times as much per put,
+ * and its deletes are not always constant time.
+ *
  * @module
  */
 

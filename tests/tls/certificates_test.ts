@@ -16,7 +16,14 @@ test("an authority signs certificates that hold names, addresses and dates", asy
   const authority = await newAuthority();
   const notAfter = new Date("2061-02-03T04:05:06Z");
   const { certificate } = await issue(authority, ["node-1.shop.flaredb", "localhost"], {
-    ipAddresses: ["127.0.0.1", "::1", "fe80::1:2", "2001:db8:0:1:2:3:4:5", "::ffff:1.2.3.4"],
+    ipAddresses: [
+      "127.0.0.1",
+      "::1",
+      "::5.6.7.8",
+      "fe80::1:2",
+      "2001:db8:0:1:2:3:4:5",
+      "::ffff:1.2.3.4",
+    ],
     notAfter,
   });
   const read = new X509Certificate(certificate);
@@ -30,6 +37,7 @@ test("an authority signs certificates that hold names, addresses and dates", asy
   }
   const addresses = ["127.0.0.1", "::1", "fe80::1:2", "2001:db8:0:1:2:3:4:5", "::ffff:102:304"];
   for (const address of addresses) assert.notEqual(read.checkIP(address), undefined, address);
+  assert.notEqual(read.checkIP("::506:708"), undefined);
   assert.equal(read.checkIP("127.0.0.2"), undefined);
 });
 

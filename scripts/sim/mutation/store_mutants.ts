@@ -81,8 +81,8 @@ export const STORE_MUTANTS: readonly Rule[] = [
   ...rulesOf("kv/watcher_index.ts", [
     [
       "finds no ranges that begin at a key",
-      "if (compareBytes(key, node.range.key) < 0) return;",
-      "if (compareBytes(key, node.range.key) <= 0) return;",
+      "if (interval.high !== name) watchers",
+      "if (interval.high !== name && interval.low !== name) watchers",
     ],
   ]),
   ...rulesOf("kv/event_reader.ts", [
