@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CommandFailedError, UsageError } from "../../src/cli/errors.ts";
 import { type LoadFormat, parseFormat, readRecords } from "../../src/cli/load_records.ts";
 
@@ -74,7 +74,7 @@ test("the records do not depend on how the input is cut", async () => {
   const cell = fc.stringMatching(/^[a-z]{1,8}$/);
   const rows = fc.array(fc.tuple(cell, cell), { maxLength: 20 });
   await fc.assert(
-    fc.asyncProperty(rows, fc.array(fc.nat(300), { maxLength: 20 }), async (rows, cuts) => {
+    fc.property(rows, fc.array(fc.nat(300), { maxLength: 20 }), async (rows, cuts) => {
       const all = bytes(rows.map(([key, value]) => `${key}\t${value}\n`).join(""));
       const places = [0, ...cuts.filter((at) => at < all.length).sort((a, b) => a - b), all.length];
       const chunks = places.slice(1).map((end, index) => all.slice(places[index], end));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { MESSAGES, METHODS } from "../../src/etcd/descriptors.ts";
 import { JsonText, parseValue, toJson, writeJson } from "../../src/etcd/json_codec.ts";
@@ -185,10 +185,10 @@ function jsonOf(type: protobuf.Type, depth: number): fc.Arbitrary<Record<string,
   });
 }
 
-test("JSON becomes the bytes of its message, and those of a response the same JSON", () => {
+test("JSON becomes the bytes of its message, and those of a response the same JSON", async () => {
   for (const name of Object.keys(MESSAGES)) {
     const type = root.lookupType(name);
-    fc.assert(
+    await fc.assert(
       fc.property(jsonOf(type, 2), (json) => {
         const writer = new ProtoWriter();
         writeJson(writer, name, parseValue(JSON.stringify(json)));

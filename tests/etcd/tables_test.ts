@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type protobuf from "protobufjs";
 import { decode, encode, type Field, type MessageCodec } from "../../src/base/protobuf/mod.ts";
 import { type ApiMethod, METHODS } from "../../src/etcd/methods.ts";
@@ -42,10 +42,10 @@ const RENAMED: Readonly<Record<string, string>> = {
 };
 
 for (const [codec, name] of new Map(TABLES.map((table) => [table[1], table])).values()) {
-  test(`${name} is the message of the .proto`, () => {
+  test(`${name} is the message of the .proto`, async () => {
     const type = reflect(name);
     checkNames(type, codec as Table);
-    fc.assert(
+    await fc.assert(
       fc.property(messageOf(type, codec as Table), (value) => {
         const theirs = type.encode(type.fromObject(value)).finish();
         const ours = encode(codec as Table, decode(codec as Table, theirs));

@@ -1,6 +1,6 @@
 /** Random requests and pairs, for property tests of codecs. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Compare, KeyValue, TxnOperation, TxnRequest } from "../../src/kv/mod.ts";
 import { record, signedNumbers, someBytes, someLeases, someNumbers } from "./reflection.ts";
 

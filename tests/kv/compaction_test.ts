@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { join } from "node:path";
 import { statSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   encodeCommand,
   type KvResult,
@@ -197,7 +197,7 @@ const steps = fc.oneof(
 
 test("whatever is compacted when, all revisions from there on read as before", () =>
   fc.assert(
-    fc.asyncProperty(fc.array(steps, { minLength: 10, maxLength: 60 }), (sequence) =>
+    fc.property(fc.array(steps, { minLength: 10, maxLength: 60 }), (sequence) =>
       withDirectory(async (root) => {
         let directory = join(root, "0");
         let store = KvStore.open({ directory, commitRows: 3, checkpointRows: 9 });

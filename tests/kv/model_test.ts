@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   deleteRangeRequest,
   encodeCommand,
@@ -104,7 +104,7 @@ async function moveTo(directory: string, store: KvStore): Promise<KvStore> {
 
 test("the store agrees with a plain model under random writes, reads, reopenings and moves", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(steps, { minLength: 5, maxLength: 30 }),
       fc.integer({ min: 1, max: 20 }),
       (sequence, commitRows) =>

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { ProtoReader, ProtoWriter } from "../../src/base/protobuf/mod.ts";
 
@@ -66,11 +66,11 @@ export interface Codec<Message> {
 }
 
 /** Checks a codec both ways, and against itself. */
-export function checkCodec<Message>(codec: Codec<Message>): void {
+export async function checkCodec<Message>(codec: Codec<Message>): Promise<void> {
   const type = reflect(codec.name);
   const toProto = codec.toProto ?? ((message: Message) => message);
   const writer = new ProtoWriter();
-  fc.assert(
+  await fc.assert(
     fc.property(codec.arbitrary, (message) => {
       for (const _ of codec.write(writer, message) ?? []);
       const encoded = writer.finish();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtoReader, ProtoWriter, WireError } from "../../src/base/protobuf/mod.ts";
 import {
   COMPARE,
@@ -110,7 +110,7 @@ test("TxnRequest is encoded as the .proto says, nested ones included", () =>
     toProto: txnToProto,
   }));
 
-test("a command is its request in a versioned envelope", () => {
+test("a command is its request in a versioned envelope", async () => {
   const type = reflect("flaredb.kv.Command");
   const check = (command: Uint8Array, field: string, request: unknown) => {
     const envelope = type.toObject(type.decode(command), { defaults: true, arrays: true });
@@ -119,25 +119,27 @@ test("a command is its request in a versioned envelope", () => {
       normalize({ version: 1, caller: null, [field]: request }),
     );
   };
-  fc.assert(fc.property(putRequests, deleteRangeRequests, txnRequests, (put, deletion, txn) => {
-    const commands = [
-      [encodeCommand("put", put), "put", { kind: "put", request: put }],
-      [encodeCommand("delete-range", deletion), "deleteRange", {
-        kind: "delete-range",
-        request: deletion,
-      }],
-      [encodeCommand("txn", txn), "txn", { kind: "txn", request: txn }],
-    ] as const;
-    for (const [command, field, expected] of commands) {
-      assert.deepEqual(decodeCommand(command), expected);
-      const { request } = expected;
-      check(command, field, expected.kind === "txn" ? txnToProto(expected.request) : request);
-    }
-  }));
+  await fc.assert(
+    fc.property(putRequests, deleteRangeRequests, txnRequests, (put, deletion, txn) => {
+      const commands = [
+        [encodeCommand("put", put), "put", { kind: "put", request: put }],
+        [encodeCommand("delete-range", deletion), "deleteRange", {
+          kind: "delete-range",
+          request: deletion,
+        }],
+        [encodeCommand("txn", txn), "txn", { kind: "txn", request: txn }],
+      ] as const;
+      for (const [command, field, expected] of commands) {
+        assert.deepEqual(decodeCommand(command), expected);
+        const { request } = expected;
+        check(command, field, expected.kind === "txn" ? txnToProto(expected.request) : request);
+      }
+    }),
+  );
 });
 
-test("no bytes make a decoder throw anything but its own error", () => {
-  fc.assert(
+test("no bytes make a decoder throw anything but its own error", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       decodeCommand(garbage);
       for (const read of [RANGE_REQUEST.read, PUT_REQUEST.read, TXN_REQUEST.read, KEY_VALUE.read]) {
@@ -152,8 +154,8 @@ test("no bytes make a decoder throw anything but its own error", () => {
   );
 });
 
-test("a message cut anywhere is refused or reads as a shorter message, never past its end", () => {
-  fc.assert(fc.property(putRequests, (request) => {
+test("a message cut anywhere is refused or reads as a shorter message, never past its end", async () => {
+  await fc.assert(fc.property(putRequests, (request) => {
     const command = encodeCommand("put", request);
     for (let length = 0; length < Math.min(command.length, 200); length++) {
       const decoded = decodeCommand(command.subarray(0, length));

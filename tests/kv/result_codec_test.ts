@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KvStore } from "../../src/kv/mod.ts";
 import { RESULT_CODEC } from "../../src/kv/result_codec.ts";
 import type { KvOutcome, OutcomeSuccess } from "../../src/kv/mod.ts";
@@ -58,8 +58,8 @@ function plain(value: unknown): unknown {
   }));
 }
 
-test("property: every outcome survives its encoding, and equal ones have equal bytes", () => {
-  fc.assert(fc.property(OUTCOME, (outcome) => {
+test("property: every outcome survives its encoding, and equal ones have equal bytes", async () => {
+  await fc.assert(fc.property(OUTCOME, (outcome) => {
     const bytes = RESULT_CODEC.encode(outcome);
     const decoded = RESULT_CODEC.decode(bytes);
     assert.deepEqual(plain(decoded), plain(outcome));

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   deleteRangeRequest,
   encodeCommand,
@@ -237,7 +237,7 @@ const limits = fc.record({
 
 test("whatever happens, each watcher is told of the history from its start, as it was written", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(steps, { minLength: 10, maxLength: 80 }),
       limits,
       (sequence, watchLimits) =>

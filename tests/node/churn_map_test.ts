@@ -5,12 +5,12 @@ import { test } from "node:test";
 import process from "node:process";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChurnMap } from "../../src/base/churn_map.ts";
 
-test("it holds what a Map holds, in the same order", () => {
+test("it holds what a Map holds, in the same order", async () => {
   const change = fc.record({ key: fc.nat(30), isDeletion: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 500, maxLength: 2_000 }), (changes) => {
       const [map, expected] = [new ChurnMap<number, number>(), new Map<number, number>()];
       for (const [value, { key, isDeletion }] of changes.entries()) {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeProposalId,
   decodeReadRound,
@@ -16,8 +16,8 @@ import { ConfigError } from "../../src/raft/mod.ts";
 const uint48 = fc.integer({ min: 0, max: EPOCH_BOUND - 1 });
 const uint53 = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
-test("a proposal id of any numbers is read back as it was", () => {
-  fc.assert(fc.property(uint53, uint48, uint48, uint53, (origin, epoch, sequence, term) => {
+test("a proposal id of any numbers is read back as it was", async () => {
+  await fc.assert(fc.property(uint53, uint48, uint48, uint53, (origin, epoch, sequence, term) => {
     const bytes = encodeProposalId(origin, epoch, sequence, term);
     assert.deepEqual(decodeProposalId(bytes), { origin, epoch, sequence, term });
   }));
@@ -52,13 +52,15 @@ test("what an entry does to sessions stands behind its proposal id", () => {
   assert.deepEqual(sessionPartOf(1, bytes), Uint8Array.of(5, 6));
 });
 
-test("a read round is read back by its own incarnation only", () => {
-  fc.assert(fc.property(uint48, fc.integer({ min: 1, max: EPOCH_BOUND - 1 }), (epoch, round) => {
-    const bytes = encodeReadRound(epoch, round);
-    assert.equal(decodeReadRound(bytes, epoch), round);
-    assert.equal(decodeReadRound(bytes, (epoch + 1) % EPOCH_BOUND), 0);
-    assert.equal(decodeReadRound(bytes.subarray(1), epoch), 0);
-  }));
+test("a read round is read back by its own incarnation only", async () => {
+  await fc.assert(
+    fc.property(uint48, fc.integer({ min: 1, max: EPOCH_BOUND - 1 }), (epoch, round) => {
+      const bytes = encodeReadRound(epoch, round);
+      assert.equal(decodeReadRound(bytes, epoch), round);
+      assert.equal(decodeReadRound(bytes, (epoch + 1) % EPOCH_BOUND), 0);
+      assert.equal(decodeReadRound(bytes.subarray(1), epoch), 0);
+    }),
+  );
 });
 
 test("equal seeds give equal numbers on every runtime", () => {

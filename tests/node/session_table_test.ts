@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encode, message, uint } from "../../src/base/protobuf/mod.ts";
 import { createEntry } from "../../src/raft/mod.ts";
 import {
@@ -214,8 +214,8 @@ function toEntries(steps: readonly Step[]) {
   });
 }
 
-test("property: the table does what the model does, in any batches, across restarts", () => {
-  fc.assert(
+test("property: the table does what the model does, in any batches, across restarts", async () => {
+  await fc.assert(
     fc.property(STEPS, fc.array(fc.tuple(fc.integer({ min: 1, max: 9 }), fc.boolean())), (
       steps,
       cuts,
@@ -250,8 +250,8 @@ test("property: the table does what the model does, in any batches, across resta
   );
 });
 
-test("property: no command of a session is applied twice, and none after it was acknowledged", () => {
-  fc.assert(
+test("property: no command of a session is applied twice, and none after it was acknowledged", async () => {
+  await fc.assert(
     fc.property(STEPS, (steps) => {
       const entries = toEntries(steps);
       const replica = new Replica();
@@ -269,7 +269,7 @@ test("property: no command of a session is applied twice, and none after it was 
   );
 });
 
-test("property: what an entry does to sessions survives its encoding", () => {
+test("property: what an entry does to sessions survives its encoding", async () => {
   const bits48 = fc.nat({ max: 2 ** 31 - 1 }).chain((high) =>
     fc.constantFrom(0, 1, high, 2 ** 48 - 1, 2 ** 47 + high)
   );
@@ -292,7 +292,7 @@ test("property: what an entry does to sessions survives its encoding", () => {
     }),
     fc.record({ kind: fc.constantFrom("keep-alive" as const, "close" as const), session: key }),
   );
-  fc.assert(fc.property(operation, (asked) => {
+  await fc.assert(fc.property(operation, (asked) => {
     // Without fast-check's null prototypes.
     assert.deepEqual(decodeSessionEntry(9, encodeSessionEntry(asked)), structuredClone(asked));
   }));

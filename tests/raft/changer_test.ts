@@ -1,7 +1,7 @@
 /** The changer of configurations under random changes, and what restoring one accepts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   applyChange,
   applySimple,
@@ -85,16 +85,16 @@ function quorums({ confState }: Membership): number[][] {
   return result;
 }
 
-test("every configuration that changes lead to keeps the invariants", () => {
-  fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
+test("every configuration that changes lead to keeps the invariants", async () => {
+  await fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
     checkInvariants(membership);
   }));
 });
 
-test("every quorum of a configuration meets every quorum of the next", () => {
-  fc.assert(
+test("every quorum of a configuration meets every quorum of the next", async () => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
       let membership = restore({ voters: [1, 2, 3] });
       for (const what of changes) {
@@ -110,8 +110,8 @@ test("every quorum of a configuration meets every quorum of the next", () => {
   );
 });
 
-test("a change leaves the membership it starts from as it was", () => {
-  fc.assert(fc.property(fc.array(change, { maxLength: 6 }), change, (changes, last) => {
+test("a change leaves the membership it starts from as it was", async () => {
+  await fc.assert(fc.property(fc.array(change, { maxLength: 6 }), change, (changes, last) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
     const picture = (m: Membership) =>
@@ -122,8 +122,8 @@ test("a change leaves the membership it starts from as it was", () => {
   }));
 });
 
-test("restoring the configuration that changes led to gives it back", () => {
-  fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
+test("restoring the configuration that changes led to gives it back", async () => {
+  await fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
     const restored = restoreMembership(membership.confState, PEERS);
@@ -132,7 +132,7 @@ test("restoring the configuration that changes led to gives it back", () => {
   }));
 });
 
-test("a joint change ends where the same simple changes end, one at a time", () => {
+test("a joint change ends where the same simple changes end, one at a time", async () => {
   const steps = fc.array(
     fc.record({
       type: fc.constantFrom<ConfChangeType>("add-node", "remove-node", "add-learner"),
@@ -140,7 +140,7 @@ test("a joint change ends where the same simple changes end, one at a time", () 
     }),
     { minLength: 1, maxLength: 6 },
   );
-  fc.assert(fc.property(steps, (changes) => {
+  await fc.assert(fc.property(steps, (changes) => {
     const start = restore({ voters: [1, 2, 3] });
     let oneByOne: Membership = start;
     try {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import {
   type ConfChange,
@@ -68,8 +68,8 @@ const contextFields = (data: Uint8Array | undefined) =>
   data === undefined || data.length === 0 ? {} : { context: data };
 const plain = (data: Uint8Array) => [...data];
 
-test("a change of one peer is encoded as protobufjs does, and read back", () => {
-  fc.assert(
+test("a change of one peer is encoded as protobufjs does, and read back", async () => {
+  await fc.assert(
     fc.property(change, (what) => {
       const encoded = encodeConfChange(what);
       const expected = ConfChangeMessage.encode({
@@ -83,8 +83,8 @@ test("a change of one peer is encoded as protobufjs does, and read back", () => 
   );
 });
 
-test("a change of many peers is encoded as protobufjs does, and read back", () => {
-  fc.assert(
+test("a change of many peers is encoded as protobufjs does, and read back", async () => {
+  await fc.assert(
     fc.property(changeV2, (what) => {
       const encoded = encodeConfChangeV2(what);
       const transition = TRANSITIONS.indexOf(what.transition);
@@ -100,8 +100,8 @@ test("a change of many peers is encoded as protobufjs does, and read back", () =
   );
 });
 
-test("any bytes decode to a change or are refused with a typed error", () => {
-  fc.assert(
+test("any bytes decode to a change or are refused with a typed error", async () => {
+  await fc.assert(
     fc.property(someBytes, fc.boolean(), (data, v2) => {
       try {
         decodeConfChange(v2 ? "conf-change-v2" : "conf-change", data);
@@ -113,8 +113,8 @@ test("any bytes decode to a change or are refused with a typed error", () => {
   );
 });
 
-test("cut and changed encodings decode or are refused with a typed error", () => {
-  fc.assert(
+test("cut and changed encodings decode or are refused with a typed error", async () => {
+  await fc.assert(
     fc.property(changeV2, fc.nat(), fc.nat(255), fc.nat(), (what, at, value, length) => {
       const data = encodeConfChangeV2(what).slice();
       if (data.length > 0) data[at % data.length] = value;
@@ -227,8 +227,8 @@ test("a change of one peer is a change of the general kind that uses no joint co
   assert.equal(toConfChangeV2(general), general);
 });
 
-test("the size of an entry is that of its encoding", () => {
-  fc.assert(
+test("the size of an entry is that of its encoding", async () => {
+  await fc.assert(
     fc.property(entry, (what) => {
       const number = ["normal", "conf-change", "conf-change-v2"].indexOf(what.type);
       const encoded = Entry.encode({

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytes, type Member, Network, seededRandom } from "./network.ts";
 
 interface Schedule {
@@ -136,8 +136,8 @@ class Run {
   }
 }
 
-test("under any schedule of messages, crashes and delayed writes all replicas agree", () => {
-  fc.assert(
+test("under any schedule of messages, crashes and delayed writes all replicas agree", async () => {
+  await fc.assert(
     fc.property(schedule, (what) => {
       const run = new Run(what);
       for (let i = 0; i < what.steps; i++) run.step();

@@ -1,7 +1,7 @@
 /** The in-flight window against a plain queue. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Inflights, RaftInvariantError } from "../../src/raft/mod.ts";
 
 type Step = { readonly add: number; readonly size: number } | { readonly free: number } | "reset";
@@ -18,12 +18,12 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant("reset" as const) },
 );
 
-test("the window behaves as a plain queue with limits on count and bytes", () => {
+test("the window behaves as a plain queue with limits on count and bytes", async () => {
   const limits = fc.tuple(
     fc.constantFrom(1, 3, 200),
     fc.constantFrom(50, 1000, Infinity),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(limits, fc.array(step, { maxLength: 400 }), ([countMax, bytesMax], steps) => {
       const window = new Inflights(countMax, bytesMax);
       let queue: { index: number; size: number }[] = [];

@@ -1,7 +1,7 @@
 /** Quorums against the definitions, computed the slow and obvious way. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JointQuorum, MajorityQuorum, type PeerId } from "../../src/raft/mod.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
@@ -70,15 +70,15 @@ function outcomeByDefinition(
 const asMap = (votes: readonly (boolean | undefined)[]) =>
   new Map(votes.flatMap((vote, id) => vote === undefined ? [] : [[id, vote] as const]));
 
-test("a majority commits the largest index that more than half of the voters have reached", () => {
-  fc.assert(fc.property(ids, acks, (voters, acked) => {
+test("a majority commits the largest index that more than half of the voters have reached", async () => {
+  await fc.assert(fc.property(ids, acks, (voters, acked) => {
     const quorum = new MajorityQuorum(voters);
     assert.equal(quorum.committedIndex((id) => acked[id]), committedByDefinition(voters, acked));
   }));
 });
 
-test("a joint quorum commits what both halves commit", () => {
-  fc.assert(fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
+test("a joint quorum commits what both halves commit", async () => {
+  await fc.assert(fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
     const quorum = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
     const expected = Math.min(
       committedByDefinition(incoming, acked),
@@ -88,8 +88,8 @@ test("a joint quorum commits what both halves commit", () => {
   }));
 });
 
-test("group commit wants a majority and two groups that hold the index", () => {
-  fc.assert(fc.property(
+test("group commit wants a majority and two groups that hold the index", async () => {
+  await fc.assert(fc.property(
     fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 7 }),
     acks,
     groups,
@@ -105,8 +105,8 @@ test("group commit wants a majority and two groups that hold the index", () => {
   ));
 });
 
-test("group commit in a joint quorum holds in both halves", () => {
-  fc.assert(fc.property(ids, ids, acks, groups, (incoming, outgoing, acked, group) => {
+test("group commit in a joint quorum holds in both halves", async () => {
+  await fc.assert(fc.property(ids, ids, acks, groups, (incoming, outgoing, acked, group) => {
     const of = (voters: readonly PeerId[]) =>
       new MajorityQuorum(voters).groupCommittedIndex((id) => acked[id], (id) => group[id]);
     const joint = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
@@ -117,15 +117,15 @@ test("group commit in a joint quorum holds in both halves", () => {
   }));
 });
 
-test("an election is won by more than half, and lost once that cannot be reached", () => {
-  fc.assert(fc.property(ids, ballots, (voters, votes) => {
+test("an election is won by more than half, and lost once that cannot be reached", async () => {
+  await fc.assert(fc.property(ids, ballots, (voters, votes) => {
     const result = new MajorityQuorum(voters).voteResult(asMap(votes));
     assert.equal(result, outcomeByDefinition(voters, votes));
   }));
 });
 
-test("a joint election is won in both halves, and lost once one has lost", () => {
-  fc.assert(fc.property(ids, ids, ballots, (incoming, outgoing, votes) => {
+test("a joint election is won in both halves, and lost once one has lost", async () => {
+  await fc.assert(fc.property(ids, ids, ballots, (incoming, outgoing, votes) => {
     const halves = [outcomeByDefinition(incoming, votes), outcomeByDefinition(outgoing, votes)];
     const expected = halves.includes("lost")
       ? "lost"
@@ -137,8 +137,8 @@ test("a joint election is won in both halves, and lost once one has lost", () =>
   }));
 });
 
-test("the voters of a joint quorum are those of both halves, ascending and once", () => {
-  fc.assert(fc.property(ids, ids, (incoming, outgoing) => {
+test("the voters of a joint quorum are those of both halves, ascending and once", async () => {
+  await fc.assert(fc.property(ids, ids, (incoming, outgoing) => {
     const joint = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
     const expected = [...new Set([...incoming, ...outgoing])].sort((a, b) => a - b);
     assert.deepEqual(joint.ids(), expected);

@@ -1,7 +1,7 @@
 /** The log, stable and unstable as one, against a plain array. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   CompactedError,
   createConfState,
@@ -122,91 +122,93 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 const between = (low: number, high: number, at: number) => low + Math.round((high - low) * at);
 
-test("the log behaves as a plain array, wherever its entries are", () => {
+test("the log behaves as a plain array, wherever its entries are", async () => {
   const base = fc.integer({ min: 0, max: 5 });
-  fc.assert(fc.property(base, fc.array(step, { maxLength: 30 }), share, (baseIndex, steps, cut) => {
-    const baseTerm = baseIndex === 0 ? 0 : 1;
-    const storage = newStorage(1, CONF, { index: baseIndex, term: baseTerm });
-    const log = new RaftLog(storage, Infinity);
-    const model = new Model(baseIndex, baseTerm);
-    const replace = (entries: RaftLogEntry[]) => {
-      model.entries = [
-        ...model.entries.slice(0, entries[0].index - model.base - 1),
-        ...entries,
-      ];
-    };
-    for (const what of steps) {
-      if (what.kind === "append") {
-        const from = between(model.committed + 1, model.last + 1, what.at);
-        let term = Math.max(1, model.term(from - 1) ?? 1);
-        const entries = entriesFrom(from, what.terms.map((more) => term += more));
-        log.append(entries);
-        replace(entries);
-      } else if (what.kind === "leader") {
-        // What a correct leader may send: it agrees with this log on a prefix past the commit index.
-        const previous = between(model.committed, model.last, what.at);
-        const shared = Math.min(what.count, 2);
-        const term = (model.term(model.last) ?? 0) + 1;
-        const entries = [
-          ...model.slice(previous + 1, Math.min(previous + 1 + shared, model.last + 1), Infinity),
+  await fc.assert(
+    fc.property(base, fc.array(step, { maxLength: 30 }), share, (baseIndex, steps, cut) => {
+      const baseTerm = baseIndex === 0 ? 0 : 1;
+      const storage = newStorage(1, CONF, { index: baseIndex, term: baseTerm });
+      const log = new RaftLog(storage, Infinity);
+      const model = new Model(baseIndex, baseTerm);
+      const replace = (entries: RaftLogEntry[]) => {
+        model.entries = [
+          ...model.entries.slice(0, entries[0].index - model.base - 1),
+          ...entries,
         ];
-        while (entries.length < what.count) {
-          entries.push(createEntry({ index: previous + 1 + entries.length, term }));
+      };
+      for (const what of steps) {
+        if (what.kind === "append") {
+          const from = between(model.committed + 1, model.last + 1, what.at);
+          let term = Math.max(1, model.term(from - 1) ?? 1);
+          const entries = entriesFrom(from, what.terms.map((more) => term += more));
+          log.append(entries);
+          replace(entries);
+        } else if (what.kind === "leader") {
+          // What a correct leader may send: it agrees with this log on a prefix past the commit index.
+          const previous = between(model.committed, model.last, what.at);
+          const shared = Math.min(what.count, 2);
+          const term = (model.term(model.last) ?? 0) + 1;
+          const entries = [
+            ...model.slice(previous + 1, Math.min(previous + 1 + shared, model.last + 1), Infinity),
+          ];
+          while (entries.length < what.count) {
+            entries.push(createEntry({ index: previous + 1 + entries.length, term }));
+          }
+          const isNew = entries.findIndex((entry) => model.term(entry.index) !== entry.term);
+          const lastNew = log.maybeAppend(model.term(previous)!, previous, entries, what.commit);
+          assert.equal(lastNew, previous + entries.length);
+          if (isNew >= 0) replace(entries.slice(isNew));
+          model.committed = Math.max(
+            model.committed,
+            Math.min(what.commit, previous + entries.length),
+          );
+        } else if (what.kind === "commit") {
+          const index = between(model.committed, model.last, what.at);
+          log.commitTo(index);
+          model.committed = Math.max(model.committed, index);
+        } else if (what.kind === "persist") {
+          const entries = log.unstable.nextEntries();
+          log.unstable.acceptInProgress();
+          write(storage, { entries });
+          log.unstable.stableTo(log.lastTerm(), log.lastIndex());
+        } else if (what.kind === "apply") {
+          const allowUnstable = what.at < 0.5;
+          const stable = allowUnstable ? model.last : log.unstable.offset - 1;
+          const high = Math.min(model.committed, stable);
+          const expected = high > model.applying
+            ? model.slice(model.applying + 1, high + 1, Infinity)
+            : [];
+          assert.equal(log.hasNextCommitted(allowUnstable), expected.length > 0);
+          assert.deepEqual(log.nextCommitted(allowUnstable), expected);
+          if (expected.length > 0) {
+            log.acceptApplying(high, entriesSize(expected), allowUnstable);
+            model.applying = high;
+            const applied = between(model.applied, high, cut);
+            log.appliedTo(applied, 0);
+            model.applied = Math.max(model.applied, applied);
+          }
+        } else {
+          const low = between(model.base + 1, model.last + 1, what.at);
+          const high = between(low, model.last + 1, cut);
+          for (const sizeMax of [0, 5, 12, 30, Infinity]) {
+            assert.deepEqual([...log.slice(low, high, sizeMax)], model.slice(low, high, sizeMax));
+          }
         }
-        const isNew = entries.findIndex((entry) => model.term(entry.index) !== entry.term);
-        const lastNew = log.maybeAppend(model.term(previous)!, previous, entries, what.commit);
-        assert.equal(lastNew, previous + entries.length);
-        if (isNew >= 0) replace(entries.slice(isNew));
-        model.committed = Math.max(
+        assert.equal(log.firstIndex(), model.base + 1);
+        assert.equal(log.lastIndex(), model.last);
+        assert.equal(log.lastTerm(), model.term(model.last));
+        assert.deepEqual([log.committed, log.applying, log.applied], [
           model.committed,
-          Math.min(what.commit, previous + entries.length),
-        );
-      } else if (what.kind === "commit") {
-        const index = between(model.committed, model.last, what.at);
-        log.commitTo(index);
-        model.committed = Math.max(model.committed, index);
-      } else if (what.kind === "persist") {
-        const entries = log.unstable.nextEntries();
-        log.unstable.acceptInProgress();
-        write(storage, { entries });
-        log.unstable.stableTo(log.lastTerm(), log.lastIndex());
-      } else if (what.kind === "apply") {
-        const allowUnstable = what.at < 0.5;
-        const stable = allowUnstable ? model.last : log.unstable.offset - 1;
-        const high = Math.min(model.committed, stable);
-        const expected = high > model.applying
-          ? model.slice(model.applying + 1, high + 1, Infinity)
-          : [];
-        assert.equal(log.hasNextCommitted(allowUnstable), expected.length > 0);
-        assert.deepEqual(log.nextCommitted(allowUnstable), expected);
-        if (expected.length > 0) {
-          log.acceptApplying(high, entriesSize(expected), allowUnstable);
-          model.applying = high;
-          const applied = between(model.applied, high, cut);
-          log.appliedTo(applied, 0);
-          model.applied = Math.max(model.applied, applied);
+          model.applying,
+          model.applied,
+        ]);
+        for (let index = model.base; index <= model.last + 1; index++) {
+          assert.equal(log.term(index), model.term(index));
         }
-      } else {
-        const low = between(model.base + 1, model.last + 1, what.at);
-        const high = between(low, model.last + 1, cut);
-        for (const sizeMax of [0, 5, 12, 30, Infinity]) {
-          assert.deepEqual([...log.slice(low, high, sizeMax)], model.slice(low, high, sizeMax));
-        }
+        assert.equal(log.term(model.base - 1), undefined);
       }
-      assert.equal(log.firstIndex(), model.base + 1);
-      assert.equal(log.lastIndex(), model.last);
-      assert.equal(log.lastTerm(), model.term(model.last));
-      assert.deepEqual([log.committed, log.applying, log.applied], [
-        model.committed,
-        model.applying,
-        model.applied,
-      ]);
-      for (let index = model.base; index <= model.last + 1; index++) {
-        assert.equal(log.term(index), model.term(index));
-      }
-      assert.equal(log.term(model.base - 1), undefined);
-    }
-  }));
+    }),
+  );
 });
 
 test("a log matches where it has the same term, and nowhere else (Raft §5.3)", () => {
@@ -253,8 +255,8 @@ test("only entries of the given term are committed by counting (Raft §5.4.2)", 
   assert.equal(log.committed, 2);
 });
 
-test("the conflict by term is the last place where the logs may match", () => {
-  fc.assert(fc.property(
+test("the conflict by term is the last place where the logs may match", async () => {
+  await fc.assert(fc.property(
     fc.array(fc.integer({ min: 0, max: 1 }), { minLength: 1, maxLength: 8 }),
     fc.integer({ min: 0, max: 10 }),
     fc.integer({ min: 0, max: 6 }),

@@ -1,7 +1,7 @@
 /** The unstable tail of the log against a plain array. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createConfState, createEntry, RaftInvariantError } from "../../src/raft/mod.ts";
 import type { RaftLogEntry, Snapshot } from "../../src/raft/mod.ts";
 import { Unstable } from "../../src/raft/log/mod.ts";
@@ -113,8 +113,8 @@ function compare(unstable: Unstable, model: Model): void {
   }
 }
 
-test("the unstable tail behaves as a plain array with a mark on what is being written", () => {
-  fc.assert(fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
+test("the unstable tail behaves as a plain array with a mark on what is being written", async () => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     const unstable = new Unstable(START);
     const model: Model = { offset: START, entries: [], snapshot: undefined, snapshotBegun: false };
     for (const what of steps) {

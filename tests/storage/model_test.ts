@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type ConfState,
   createConfState,
@@ -226,7 +226,7 @@ const STEPS = fc.array(STEP, { minLength: 1, maxLength: 40 });
 
 test("memory storage does what a plain array does, under random writes and reopenings", () =>
   fc.assert(
-    fc.asyncProperty(STEPS, (steps) => {
+    fc.property(STEPS, (steps) => {
       const disk = new MemoryDisk();
       return run(steps, () => Promise.resolve(new MemoryNodeStorage(identity, disk)));
     }),
@@ -238,7 +238,7 @@ test(
   SLOW,
   () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         STEPS,
         fc.constantFrom(0, 2000, undefined),
         fc.constantFrom(1, 3000, undefined),

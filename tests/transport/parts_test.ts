@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeFrame,
   decodeSnapshotFrame,
@@ -19,14 +19,14 @@ import { heartbeat, Lines, proposal } from "./support.ts";
 
 const STEPS = ["take", "take", "take", "take", "clear"] as const;
 
-test("a queue within its limits gives back what it took, cut into frames of at most the limit", () => {
+test("a queue within its limits gives back what it took, cut into frames of at most the limit", async () => {
   const item = fc.oneof(
     fc.nat(1000).map((n) => heartbeat(n)),
     fc.nat(300).map(proposal),
     fc.nat(4000).map(proposal),
   );
   const step = fc.oneof(item, fc.constantFrom(...STEPS));
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const queue = new SendQueue(3000, 20);
     let model: RegionMessage[] = [];
     const size = (of: RegionMessage) => messageWireSize(of.message);

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs/minimal.js";
 import { createConfState, createEntry, createMessage } from "../../src/raft/mod.ts";
 import type { Message } from "../../src/raft/mod.ts";
@@ -152,8 +152,8 @@ test("a number that is no integer from 0 to 2^53-1 is not encoded", () => {
   );
 });
 
-test("bytes that end anywhere in the middle are refused or a shorter message, never misread", () => {
-  fc.assert(
+test("bytes that end anywhere in the middle are refused or a shorter message, never misread", async () => {
+  await fc.assert(
     fc.property(message, (value) => {
       const bytes = encodeMessage(value);
       for (let length = 0; length < bytes.length; length++) {
@@ -316,18 +316,18 @@ test("a hello among messages, and messages beside a hello, are refused", () => {
   refuses(() => decodeHello(Uint8Array.of(...hello, ...frame)), "WIRE_MALFORMED");
 });
 
-test("random bytes give typed errors or values, and values encode again", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), survives), { numRuns: 1000 });
+test("random bytes give typed errors or values, and values encode again", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), survives), { numRuns: 1000 });
 });
 
-test("mutated messages give typed errors or values, and values encode again", () => {
+test("mutated messages give typed errors or values, and values encode again", async () => {
   const mutation = record({ at: fc.nat(), to: fc.integer({ min: 0, max: 255 }) });
   const mutations = fc.array(mutation, { minLength: 1, maxLength: 4 });
   const items = fc.array(record({ regionId: fc.integer({ min: 1 }), message }), {
     minLength: 1,
     maxLength: 3,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(items, mutations, fc.boolean(), (value, changes, single) => {
       const bytes = single ? encodeMessage(value[0]!.message) : encodeFrame(value);
       for (const { at, to } of changes) bytes[at % bytes.length] = to;

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createEntry, createMessage } from "../../src/raft/mod.ts";
 import {
   decodeFrame,
@@ -22,16 +22,16 @@ import {
   record,
 } from "./support.ts";
 
-test("every field of a message survives the wire", () => {
-  fc.assert(fc.property(message, (value) => {
+test("every field of a message survives the wire", async () => {
+  await fc.assert(fc.property(message, (value) => {
     const bytes = encodeMessage(value);
     assert.equal(bytes.length, messageWireSize(value));
     assert.deepEqual(decodeMessage(bytes), value);
   }));
 });
 
-test("a message has the bytes that protobufjs gives it from the schema", () => {
-  fc.assert(fc.property(message, (value) => {
+test("a message has the bytes that protobufjs gives it from the schema", async () => {
+  await fc.assert(fc.property(message, (value) => {
     const fields = messageFields(value);
     assert.deepEqual(encodeMessage(value), encodeBySchema("eraftpb.Message", fields));
     assert.deepEqual(
@@ -41,16 +41,16 @@ test("a message has the bytes that protobufjs gives it from the schema", () => {
   }));
 });
 
-test("what protobufjs encodes from the schema decodes to the same message", () => {
-  fc.assert(fc.property(message, (value) => {
+test("what protobufjs encodes from the schema decodes to the same message", async () => {
+  await fc.assert(fc.property(message, (value) => {
     assert.deepEqual(decodeMessage(encodeBySchema("eraftpb.Message", messageFields(value))), value);
   }));
 });
 
-test("a frame keeps the messages of many regions in their order, in the bytes of the schema", () => {
+test("a frame keeps the messages of many regions in their order, in the bytes of the schema", async () => {
   const regionId = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
   const items = fc.array(record({ regionId, message }), { maxLength: 6 });
-  fc.assert(fc.property(items, (value) => {
+  await fc.assert(fc.property(items, (value) => {
     const bytes = encodeFrame(value);
     assert.deepEqual(decodeFrame(bytes), { messages: value, refused: [] });
     const messages = value.map((item) => ({
@@ -61,34 +61,36 @@ test("a frame keeps the messages of many regions in their order, in the bytes of
   }));
 });
 
-test("a hello and a welcome survive the wire and have the bytes of the schema", () => {
+test("a hello and a welcome survive the wire and have the bytes of the schema", async () => {
   const name = fc.string({ minLength: 1, maxLength: 20, unit: "grapheme" })
     .filter((text) => text.isWellFormed() && new TextEncoder().encode(text).length <= 128);
   const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
   const version = fc.integer({ min: 1, max: 2 ** 31 });
   const features = fc.array(name, { maxLength: 4 });
-  fc.assert(fc.property(version, name, positive, positive, features, (v, id, from, to, list) => {
-    const hello = {
-      protocolVersion: v,
-      clusterId: id,
-      fromNode: from,
-      toNode: to,
-      features: list,
-      identity: list[0] ?? "",
-    };
-    assert.deepEqual(decodeHello(encodeHello(hello)), hello);
-    assert.deepEqual(encodeHello(hello), encodeBySchema("flaredb.raft.v1.Frame", { hello }));
-    const welcome = {
-      protocolVersion: v,
-      node: from,
-      features: list,
-      messageBytesMax: to,
-      windowBytes: from,
-    };
-    const reply = { welcome, receivedBytes: to };
-    assert.deepEqual(decodeReply(encodeReply(reply)), reply);
-    assert.deepEqual(encodeReply(reply), encodeBySchema("flaredb.raft.v1.Reply", reply));
-  }));
+  await fc.assert(
+    fc.property(version, name, positive, positive, features, (v, id, from, to, list) => {
+      const hello = {
+        protocolVersion: v,
+        clusterId: id,
+        fromNode: from,
+        toNode: to,
+        features: list,
+        identity: list[0] ?? "",
+      };
+      assert.deepEqual(decodeHello(encodeHello(hello)), hello);
+      assert.deepEqual(encodeHello(hello), encodeBySchema("flaredb.raft.v1.Frame", { hello }));
+      const welcome = {
+        protocolVersion: v,
+        node: from,
+        features: list,
+        messageBytesMax: to,
+        windowBytes: from,
+      };
+      const reply = { welcome, receivedBytes: to };
+      assert.deepEqual(decodeReply(encodeReply(reply)), reply);
+      assert.deepEqual(encodeReply(reply), encodeBySchema("flaredb.raft.v1.Reply", reply));
+    }),
+  );
 });
 
 test("an empty context is read as no context, with the other fields intact", () => {

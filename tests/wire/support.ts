@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   ConfState,
   EntryType,
