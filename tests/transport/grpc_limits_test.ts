@@ -1,11 +1,21 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout } from "node:timers";
 import { ConnectionPlaces } from "../../src/transport/grpc/connections.ts";
-import { RawClient, withTransports } from "./grpc_support.ts";
-import { until } from "./support.ts";
+import {
+  FIRST_MESSAGE_BYTES_MAX,
+  HANDSHAKE_BYTES_MAX,
+  MessageMeter,
+} from "../../src/transport/grpc/call_limits.ts";
+import { frameOf } from "../../src/grpc/frame.ts";
+import { encodeFrame, encodeHello } from "../../src/wire/mod.ts";
+import { HELLO, RawClient, refusals, withTransports } from "./grpc_support.ts";
+import { LoopbackProxy } from "./loopback_proxy.ts";
+import { proposal, until } from "./support.ts";
 
 /** Connections that say nothing, and are opened again when they are closed. */
 class SilentConnections {
@@ -37,6 +47,33 @@ class SilentConnections {
       if (!this.#ended) setTimeout(() => this.#connect(), 50);
     });
   }
+}
+
+/** Starts a call with raw bytes and leaves it open. */
+function startCall(
+  session: http2.ClientHttp2Session,
+  method: string,
+  bytes: Uint8Array,
+): http2.ClientHttp2Stream {
+  const stream = session.request({
+    ":method": "POST",
+    ":path": `/flaredb.raft.v1.RaftService/${method}`,
+    "content-type": "application/grpc",
+    te: "trailers",
+  });
+  stream.on("error", () => {}).resume().write(bytes);
+  return stream;
+}
+
+async function statusOf(stream: http2.ClientHttp2Stream): Promise<string> {
+  let status = "";
+  const note = (headers: Record<string, unknown>): void => {
+    status = String(headers["grpc-status"] ?? status);
+  };
+  stream.on("response", note).on("trailers", note);
+  await until("the status", () => status !== "");
+  stream.destroy();
+  return status;
 }
 
 test("silent connections cannot keep a node out, nor drive out one that is in", () =>
@@ -101,23 +138,7 @@ test("a first message is small, whatever its length claims, and one for a questi
     // The connection, which never shows a node, has twice the time for both.
     const { transport } = await start(1, { connectTimeoutMs: 1500 });
     const session = http2.connect(`http://${transport.address()}`);
-    const ask = async (head: number[]): Promise<string> => {
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/flaredb.raft.v1.RaftService/Ask",
-        "content-type": "application/grpc",
-        te: "trailers",
-      });
-      let status = "";
-      const note = (headers: Record<string, unknown>): void => {
-        status = String(headers["grpc-status"] ?? status);
-      };
-      stream.on("response", note).on("trailers", note).on("error", () => {}).resume();
-      stream.write(Uint8Array.from(head));
-      await until("the status", () => status !== "");
-      stream.destroy();
-      return status;
-    };
+    const ask = (head: number[]) => statusOf(startCall(session, "Ask", Uint8Array.from(head)));
     try {
       // Five bytes say that 1 MiB follows; then that 16 bytes do, of which none comes.
       assert.equal(await ask([0, 0, 16, 0, 0]), "8", "RESOURCE_EXHAUSTED");
@@ -132,4 +153,75 @@ test("a transport needs room for two connections at least", async () => {
     await assert.rejects(start(1, { connectionsMax: 1 }), { code: "INVALID_CONFIG" });
     await start(1, { connectionsMax: 2 });
   });
+});
+
+/** A hello that waits, because the node has not been bootstrapped. */
+const PENDING_HELLO = frameOf(encodeHello({ ...HELLO, identity: "one" }));
+const LARGE_PREFIX = frameOf(new Uint8Array(), FIRST_MESSAGE_BYTES_MAX + 1);
+
+for (
+  const [title, method, parts, status, counter] of [
+    ["a large first message", "Deliver", [LARGE_PREFIX], "8", "refusedOversized"],
+    ["a large first message", "SendSnapshot", [LARGE_PREFIX], "8", "refusedOversized"],
+    ["a compressed message", "Deliver", [Uint8Array.of(1, 0, 0, 0, 9)], "12", "refusedMalformed"],
+    [
+      "too many bytes",
+      "Deliver",
+      [PENDING_HELLO, frameOf(new Uint8Array(HANDSHAKE_BYTES_MAX), 1)],
+      "8",
+      "refusedOversized",
+    ],
+  ] as const
+) {
+  test(`${method} rejects ${title} before the handshake`, () =>
+    withTransports(async (start) => {
+      const { transport } = await start(1, { connectTimeoutMs: 30_000 });
+      const session = http2.connect(`http://${transport.address()}`);
+      try {
+        assert.equal(await statusOf(startCall(session, method, Buffer.concat(parts))), status);
+        assert.deepEqual(refusals(transport), { [counter]: 1 });
+      } finally {
+        session.destroy();
+      }
+    }));
+}
+
+test("the flow-control window widens only after the handshake", () =>
+  withTransports(async (start) => {
+    const windowBytes = 3_000_000;
+    const { transport } = await start(1, { windowBytes, connectTimeoutMs: 30_000 });
+    const proxy = await LoopbackProxy.start(transport.address());
+    const session = http2.connect(`http://${proxy.address}`).on("error", () => {});
+    try {
+      const settings: http2.Settings[] = [];
+      session.on("remoteSettings", (received) => settings.push(received));
+      const stream = startCall(session, "Deliver", PENDING_HELLO);
+      await until("the settings", () => settings.length === 1);
+      assert.equal(settings[0]!.initialWindowSize, 65_535);
+      assert.equal(settings[0]!.maxConcurrentStreams, 16);
+
+      transport.identify("one");
+      await once(stream, "data");
+      await new Promise((resolve) => session.ping(resolve));
+      // No further window update reaches the sender.
+      proxy.backward.hold();
+      stream.write(frameOf(encodeFrame([proposal(windowBytes - 1000)])));
+      await until("the frame", () => transport.counters().messagesReceived === 1);
+    } finally {
+      session.destroy();
+      await proxy.close();
+    }
+  }));
+
+test("MessageMeter finds an oversized message at every chunk size", () => {
+  const messages = [3, 0, 20].map((length) => frameOf(new Uint8Array(length).fill(255)));
+  const bytes = Buffer.concat([...messages, frameOf(new Uint8Array(), 21)]);
+  for (let size = 1; size <= bytes.length; size++) {
+    const meter = new MessageMeter(20);
+    let at = 0;
+    for (; at + size < bytes.length; at += size) {
+      assert.equal(meter.check(bytes.subarray(at, at + size)), undefined);
+    }
+    assert.match(meter.check(bytes.subarray(at))!.details, /21 of 20 bytes/);
+  }
 });

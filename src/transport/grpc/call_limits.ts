@@ -31,6 +31,7 @@ export type LimitListener = (peer: string, status: StatusError) => void;
 
 /** Returns the interceptor. It must be the server's first. */
 export function callLimits(options: CheckedOptions, onRejected: LimitListener): ServerInterceptor {
+  const widened = new WeakSet<Http2Session>();
   return (method, call) => {
     const { stream } = call as unknown as { stream: ServerHttp2Stream };
     const meter = new MessageMeter(receiveBytesMax(options));
@@ -64,9 +65,11 @@ export function callLimits(options: CheckedOptions, onRejected: LimitListener): 
         }),
       // Headers precede the first response of a stream, which is the welcome.
       sendMetadata(metadata, next) {
-        if (method.requestStream) {
-          meter.isAccepted = true;
-          widenWindow(stream.session, options.windowBytes);
+        meter.isAccepted = method.requestStream;
+        const { session } = stream;
+        if (meter.isAccepted && session !== undefined && !widened.has(session)) {
+          widened.add(session);
+          widenWindow(session, options.windowBytes);
         }
         next(metadata);
       },
@@ -78,8 +81,8 @@ export function callLimits(options: CheckedOptions, onRejected: LimitListener): 
 }
 
 /** Widens the stream and connection windows. The default allows only 64 KiB per round trip. */
-function widenWindow(session: Http2Session | undefined, windowBytes: number): void {
-  if (session === undefined || session.destroyed || windowBytes <= WINDOW_BYTES_DEFAULT) return;
+function widenWindow(session: Http2Session, windowBytes: number): void {
+  if (session.destroyed || windowBytes <= WINDOW_BYTES_DEFAULT) return;
   const initialWindowSize = Math.min(windowBytes, WINDOW_BYTES_MAX);
   session.settings({ initialWindowSize });
   session.setLocalWindowSize(initialWindowSize);

@@ -62,8 +62,7 @@ export class ConnectionPlaces {
 
   /**
    * HTTP/2 begins over `socket`, which is another one than before when TLS lies between. Only that one may
-   * be destroyed then: Deno 2.9.3 aborts when TLS writes to a connection that is closed below it
-   * (denoland/deno#35820).
+   * be destroyed then, as a workaround for Deno 2.9.3.
    */
   speaks(socket: AcceptedSocket): void {
     const place = this.#places.get(`${socket.remoteAddress}:${socket.remotePort}`);

@@ -6,16 +6,18 @@
 
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
+import { RaftService } from "../../proto/generated/raft.ts";
 
 /** A method whose messages stay encoded: flow control and the counters need their sizes. */
 export type RaftMethod = MethodDefinition<Uint8Array, Uint8Array>;
 
-function method(name: string, isStreaming: boolean): RaftMethod {
+function method(name: keyof typeof RaftService): RaftMethod {
+  const { path, requestStream, responseStream } = RaftService[name];
   const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return {
-    path: `/flaredb.raft.v1.RaftService/${name}`,
-    requestStream: isStreaming,
-    responseStream: isStreaming,
+    path,
+    requestStream,
+    responseStream,
     requestSerialize: toBuffer,
     responseSerialize: toBuffer,
     requestDeserialize: (bytes) => bytes,
@@ -25,7 +27,7 @@ function method(name: string, isStreaming: boolean): RaftMethod {
 
 /** The methods of `RaftService`. */
 export const RAFT_SERVICE: Readonly<Record<"deliver" | "sendSnapshot" | "ask", RaftMethod>> = {
-  deliver: method("Deliver", true),
-  sendSnapshot: method("SendSnapshot", true),
-  ask: method("Ask", false),
+  deliver: method("Deliver"),
+  sendSnapshot: method("SendSnapshot"),
+  ask: method("Ask"),
 };
