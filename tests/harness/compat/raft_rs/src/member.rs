@@ -1,0 +1,208 @@
+//! The raft-rs Ready loop and the state machine.
+
+use crate::proto::{eraftpb, ConfChangeContext};
+use crate::storage::{from_raft, to_raft, Store, NO_SESSIONS};
+use crate::Result;
+use prost::Message as _;
+use protobuf::Message as _;
+use raft::{prelude::*, StateRole};
+use raft_proto::ConfChangeI;
+use std::collections::{HashMap, HashSet};
+use tokio::sync::mpsc::Sender;
+
+pub struct Member {
+    pub core: RawNode<Store>,
+    /// Outgoing message queues, by node ID.
+    pub queues: HashMap<u64, Sender<eraftpb::Message>>,
+    /// The applied commands, concatenated.
+    state: Vec<u8>,
+    members: eraftpb::MemberList,
+    /// Contexts of the forwarded proposals that were appended.
+    forwarded: HashSet<Vec<u8>>,
+    snapshots_installed: u64,
+}
+
+impl Member {
+    pub fn new(id: u64, store: Store) -> Result<Self> {
+        let config = Config {
+            id,
+            election_tick: 20,
+            heartbeat_tick: 1,
+            pre_vote: true,
+            check_quorum: true,
+            max_size_per_msg: 1 << 20,
+            ..Default::default()
+        };
+        let mut member = Self {
+            core: RawNode::new(&config, store, &slog::Logger::root(slog::Discard, slog::o!()))?,
+            queues: HashMap::new(),
+            state: vec![],
+            members: Default::default(),
+            forwarded: HashSet::new(),
+            snapshots_installed: 0,
+        };
+        member.restore();
+        member.handle_ready()?;
+        Ok(member)
+    }
+
+    pub fn store(&mut self) -> &mut Store {
+        self.core.mut_store()
+    }
+
+    pub fn tick(&mut self) {
+        self.core.tick();
+        self.handle_ready().unwrap();
+    }
+
+    pub fn step(&mut self, mut message: eraftpb::Message) {
+        if message.msg_type() == eraftpb::MessageType::MsgPropose {
+            message.entries.retain(|entry| self.accepts_forwarded(&entry.context));
+            if message.entries.is_empty() {
+                return;
+            }
+        }
+        if let Err(error) = self.core.step(to_raft(&message)) {
+            eprintln!("dropped {:?}: {error}", message.msg_type());
+        }
+        self.handle_ready().unwrap();
+    }
+
+    /// Runs a control command and returns the member's status as JSON.
+    pub fn control(&mut self, line: &str) -> Result<String> {
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            ["status"] => {}
+            ["propose", command] => self.core.propose(vec![], command.into())?,
+            ["add-learner", id, address] => self.add_learner(id.parse()?, address.into())?,
+            ["compact"] => self.compact()?,
+            _ => return Err(format!("unknown command: {line}").into()),
+        }
+        self.handle_ready()?;
+        let raft = &self.core.raft;
+        Ok(format!(
+            r#"{{"leader":{},"term":{},"vote":{},"snapshots":{},"addresses":{:?},"state":{:?}}}"#,
+            raft.leader_id,
+            raft.term,
+            raft.vote,
+            self.snapshots_installed,
+            self.members.records.iter().map(|record| &record.address).collect::<Vec<_>>(),
+            std::str::from_utf8(&self.state)?,
+        ))
+    }
+
+    /// Accepts a forwarded proposal once, and only as the leader of the term in its context.
+    fn accepts_forwarded(&mut self, context: &[u8]) -> bool {
+        let raft = &self.core.raft;
+        raft.state == StateRole::Leader
+            && context.get(20..27).is_none_or(|term| {
+                term == &raft.term.to_le_bytes()[..7] && self.forwarded.insert(context.into())
+            })
+    }
+
+    fn add_learner(&mut self, id: u64, address: String) -> Result<()> {
+        let members = vec![eraftpb::Member { id, node_id: id, address, ..Default::default() }];
+        let change_type = eraftpb::ConfChangeType::AddLearnerNode.into();
+        let change = eraftpb::ConfChangeV2 {
+            changes: vec![eraftpb::ConfChangeSingle { change_type, node_id: id }],
+            context: ConfChangeContext { members, ..Default::default() }.encode_to_vec(),
+            ..Default::default()
+        };
+        Ok(self.core.propose_conf_change(vec![], to_raft::<ConfChangeV2>(&change))?)
+    }
+
+    fn compact(&mut self) -> Result<()> {
+        let raft = &self.core.raft;
+        let metadata = Some(eraftpb::SnapshotMetadata {
+            conf_state: Some(from_raft(&raft.prs().conf().to_conf_state())),
+            index: raft.raft_log.applied,
+            term: raft.raft_log.term(raft.raft_log.applied)?,
+            members: Some(self.members.clone()),
+        });
+        let data = [&NO_SESSIONS[..], &self.state].concat();
+        self.store().compact(eraftpb::Snapshot { data, metadata })
+    }
+
+    fn restore(&mut self) {
+        let eraftpb::Snapshot { data, metadata } = self.store().snapshot.clone();
+        self.state = data.strip_prefix(&NO_SESSIONS).expect("sessions are not supported").into();
+        if let Some(members) = metadata.unwrap().members {
+            self.members = members;
+        }
+    }
+
+    fn handle_ready(&mut self) -> Result<()> {
+        while self.core.has_ready() {
+            let mut ready = self.core.ready();
+            self.send(ready.take_messages());
+            if !ready.snapshot().is_empty() {
+                self.store().log.wl().apply_snapshot(ready.snapshot().clone())?;
+                // rust-protobuf preserves `SnapshotMetadata.members` as an unknown field.
+                self.store().snapshot = from_raft(ready.snapshot());
+                self.restore();
+                self.snapshots_installed += 1;
+            }
+            self.store().log.wl().append(ready.entries())?;
+            if let Some(hard_state) = ready.hs() {
+                self.store().log.wl().set_hardstate(hard_state.clone());
+            }
+            if ready.must_sync() || ready.hs().is_some() {
+                self.store().sync()?;
+            }
+            self.send(ready.take_persisted_messages());
+            for entry in ready.take_committed_entries() {
+                self.apply(&entry)?;
+            }
+            let number = ready.number();
+            self.core.advance_append_async(ready);
+            self.core.on_persist_ready(number);
+            self.core.advance_apply();
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, messages: Vec<Message>) {
+        for message in messages {
+            let queue = self.queues.get(&message.to);
+            if queue.is_none_or(|queue| queue.try_send(from_raft(&message)).is_err()) {
+                self.unreachable(message.to);
+            }
+        }
+    }
+
+    /// Reports that messages to a peer, possibly including a snapshot, were lost.
+    pub fn unreachable(&mut self, id: u64) {
+        self.core.report_unreachable(id);
+        self.core.report_snapshot(id, SnapshotStatus::Failure);
+    }
+
+    fn apply(&mut self, entry: &Entry) -> Result<()> {
+        if let Some(version @ 128..) = entry.context.first() {
+            return Err(format!("entry {} has unsupported version {version}", entry.index).into());
+        }
+        let change = match entry.entry_type {
+            EntryType::EntryNormal => {
+                self.state.extend(&entry.data);
+                return Ok(());
+            }
+            EntryType::EntryConfChange => ConfChange::parse_from_bytes(&entry.data)?.into_v2(),
+            EntryType::EntryConfChangeV2 => ConfChangeV2::parse_from_bytes(&entry.data)?,
+        };
+        let configuration = self.core.apply_conf_change(&change)?;
+        let eraftpb::MemberList { records, removed } = &mut self.members;
+        for member in ConfChangeContext::decode(&change.context[..])?.members {
+            records.retain(|record| record.id != member.id);
+            records.push(member);
+        }
+        for single in &change.changes {
+            if single.change_type == ConfChangeType::RemoveNode && single.node_id != 0 {
+                removed.push(single.node_id);
+            }
+        }
+        if configuration.voters_outgoing.is_empty() {
+            records.retain(|record| !removed.contains(&record.id));
+        }
+        records.sort_by_key(|record| record.id);
+        removed.sort();
+        Ok(())
+    }
+}
