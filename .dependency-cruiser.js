@@ -65,7 +65,7 @@ const MODULES = {
       "kv",
       "etcd",
     ],
-    packages: ["@opentelemetry/api", "commander"],
+    packages: ["@commander-js/extra-typings", "@opentelemetry/api"],
   },
   ui: { imports: ["cli/member_reports.ts"], packages: ["diff", "preact"], portable: true },
 };

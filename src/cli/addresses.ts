@@ -7,7 +7,7 @@
 
 import { createServer } from "node:net";
 import { isAddress, isWildcard } from "../transport/address.ts";
-import { parseInteger } from "./command.ts";
+import { toInteger } from "./command.ts";
 import { UsageError } from "./errors.ts";
 
 /** A place in the network. */
@@ -42,7 +42,7 @@ export function parseAddress(name: string, text: string): Address {
   const match = /^(?:\[(.+)\]|([^:[\]]+)):(\d+)$/.exec(bare);
   const port = parseInteger(`the port of ${name}`, match?.[3] ?? "0", 0, 65535);
   if (match === null || !isAddress(bare)) {
-    throw new UsageError(`${name} must be HOST:PORT, such as 127.0.0.1:2379: it is "${text}"`);
+    throw new UsageError(`${name} must be HOST:PORT, such as 127.0.0.1:2379: got "${text}"`);
   }
   return { host: match[1] ?? match[2], port };
 }
@@ -55,8 +55,8 @@ export function parseAddress(name: string, text: string): Address {
 export function refuseWildcard(address: Address, option: string): string | undefined {
   if (!isWildcard(address.host)) return undefined;
   const text = formatAddress(address);
-  return `${text} is where a node listens, not where others reach it: give ${option} ${text} to the ` +
-    "node, and name its machine here";
+  return `cannot advertise wildcard address ${text}: specify a reachable host here and start ` +
+    `the node with ${option} ${text}`;
 }
 
 /** Writes an address as `host:port`, with brackets around an IPv6 address. */
@@ -70,7 +70,7 @@ export function formatAddress({ host, port }: Address): string {
  */
 export function parseEndpoints(name: string, text: string): string[] {
   const parts = text.split(",").map((part) => part.trim()).filter((part) => part !== "");
-  if (parts.length === 0) throw new UsageError(`${name} must name at least one HOST:PORT`);
+  if (parts.length === 0) throw new UsageError(`${name} must list at least one HOST:PORT`);
   return [
     ...new Set(parts.map((part) => {
       const scheme = /^https?:\/\//.exec(part)?.[0] ?? "";
@@ -91,7 +91,7 @@ export function parseMembers(text: string): MemberAddress[] {
     const match = /^(\d+)=([^/]+)(?:\/(.+))?$/.exec(part);
     if (match === null) {
       throw new UsageError(
-        `--members must be ID=HOST:PORT[/CLIENT-HOST:PORT],…: one part is "${part}"`,
+        `--members must be ID=HOST:PORT[/CLIENT-HOST:PORT],…: got "${part}"`,
       );
     }
     const peer = parseAddress("an address in --members", match[2]);
@@ -102,25 +102,31 @@ export function parseMembers(text: string): MemberAddress[] {
       (client && refuseWildcard(client, "--client-listen"));
     if (refusal !== undefined) throw new UsageError(`in --members, ${refusal}`);
     members.push({
-      nodeId: parseInteger("an id in --members", match[1], 1, NODE_ID_MAX),
+      nodeId: parseInteger("an ID in --members", match[1], 1, NODE_ID_MAX),
       peer,
       client,
     });
   }
   if (members.length === 0 || members.length > MEMBERS_MAX) {
     throw new UsageError(
-      `--members must name from 1 to ${MEMBERS_MAX} members: it names ${members.length}`,
+      `--members must list from 1 to ${MEMBERS_MAX} members: got ${members.length}`,
     );
   }
-  refuseRepeated("id", members.map((member) => String(member.nodeId)));
+  refuseRepeated("ID", members.map((member) => String(member.nodeId)));
   refuseRepeated("address", members.map((member) => formatAddress(member.peer)));
   return members.sort((one, other) => one.nodeId - other.nodeId);
+}
+
+function parseInteger(name: string, text: string, min: number, max: number): number {
+  const value = toInteger(text, min, max);
+  if (value !== undefined) return value;
+  throw new UsageError(`${name} must be an integer from ${min} to ${max}: got "${text}"`);
 }
 
 function refuseRepeated(what: string, values: readonly string[]): void {
   const seen = new Set<string>();
   for (const value of values) {
-    if (seen.has(value)) throw new UsageError(`--members names the ${what} ${value} twice`);
+    if (seen.has(value)) throw new UsageError(`--members contains duplicate ${what} ${value}`);
     seen.add(value);
   }
 }

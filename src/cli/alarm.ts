@@ -1,41 +1,45 @@
 /**
- * `flaredb alarm`: alarms, for which members refuse writes.
+ * `flaredb alarm`: lists and disarms alarms.
  *
  * @module
  */
 
+import type { Command } from "@commander-js/extra-typings";
 import { type EtcdClient, formatMemberId } from "../etcd/clients.ts";
-import { type Action, type Output, runAction } from "./actions.ts";
-import type { CommandBody } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
+import { type Call, jsonOption, type Output, runCall } from "./actions.ts";
+import { examples } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
+import type { Terminal } from "./terminal.ts";
 
-/** The `alarm` command. */
-export const alarmCommand: CommandBody = {
-  positionals: "list|disarm",
-  description:
-    "list shows what members have raised alarms about: NOSPACE when a store has reached its quota, " +
-    "CORRUPT when members hold different data. All of them refuse writes then. disarm clears all " +
-    "alarms: compact and defragment before, or there will be another one.",
-  options: { ...CALL_OPTIONS, json: { help: "write one line of JSON instead of text" } },
-  examples: ["flaredb alarm list", "flaredb alarm disarm"],
-  run: (invocation, terminal) => runAction(ACTIONS, invocation, terminal),
-};
+/** Defines `flaredb alarm`. */
+export function defineAlarm(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "List or disarm alarms. NOSPACE means that a member has reached its storage quota, " +
+        "and CORRUPT that members have inconsistent data. The cluster rejects writes while an " +
+        "alarm is active.",
+    )
+    .addOption(jsonOption())
+    .addHelpText("after", examples("flaredb alarm list", "flaredb alarm disarm"));
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
+
+  group.command("list")
+    .description("List active alarms")
+    .action(() => run(async (client) => describe(await client.alarms())));
+
+  group.command("disarm")
+    .description("Disarm all alarms; for NOSPACE, compact and defragment first")
+    .action(() =>
+      run(async (client) => {
+        const raised = await client.alarms();
+        for (const alarm of raised) await client.clearAlarm(alarm);
+        return describe(raised);
+      })
+    );
+}
 
 /** By etcd's numbers. */
 const NAMES: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
-
-const ACTIONS: Readonly<Record<string, Action>> = {
-  list: {
-    prepare: () => async (client) => describe(await client.alarms()),
-  },
-  disarm: {
-    prepare: () => async (client) => {
-      const raised = await client.alarms();
-      for (const alarm of raised) await client.clearAlarm(alarm);
-      return describe(raised);
-    },
-  },
-};
 
 function describe(raised: Awaited<ReturnType<EtcdClient["alarms"]>>): Output {
   const alarms = raised.map(({ memberId, type }) => {

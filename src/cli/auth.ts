@@ -1,47 +1,55 @@
 /**
- * `flaredb auth`: whether users and roles count.
+ * `flaredb auth`: enables and disables authentication.
  *
  * @module
  */
 
+import type { Command } from "@commander-js/extra-typings";
 import { AUTH_STATUS, type EtcdAuth, EtcdError } from "../etcd/clients.ts";
-import { type Action, runAction } from "./actions.ts";
-import type { CommandBody } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
+import { type Call, jsonOption, runCall } from "./actions.ts";
+import { examples } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
+import type { Terminal } from "./terminal.ts";
 
-/** The `auth` command. */
-export const authCommand: CommandBody = {
-  positionals: "enable|disable|status",
-  description:
-    "enable lets only users in from now on: there must be one named root (`flaredb user add root`), " +
-    "who gets the role root and may do everything. disable lets everybody do everything again. " +
-    "status shows which it is.",
-  options: { ...CALL_OPTIONS, json: { help: "write one line of JSON instead of text" } },
-  examples: ["flaredb auth enable", "flaredb auth status --user root"],
-  run: (invocation, terminal) => runAction(ACTIONS, invocation, terminal),
-};
+/** Defines `flaredb auth`. */
+export function defineAuth(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "Enable or disable authentication. Create the root user first with `flaredb user add " +
+        "root`.",
+    )
+    .addOption(jsonOption())
+    .addHelpText("after", examples("flaredb auth enable", "flaredb auth status --user root"));
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
 
-const ACTIONS: Readonly<Record<string, Action>> = {
-  enable: {
-    prepare: () => async ({ auth }) => {
-      await enable(auth);
-      return { text: "Authentication Enabled", enabled: true };
-    },
-  },
-  disable: {
-    prepare: () => async ({ auth }) => {
-      await auth.disable();
-      return { text: "Authentication Disabled", enabled: false };
-    },
-  },
-  status: {
-    prepare: () => async ({ auth }) => {
-      const { isEnabled: enabled, revision } = await auth.status();
-      const text = `Authentication Status: ${enabled}\nAuthRevision: ${revision}`;
-      return { text, enabled, revision };
-    },
-  },
-};
+  group.command("enable")
+    .description("Enable authentication and grant the root role to the root user")
+    .action(() =>
+      run(async ({ auth }) => {
+        await enable(auth);
+        return { text: "Authentication Enabled", enabled: true };
+      })
+    );
+
+  group.command("disable")
+    .description("Disable authentication, giving all clients full access")
+    .action(() =>
+      run(async ({ auth }) => {
+        await auth.disable();
+        return { text: "Authentication Disabled", enabled: false };
+      })
+    );
+
+  group.command("status")
+    .description("Print the authentication status")
+    .action(() =>
+      run(async ({ auth }) => {
+        const { isEnabled: enabled, revision } = await auth.status();
+        const text = `Authentication Status: ${enabled}\nAuthRevision: ${revision}`;
+        return { text, enabled, revision };
+      })
+    );
+}
 
 /** As etcdctl, gives root its role when that is what is missing. */
 async function enable(auth: EtcdAuth): Promise<void> {

@@ -15,7 +15,7 @@ const NAME = "--auth-token";
 export function parseAuthToken(text: string): "simple" | JwtOptions {
   const [kind, ...parts] = text.split(",");
   if (kind === "simple" && parts.length === 0) return kind;
-  if (kind !== "jwt") throw new UsageError(`${NAME} must be simple, or jwt,…: it is "${text}"`);
+  if (kind !== "jwt") throw new UsageError(`${NAME} must be simple or jwt,…: got "${text}"`);
   const given = new Map<string, string>();
   for (const part of parts) {
     const [name, value, more] = part.split("=");
@@ -29,7 +29,7 @@ export function parseAuthToken(text: string): "simple" | JwtOptions {
   }
   const signMethod = given.get("sign-method");
   if (signMethod === undefined) {
-    throw new UsageError(`${NAME} jwt needs sign-method, RS512 for one`);
+    throw new UsageError(`${NAME} jwt needs sign-method, such as RS512`);
   }
   const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) =>
     contentsOf(given.get(name))

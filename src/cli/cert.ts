@@ -1,6 +1,5 @@
 /**
- * `flaredb cert`: makes an authority and the certificates it signs, for tests and for clusters that
- * have no authority of their own.
+ * `flaredb cert`: generates a CA and certificates for clusters without their own PKI.
  *
  * @module
  */
@@ -8,11 +7,11 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import type { Command } from "@commander-js/extra-typings";
 import type { CertificateAuthority, CertificateRequest, KeyPair } from "../tls/authority.ts";
 import { clientCertificateName, nodeCertificateName } from "../tls/mod.ts";
-import { chooseAction } from "./actions.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CommandFailedError, EXIT_CODE, failureOf, messageOf, UsageError } from "./errors.ts";
+import { examples, integer, nonEmpty } from "./command.ts";
+import { CommandFailedError, failureOf, messageOf, UsageError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
 const DAY_MS = 86_400_000;
@@ -23,54 +22,55 @@ const HOSTS_DEFAULT = "localhost,127.0.0.1,::1";
 const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 
-/** The `cert` command. */
-export const certCommand: CommandBody = {
-  positionals: "ca|node|client",
-  description:
-    "ca makes an authority: ca.pem and ca.key. node makes the certificate of a node, which it shows " +
-    "to peers and to clients: node-ID.pem and node-ID.key. client makes that of a client: NAME.pem " +
-    "and NAME.key. Keys can be read by their owner alone, and nothing is ever overwritten. Give the " +
-    "nodes ca.pem and their own two files; keep ca.key elsewhere: whoever has it can join the cluster.",
-  options: {
-    dir: {
-      value: "DIR",
-      help: 'the folder of the files, made when it does not exist; default: "."',
-    },
-    id: { value: "N", help: "node: its id; required" },
-    "cluster-id": { value: "NAME", help: "node, client: its cluster; required" },
-    hosts: {
-      value: "LIST",
-      help: "node: the names and addresses by which clients reach it; default: " + HOSTS_DEFAULT,
-    },
-    name: { value: "NAME", help: 'client, ca: its name; default: "client", "flaredb authority"' },
-    days: {
-      value: "DAYS",
-      help: `how long it holds; default: ${DAYS_DEFAULT}, an authority ${CA_DAYS_DEFAULT}`,
-    },
-  },
-  examples: [
-    "flaredb cert ca --dir certs",
-    "flaredb cert node --dir certs --id 1 --cluster-id shop --hosts db1.example,10.0.0.1",
-    "flaredb cert client --dir certs --cluster-id shop --name alice",
-  ],
-  run: runCert,
-};
+/** Defines `flaredb cert`. */
+export function defineCert(command: Command, terminal: Terminal): void {
+  const group = command
+    .description(
+      "Generate a CA and TLS certificates. Private keys are readable only by their owner, " +
+        "and existing files are never overwritten. Each node needs ca.pem and its own " +
+        "certificate and key. Store ca.key separately: anyone who has it can join the " +
+        "cluster.",
+    )
+    .option("--dir <dir>", "certificate directory, created if missing", ".")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb cert ca --dir certs",
+        "flaredb cert node --dir certs --id 1 --cluster-id shop --hosts db1.example,10.0.0.1",
+        "flaredb cert client --dir certs --cluster-id shop --name alice",
+      ),
+    );
+  const print = (files: PairFiles) => terminal.out(`${files.certificate}\n${files.privateKey}\n`);
+  const issue = async (request: NamedRequest) =>
+    print(await makeCertificate(request, group.opts().dir));
 
-const KINDS = {
-  ca: { options: ["name"] },
-  node: { options: ["id", "cluster-id", "hosts"] },
-  client: { options: ["name", "cluster-id"] },
-};
+  group.command("ca")
+    .description("Generate a CA (ca.pem, ca.key)")
+    .option("--name <name>", "common name", "flaredb authority")
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), CA_DAYS_DEFAULT)
+    .action(async ({ name, days }) =>
+      print(await makeAuthority(name, expiryAfter(days), group.opts().dir))
+    );
 
-async function runCert(invocation: Invocation, terminal: Terminal): Promise<number> {
-  chooseAction(KINDS, invocation);
-  const [kind] = invocation.positionals;
-  const directory = invocation.text("dir") ?? ".";
-  const files = kind === "ca"
-    ? await makeAuthority(invocation, directory)
-    : await makeCertificate(requestOf(kind, invocation), directory);
-  terminal.out(`${files.certificate}\n${files.privateKey}\n`);
-  return EXIT_CODE.ok;
+  group.command("node")
+    .description("Issue a node's peer and server certificate (node-ID.pem, node-ID.key)")
+    .requiredOption("--id <id>", "node ID (required)", integer(1))
+    .requiredOption("--cluster-id <name>", "cluster ID (required)", nonEmpty)
+    .option("--hosts <list>", "host names and IP addresses that clients connect to", HOSTS_DEFAULT)
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
+    .action((flags) => issue(nodeRequest(flags)));
+
+  group.command("client")
+    .description("Issue a client certificate (NAME.pem, NAME.key)")
+    .requiredOption("--cluster-id <name>", "cluster ID (required)", nonEmpty)
+    .option("--name <name>", "client name", "client")
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
+    .action(({ clusterId, name, days }) => {
+      if (name === "ca") throw new UsageError('--name "ca" is reserved for the CA');
+      const dnsNames = [clientCertificateName(clusterId, name)];
+      const notAfter = expiryAfter(days);
+      return issue({ fileName: name, commonName: name, dnsNames, clientOnly: true, notAfter });
+    });
 }
 
 /** A certificate to make, and what its files are called. */
@@ -78,29 +78,23 @@ interface NamedRequest extends CertificateRequest {
   readonly fileName: string;
 }
 
-function requestOf(kind: string, invocation: Invocation): NamedRequest {
-  const notAfter = endOf(invocation, DAYS_DEFAULT);
-  if (kind === "client") {
-    const name = invocation.text("name") ?? "client";
-    if (name === "ca") throw new UsageError("--name must not be ca: that is the authority's");
-    const dnsNames = [clientCertificateName(invocation.requiredText("cluster-id"), name)];
-    return { fileName: name, commonName: name, dnsNames, clientOnly: true, notAfter };
-  }
-  const nodeId = invocation.requiredId("id");
-  const name = nodeCertificateName(invocation.requiredText("cluster-id"), nodeId);
-  const hosts = (invocation.text("hosts") ?? HOSTS_DEFAULT).split(",").map((one) => one.trim())
+function nodeRequest(
+  flags: { id: number; clusterId: string; hosts: string; days: number },
+): NamedRequest {
+  const nodeId = flags.id;
+  const name = nodeCertificateName(flags.clusterId, nodeId);
+  const hosts = flags.hosts.split(",").map((one) => one.trim())
     .filter((host) => host !== "");
   return {
     fileName: `node-${nodeId}`,
     commonName: `node-${nodeId}`,
     dnsNames: [name, ...hosts.filter((host) => isIP(host) === 0)],
     ipAddresses: hosts.filter((host) => isIP(host) !== 0),
-    notAfter,
+    notAfter: expiryAfter(flags.days),
   };
 }
 
-function endOf(invocation: Invocation, daysDefault: number): Date {
-  const days = invocation.integer("days", daysDefault, 1, DAYS_MAX);
+function expiryAfter(days: number): Date {
   return new Date(Date.now() + days * DAY_MS);
 }
 
@@ -110,9 +104,11 @@ interface PairFiles {
   readonly privateKey: string;
 }
 
-async function makeAuthority(invocation: Invocation, directory: string): Promise<PairFiles> {
-  const commonName = invocation.text("name") ?? "flaredb authority";
-  const notAfter = endOf(invocation, CA_DAYS_DEFAULT);
+async function makeAuthority(
+  commonName: string,
+  notAfter: Date,
+  directory: string,
+): Promise<PairFiles> {
   const files = newFiles(directory, "ca");
   const { CertificateAuthority } = await import("../tls/authority.ts");
   const { keyPair } = await CertificateAuthority.create({ commonName, notAfter });

@@ -1,6 +1,5 @@
 /**
- * How the client commands speak TLS: `--cacert`, `--cert` and `--key`, named as by etcdctl, and the
- * environment variables that stand in for them.
+ * TLS settings of the client commands. The flag names match etcdctl.
  *
  * @module
  */
@@ -8,31 +7,24 @@
 import process from "node:process";
 import type { EtcdClientTls } from "../etcd/clients.ts";
 import { readCertificateFile } from "../tls/mod.ts";
-import type { CommandOption, Invocation } from "./command.ts";
 import { UsageError } from "./errors.ts";
 
-/** The options of every client command that concern TLS. */
-export const CLIENT_TLS_OPTIONS: Readonly<Record<string, CommandOption>> = {
-  cacert: {
-    value: "FILE",
-    help: "speak TLS, and trust servers of this authority only; default: $FLAREDB_CACERT",
-  },
-  cert: {
-    value: "FILE",
-    help: "show this certificate to servers that ask for one; default: $FLAREDB_CERT",
-  },
-  key: { value: "FILE", help: "the private key of --cert; default: $FLAREDB_KEY" },
-};
+/** Paths passed as `--cacert`, `--cert` and `--key`. */
+export interface ClientTlsFlags {
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
 
 /**
- * The certificates of an invocation; undefined when it names none.
+ * Reads the configured certificates. Returns undefined if there are none.
  *
  * @throws UsageError when --cert and --key are not given together. CertificateError when a file
  *   cannot be read.
  */
-export function clientTlsOf(invocation: Invocation): EtcdClientTls | undefined {
-  const [cacert, cert, key] = ["cacert", "cert", "key"].map((name) =>
-    invocation.text(name) ?? environment(`FLAREDB_${name.toUpperCase()}`)
+export function clientTlsOf(flags: ClientTlsFlags): EtcdClientTls | undefined {
+  const [cacert, cert, key] = (["cacert", "cert", "key"] as const).map((name) =>
+    flags[name] ?? environment(`FLAREDB_${name.toUpperCase()}`)
   );
   if ((cert === undefined) !== (key === undefined)) {
     throw new UsageError("--cert and --key must be given together");

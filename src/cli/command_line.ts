@@ -1,170 +1,224 @@
 /**
- * The `flaredb` command line as a function: finds the command, reads its arguments, runs it, and
- * turns what goes wrong into a sentence and an exit code.
+ * The `flaredb` program: command registration, error reporting and exit codes.
  *
  * @module
  */
 
-import {
-  type Command,
-  type CommandBody,
-  commandHelp,
-  type CommandSummary,
-  parseInvocation,
-  twoColumns,
-} from "./command.ts";
-import { CommandFailedError, describe, EXIT_CODE, exitCodeOf, UsageError } from "./errors.ts";
+import { Command, CommanderError, type CommandUnknownOpts } from "@commander-js/extra-typings";
+import type { SetExitCode } from "./command.ts";
+import { describe, EXIT_CODE, exitCodeOf, UsageError } from "./errors.ts";
 import { runtimeName, runtimeTooOld } from "./runtime.ts";
 import type { Terminal } from "./terminal.ts";
 import { VERSION } from "./version.ts";
 
-/** One line about each command, in the order of the help. */
-const SUMMARIES = {
-  dev: "Start three nodes on this machine",
-  start: "Run one node",
-  put: "Write a key",
-  get: "Read a key, or all keys with a prefix",
-  del: "Delete a key, or all keys with a prefix",
-  watch: "Show changes as they happen",
-  lease: "Grant, renew, show and revoke leases",
-  lock: "Hold a lock, while a command runs or until Ctrl-C",
-  elect: "Take part in an election, or show who leads",
-  status: "Show how each endpoint is",
-  doctor: "Say what is wrong with a cluster or a data folder, and what to do",
-  member: "Show, add, promote, remove or replace the members of a cluster",
-  compact: "Drop old revisions",
-  defrag: "Give free space back to the file systems",
-  alarm: "Show and clear alarms",
-  user: "Look after users",
-  role: "Look after roles, and what they permit",
-  auth: "Let only users in, or everybody",
-  load: "Write many keys from a file",
-  storage: "Verify or dump the data of a stopped node",
-  snapshot: "Save the state of a member, or make a new cluster from a saved one",
-  recover: "Go on from what one member has, when a majority is lost for good",
-  cert: "Make an authority and certificates",
+interface LazyCommand {
+  readonly summary: string;
+  /** Imports the function that adds the command's arguments, options and action. */
+  load(): Promise<(command: Command, terminal: Terminal, setExitCode: SetExitCode) => void>;
+}
+
+/** Top-level commands in help order. Only the selected one is imported, to keep startup fast. */
+export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
+  dev: {
+    summary: "Start a local three-node cluster",
+    load: async () => (await import("./dev.ts")).defineDev,
+  },
+  start: {
+    summary: "Start a node",
+    load: async () => (await import("./start.ts")).defineStart,
+  },
+  put: {
+    summary: "Write a key",
+    load: async () => (await import("./put.ts")).definePut,
+  },
+  get: {
+    summary: "Read a key or a range of keys",
+    load: async () => (await import("./get.ts")).defineGet,
+  },
+  del: {
+    summary: "Delete a key or a range of keys",
+    load: async () => (await import("./del.ts")).defineDel,
+  },
+  watch: {
+    summary: "Watch keys for changes",
+    load: async () => (await import("./watch.ts")).defineWatch,
+  },
+  lease: {
+    summary: "Manage leases",
+    load: async () => (await import("./lease.ts")).defineLease,
+  },
+  lock: {
+    summary: "Acquire a named lock",
+    load: async () => (await import("./lock.ts")).defineLock,
+  },
+  elect: {
+    summary: "Campaign in or observe a leader election",
+    load: async () => (await import("./lock.ts")).defineElect,
+  },
+  status: {
+    summary: "Print the status of each endpoint",
+    load: async () => (await import("./status.ts")).defineStatus,
+  },
+  doctor: {
+    summary: "Diagnose a cluster or a data directory",
+    load: async () => (await import("./doctor.ts")).defineDoctor,
+  },
+  member: {
+    summary: "Manage cluster membership",
+    load: async () => (await import("./member.ts")).defineMember,
+  },
+  compact: {
+    summary: "Compact the key history",
+    load: async () => (await import("./compact.ts")).defineCompact,
+  },
+  defrag: {
+    summary: "Defragment the storage of each endpoint",
+    load: async () => (await import("./defrag.ts")).defineDefrag,
+  },
+  alarm: {
+    summary: "List or disarm alarms",
+    load: async () => (await import("./alarm.ts")).defineAlarm,
+  },
+  user: {
+    summary: "Manage users",
+    load: async () => (await import("./user.ts")).defineUser,
+  },
+  role: {
+    summary: "Manage roles and permissions",
+    load: async () => (await import("./role.ts")).defineRole,
+  },
+  auth: {
+    summary: "Enable or disable authentication",
+    load: async () => (await import("./auth.ts")).defineAuth,
+  },
+  load: {
+    summary: "Bulk load keys from a file",
+    load: async () => (await import("./load.ts")).defineLoad,
+  },
+  storage: {
+    summary: "Verify or dump the data directory of a stopped node",
+    load: async () => (await import("./storage.ts")).defineStorage,
+  },
+  snapshot: {
+    summary: "Save or restore a snapshot",
+    load: async () => (await import("./snapshot.ts")).defineSnapshot,
+  },
+  recover: {
+    summary: "Recover a cluster after permanent loss of quorum",
+    load: async () => (await import("./recover.ts")).defineRecover,
+  },
+  cert: {
+    summary: "Generate a CA and TLS certificates",
+    load: async () => (await import("./cert.ts")).defineCert,
+  },
 };
 
-/** Loads a command. Each start of the program loads no other one. */
-const LOADERS: Readonly<Record<string, () => Promise<CommandBody>>> = {
-  dev: async () => (await import("./dev.ts")).devCommand,
-  start: async () => (await import("./start.ts")).startCommand,
-  put: async () => (await import("./put.ts")).putCommand,
-  get: async () => (await import("./get.ts")).getCommand,
-  del: async () => (await import("./del.ts")).delCommand,
-  watch: async () => (await import("./watch.ts")).watchCommand,
-  lease: async () => (await import("./lease.ts")).leaseCommand,
-  lock: async () => (await import("./lock.ts")).lockCommand,
-  elect: async () => (await import("./lock.ts")).electCommand,
-  status: async () => (await import("./status.ts")).statusCommand,
-  doctor: async () => (await import("./doctor.ts")).doctorCommand,
-  member: async () => (await import("./member.ts")).memberCommand,
-  compact: async () => (await import("./compact.ts")).compactCommand,
-  defrag: async () => (await import("./defrag.ts")).defragCommand,
-  alarm: async () => (await import("./alarm.ts")).alarmCommand,
-  user: async () => (await import("./user.ts")).userCommand,
-  role: async () => (await import("./role.ts")).roleCommand,
-  auth: async () => (await import("./auth.ts")).authCommand,
-  load: async () => (await import("./load.ts")).loadCommand,
-  storage: async () => (await import("./storage.ts")).storageCommand,
-  snapshot: async () => (await import("./snapshot.ts")).snapshotCommand,
-  recover: async () => (await import("./recover.ts")).recoverCommand,
-  cert: async () => (await import("./cert.ts")).certCommand,
-} satisfies Record<keyof typeof SUMMARIES, unknown>;
+const HELP_COLUMNS = 100;
+const EXIT_CODES_HELP = `
+Exit codes:
+  0  success, including an empty result
+  1  failure
+  2  usage error
+  3  no endpoint responded in time
+  4  the node was removed from its cluster or has lost its data`;
 
-/** All commands, in the order of the help. */
-export const COMMANDS: readonly CommandSummary[] = Object.entries(SUMMARIES)
-  .map(([name, summary]) => ({ name, summary }));
-
-/** The command of this name, whole; undefined when there is none. */
-export async function findCommand(name: string | undefined): Promise<Command | undefined> {
-  const listed = COMMANDS.find((one) => one.name === name);
-  return listed && { ...listed, ...await load(listed.name) };
-}
-
-async function load(name: string): Promise<CommandBody> {
-  try {
-    return await LOADERS[name]();
-  } catch (error) {
-    const reason = runtimeTooOld(error);
-    throw reason === undefined ? error : new CommandFailedError(reason, { cause: error });
-  }
-}
-
-/** The help of `flaredb` itself. */
-export function generalHelp(): string {
-  return [
-    "A replicated, durable key-value store that speaks the etcd v3 API.\n",
-    "Usage: flaredb COMMAND [options] [arguments]\n",
-    "Commands:",
-    ...twoColumns(COMMANDS.map((command) => [command.name, command.summary] as const)),
-    "",
-    "`flaredb COMMAND --help` shows the options of a command, `flaredb --version` the version.",
-    "",
-    "Exit codes: 0 done (finding nothing is no failure), 1 failed, 2 wrong command line,",
-    "3 no endpoint answered in time, 4 the node was removed from its cluster or has lost its data.",
-    "Standard error says what happened and what to check.",
-    "",
-  ].join("\n");
-}
-
-/** Runs a command line (without the program's name). Resolves with the exit code; never rejects. */
+/** Runs a command line (without the program name). Resolves with the exit code; never rejects. */
 export async function runCommandLine(args: readonly string[], terminal: Terminal): Promise<number> {
-  try {
-    return await dispatch(args, terminal);
-  } catch (error) {
-    terminal.error(`flaredb: ${describe(error)}\n`);
-    return exitCodeOf(error);
-  }
-}
-
-async function dispatch(args: readonly string[], terminal: Terminal): Promise<number> {
-  const [name, ...rest] = args;
-  if (name === undefined) {
-    terminal.error(generalHelp());
-    return EXIT_CODE.usage;
-  }
-  if (name === "--help" || name === "-h" || name === "help") {
-    const subject = await findCommand(rest[0]);
-    terminal.out(subject === undefined ? generalHelp() : commandHelp(subject));
-    return EXIT_CODE.ok;
-  }
-  if (name === "--version" || name === "version") {
-    terminal.out(`flaredb ${VERSION} (${runtimeName()})\n`);
-    return EXIT_CODE.ok;
-  }
-  const command = await findCommand(name);
-  if (command === undefined) {
-    terminal.error(`flaredb: no such command: "${name}". \`flaredb --help\` lists them.\n`);
-    return EXIT_CODE.usage;
-  }
-  return await runCommand(command, rest, terminal);
-}
-
-async function runCommand(
-  command: Command,
-  args: readonly string[],
-  terminal: Terminal,
-): Promise<number> {
-  if (asksForHelp(args)) {
-    terminal.out(commandHelp(command));
-    return EXIT_CODE.ok;
-  }
-  try {
-    return await command.run(parseInvocation(command, args), terminal);
-  } catch (error) {
-    if (error instanceof UsageError) {
-      const hint = `\`flaredb ${command.name} --help\` shows its use.`;
-      terminal.error(`flaredb ${command.name}: ${error.message}. ${hint}\n`);
-      return EXIT_CODE.usage;
+  let exitCode: number = EXIT_CODE.ok;
+  const setExitCode: SetExitCode = (code) => void (exitCode = code);
+  const path = ["flaredb"];
+  const select = async (parent: CommandUnknownOpts, command: CommandUnknownOpts): Promise<void> => {
+    path.push(command.name());
+    if (parent === program) {
+      const define = await COMMANDS[command.name()]?.load();
+      define?.(command as Command, terminal, setExitCode);
     }
-    terminal.error(`flaredb ${command.name}: ${describe(error)}\n`);
-    return exitCodeOf(error);
+    rejectAmbiguousOptions(command, args);
+    command.hook("preSubcommand", select);
+  };
+  const program = createProgram(terminal, setExitCode).hook("preSubcommand", select);
+  try {
+    await program.parseAsync(args, { from: "user" });
+    return exitCode;
+  } catch (error) {
+    return report(error, path.join(" "), terminal);
   }
 }
 
-function asksForHelp(args: readonly string[]): boolean {
-  const end = args.indexOf("--");
-  const options = end < 0 ? args : args.slice(0, end);
-  return options.includes("--help") || options.includes("-h");
+function createProgram(terminal: Terminal, setExitCode: SetExitCode): Command {
+  const version = `flaredb ${VERSION} (${runtimeName()})`;
+  const program = new Command("flaredb")
+    .description("A replicated, durable key-value store compatible with the etcd v3 API.")
+    .version(version, "--version", "print the version")
+    .addHelpText("after", EXIT_CODES_HELP)
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => terminal.out(text),
+      writeErr: (text) => terminal.error(text),
+      // Printed by report(), like all other errors.
+      outputError: () => {},
+      // Color detection reads environment variables, which requires a permission on Deno.
+      getOutHasColors: () => false,
+      getErrHasColors: () => false,
+    })
+    .configureHelp({
+      helpWidth: HELP_COLUMNS,
+      showGlobalOptions: true,
+      // Subcommands inherit the options of their group, but not --version.
+      visibleGlobalOptions: ({ parent }) => parent?.parent ? [...parent.options] : [],
+      subcommandTerm: (command) => command.name(),
+    });
+  for (const [name, { summary }] of Object.entries(COMMANDS)) {
+    program.command(name).summary(summary);
+  }
+  program.command("version")
+    .description("Print the version")
+    .action(() => terminal.out(`${version}\n`));
+  // The built-in help command skips the hook that loads a command.
+  program.command("help [command...]")
+    .description("Display help for a command")
+    .action(async (names) =>
+      setExitCode(
+        await runCommandLine([...names.filter((name) => name !== "--"), "--help"], terminal),
+      )
+    );
+  // Set last so that it is not inherited: a group's options may follow its subcommand.
+  return program.enablePositionalOptions();
+}
+
+/**
+ * Rejects two mistakes that commander accepts: a repeated option, and an omitted value that
+ * consumes the next option. `--data --join` must not bootstrap a cluster in `./--join`.
+ */
+function rejectAmbiguousOptions(command: CommandUnknownOpts, args: readonly string[]): void {
+  for (const option of command.options) {
+    let seen = false;
+    command.on(`option:${option.name()}`, (value = "") => {
+      if (seen) throw new UsageError(`option '${option.flags}' cannot be repeated`);
+      seen = true;
+      if (/^-\D/.test(value) && !args.includes(`${option.long}=${value}`)) {
+        throw new UsageError(
+          `option '${option.flags}' argument missing; use ${option.long}=VALUE for a value ` +
+            "that starts with a dash",
+        );
+      }
+    });
+  }
+}
+
+/** Prints an error and returns its exit code. */
+function report(error: unknown, command: string, terminal: Terminal): number {
+  if (error instanceof CommanderError) {
+    // Commander also throws after printing the help or the version.
+    if (error.exitCode === 0) return EXIT_CODE.ok;
+    if (error.code === "commander.help") return EXIT_CODE.usage;
+  }
+  if (error instanceof CommanderError || error instanceof UsageError) {
+    const message = error.message.replace(/^error: /, "");
+    terminal.error(`${command}: ${message}\nRun '${command} --help' for usage.\n`);
+    return EXIT_CODE.usage;
+  }
+  const unsupported = error instanceof Error ? runtimeTooOld(error) : undefined;
+  terminal.error(`${command}: ${unsupported ?? describe(error)}\n`);
+  return exitCodeOf(error);
 }

@@ -1,35 +1,31 @@
 /**
- * `flaredb defrag`: gives free space back.
+ * `flaredb defrag`: releases free space to the file system.
  *
  * @module
  */
 
-import type { CommandBody, Invocation } from "./command.ts";
-import { callOptions, withClient } from "./endpoints.ts";
-import { EXIT_CODE } from "./errors.ts";
+import type { Command } from "@commander-js/extra-typings";
+import { examples } from "./command.ts";
+import { addCallOptions, withClient } from "./endpoints.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** How long each endpoint may take: what is free may be much. */
 const TIMEOUT_MS_DEFAULT = 60_000;
 
-/** The `defrag` command. */
-export const defragCommand: CommandBody = {
-  positionals: "",
-  description:
-    "Asks each endpoint to give the space back to its file system that compaction and deletions have " +
-    "freed, one after the other. The members go on to serve meanwhile.",
-  options: callOptions(TIMEOUT_MS_DEFAULT),
-  examples: ["flaredb defrag --endpoints 127.0.0.1:2379,127.0.0.1:2381"],
-  run: runDefrag,
-};
-
-async function runDefrag(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const deadlineMs = invocation.integer("timeout-ms", TIMEOUT_MS_DEFAULT, 1, 86_400_000);
-  await withClient(invocation, terminal, async (client) => {
-    for (const endpoint of client.endpoints) {
-      await client.defragment({ endpoint, deadlineMs });
-      terminal.out(`finished defragmenting ${endpoint}\n`);
-    }
-  });
-  return EXIT_CODE.ok;
+/** Defines `flaredb defrag`. */
+export function defineDefrag(command: Command, terminal: Terminal): void {
+  addCallOptions(command, TIMEOUT_MS_DEFAULT)
+    .description(
+      "Release the space freed by compaction to the file system, one endpoint at a time. " +
+        "Members keep serving requests during defragmentation.",
+    )
+    .addHelpText("after", examples("flaredb defrag --endpoints 127.0.0.1:2379,127.0.0.1:2381"))
+    .action((flags) =>
+      withClient(flags, terminal, async (client) => {
+        for (const endpoint of client.endpoints) {
+          await client.defragment({ endpoint, deadlineMs: flags.timeoutMs });
+          terminal.out(`finished defragmenting ${endpoint}\n`);
+        }
+      })
+    );
 }

@@ -1,36 +1,30 @@
 /**
- * `flaredb del`: deletes one key, or many.
+ * `flaredb del`: deletes keys.
  *
  * @module
  */
 
+import type { Command } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../etcd/clients.ts";
-import { type Output, runCall } from "./actions.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
-import { UsageError } from "./errors.ts";
+import { jsonOption, type Output, runCall } from "./actions.ts";
+import { examples, nonEmpty } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The `del` command. */
-export const delCommand: CommandBody = {
-  positionals: "KEY",
-  description: "Deletes KEY and writes how many keys were deleted; none is no failure.",
-  options: {
-    prefix: { help: "all keys that begin with KEY" },
-    ...CALL_OPTIONS,
-    json: { help: "write one line of JSON instead of text" },
-  },
-  examples: ["flaredb del greeting", "flaredb del user/ --prefix"],
-  run: runDel,
-};
-
-async function runDel(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const key = invocation.positionals[0];
-  if (key === "") throw new UsageError("KEY must not be empty");
-  const prefix = invocation.has("prefix");
-  const erase = async (client: EtcdClient): Promise<Output> => {
-    const { deleted, header: { revision } } = await client.delete(key, { prefix });
-    return { text: `${deleted}`, revision, deleted };
-  };
-  return await runCall(erase, invocation, terminal, { writesOnce: true });
+/** Defines `flaredb del`. */
+export function defineDel(command: Command, terminal: Terminal): void {
+  addCallOptions(command)
+    .description("Delete keys and print how many were deleted. A missing key is not an error.")
+    .argument("<key>", "key to delete", nonEmpty)
+    .option("--prefix", "delete all keys with the prefix <key>")
+    .addOption(jsonOption())
+    .addHelpText("after", examples("flaredb del greeting", "flaredb del user/ --prefix"))
+    .action(async (key, flags) => {
+      const { prefix = false } = flags;
+      const erase = async (client: EtcdClient): Promise<Output> => {
+        const { deleted, header: { revision } } = await client.delete(key, { prefix });
+        return { text: `${deleted}`, revision, deleted };
+      };
+      await runCall(erase, flags, terminal, { writesOnce: true });
+    });
 }

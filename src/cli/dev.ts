@@ -1,6 +1,5 @@
 /**
- * `flaredb dev`: three nodes as three processes on this machine, for development and for trying
- * things out. It starts them once, shows their logs, and never starts one again.
+ * `flaredb dev`: runs a local three-node cluster for development.
  *
  * @module
  */
@@ -8,14 +7,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { type Command, Option } from "@commander-js/extra-typings";
 import { type Address, formatAddress, freePorts, isPortFree } from "./addresses.ts";
 import type { ChildNodeOptions } from "./child_node.ts";
-import type { CommandBody, Invocation } from "./command.ts";
+import { examples, integer, type SetExitCode } from "./command.ts";
 import { startControl } from "./dev_control.ts";
 import { DevNode } from "./dev_node.ts";
 import { ENDPOINT_DEFAULT, findLeader } from "./endpoints.ts";
 import { CommandFailedError, EXIT_CODE, makeDataFolder } from "./errors.ts";
-import { parseLogLevel } from "./log.ts";
+import { LOG_LEVELS, type LogLevel } from "./log.ts";
 import { commandForPeople, runtimeName, runtimeWarning } from "./runtime.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -24,44 +24,54 @@ const NODE_COUNT = 3;
 const PORT_DEFAULT = 2379;
 const LEADER_POLL_MS = 50;
 
-/** The `dev` command. */
-export const devCommand: CommandBody = {
-  positionals: "",
-  description: "Starts three nodes as three processes that listen on 127.0.0.1 only, and shows " +
-    "their logs and a page, on which nodes can be stopped and started. Ctrl-C stops all three. A " +
-    "node that ends is not started again by itself; when all have ended, so does this command, with " +
-    "exit code 1.",
-  options: {
-    data: {
-      value: "DIR",
-      help:
-        "keep the data in DIR, and go on from what it holds; default: a new temporary folder, " +
-        "removed at the end",
-    },
-    port: {
-      value: "PORT",
-      help: "node i serves clients on PORT+2(i-1) and peers on the port after it; 0: free ports; " +
-        `default: ${PORT_DEFAULT}, or free ports when one of these is taken`,
-    },
-    "cluster-id": { value: "NAME", help: 'the cluster; default: "dev"' },
-    "tick-ms": { value: "MS", help: "passed on to `flaredb start`" },
-    "log-level": { value: "LEVEL", help: "debug, info, warn or error; default: info" },
-    json: {
-      help: "write one line of JSON to standard output once a leader is elected, " +
-        '{"nodes":[{"id","pid","client","peer","data"},…],"leader"}, and the logs to standard error',
-    },
-  },
-  examples: ["flaredb dev", "flaredb dev --data ./data", "flaredb dev --port 0 --json"],
-  run: runDev,
-};
+/** Defines `flaredb dev`. */
+export function defineDev(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  command
+    .description(
+      "Start three node processes on 127.0.0.1, stream their logs, and serve a web UI that " +
+        "can stop and start them. Ctrl-C stops the cluster. Nodes are not restarted " +
+        "automatically; if all of them exit, the exit code is 1.",
+    )
+    .option("--data <dir>", "persistent data directory (default: temporary, removed on exit)")
+    .option(
+      "--port <port>",
+      "first of six consecutive ports, alternating client and peer; 0 for any free ports " +
+        `(default: ${PORT_DEFAULT}, or free ports if one is in use)`,
+      integer(0, 65535 - NODE_COUNT * 2),
+    )
+    .option("--cluster-id <name>", "cluster ID", "dev")
+    .option("--tick-ms <ms>", "Raft tick interval, as for `flaredb start`", integer(1, 60_000))
+    .addOption(
+      new Option("--log-level <level>", "log level").choices(LOG_LEVELS).default("info" as const),
+    )
+    .option(
+      "--json",
+      "log to stderr and print one line of JSON once a leader is elected: " +
+        '{"nodes":[{"id","pid","client","peer","data"},…],"leader"}',
+    )
+    .addHelpText(
+      "after",
+      examples("flaredb dev", "flaredb dev --data ./data", "flaredb dev --port 0 --json"),
+    )
+    .action(async (flags) => setExitCode(await runDev(flags, terminal)));
+}
 
-async function runDev(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const json = invocation.has("json");
+interface DevFlags {
+  readonly data?: string;
+  readonly port?: number;
+  readonly clusterId: string;
+  readonly tickMs?: number;
+  readonly logLevel: LogLevel;
+  readonly json?: boolean;
+}
+
+async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
+  const { clusterId, json = false } = flags;
   const say = (text: string) => json ? terminal.error(text) : terminal.out(text);
-  const clusterId = invocation.text("cluster-id") ?? "dev";
-  const extraArguments = passedOn(invocation);
-  const ports = await choosePorts(invocation, say);
-  const kept = invocation.text("data");
+  const extraArguments = ["--log-level", flags.logLevel];
+  if (flags.tickMs !== undefined) extraArguments.push("--tick-ms", String(flags.tickMs));
+  const ports = await choosePorts(flags, say);
+  const kept = flags.data;
   const data = kept === undefined ? mkdtempSync(join(tmpdir(), "flaredb-dev-")) : resolve(kept);
   try {
     const nodes = nodeOptions(clusterId, data, ports, extraArguments);
@@ -76,29 +86,19 @@ async function runDev(invocation: Invocation, terminal: Terminal): Promise<numbe
   }
 }
 
-function passedOn(invocation: Invocation): string[] {
-  const level = invocation.text("log-level");
-  if (level !== undefined) parseLogLevel(level);
-  invocation.integer("tick-ms", 1, 1, 60_000);
-  return ["tick-ms", "log-level"].flatMap((name) => {
-    const value = invocation.text(name);
-    return value === undefined ? [] : [`--${name}`, value];
-  });
-}
-
 /** The client and peer port of each node in turn. */
 async function choosePorts(
-  invocation: Invocation,
+  flags: DevFlags,
   say: (text: string) => void,
 ): Promise<number[]> {
   const count = NODE_COUNT * 2;
-  const base = invocation.integer("port", PORT_DEFAULT, 0, 65535 - count);
+  const base = flags.port ?? PORT_DEFAULT;
   if (base === 0) return freePorts(HOST, count);
   const ports = Array.from({ length: count }, (_, index) => base + index);
   const free = await Promise.all(ports.map((port) => isPortFree(HOST, port)));
   const taken = ports.filter((_, index) => !free[index]);
   if (taken.length === 0) return ports;
-  if (invocation.text("port") !== undefined) {
+  if (flags.port !== undefined) {
     throw new CommandFailedError(
       `something listens on ${HOST}:${taken.join(` and ${HOST}:`)} already: ` +
         "choose another --port, or 0 for free ones",

@@ -14,5 +14,5 @@ export function parseDuration(name: string, text: string): number {
   const ms = parts.reduce((sum, [, count, unit]) => sum + Number(count) * UNIT_MS[unit], 0);
   const isWhole = parts.map(([part]) => part).join("") === text && text !== "" || text === "0";
   if (isWhole && Number.isSafeInteger(Math.round(ms))) return Math.round(ms);
-  throw new UsageError(`${name} must be a time such as 30s, 10m or 1h30m: it is "${text}"`);
+  throw new UsageError(`${name} must be a duration such as 30s, 10m or 1h30m: got "${text}"`);
 }

@@ -1,11 +1,11 @@
 /**
- * How the client commands reach a cluster: their options, their client, and sentences for people
- * when a call fails.
+ * Connection options, client lifecycle and error messages of the client commands.
  *
  * @module
  */
 
 import { setTimeout } from "node:timers/promises";
+import { type Command, Option } from "@commander-js/extra-typings";
 import {
   AUTH_STATUS,
   type ConnectionProblemKind,
@@ -19,9 +19,9 @@ import {
   type UnreachedEndpoint,
 } from "../etcd/clients.ts";
 import { parseEndpoints } from "./addresses.ts";
-import { CLIENT_TLS_OPTIONS, clientTlsOf, environment } from "./client_tls.ts";
-import type { CommandOption, Invocation } from "./command.ts";
-import { CREDENTIAL_OPTIONS, credentialsOf } from "./credentials.ts";
+import { type ClientTlsFlags, clientTlsOf, environment } from "./client_tls.ts";
+import { integer } from "./command.ts";
+import { type CredentialFlags, credentialsOf } from "./credentials.ts";
 import { CommandFailedError, EXIT_CODE } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -31,27 +31,53 @@ const TIMEOUT_MS_DEFAULT = 10_000;
 const SESSION_END_MS_MAX = 1_000;
 const STATUS_MS_MAX = 1_000;
 
-/** The options of every client command. */
-export const ENDPOINTS_OPTION: Readonly<Record<string, CommandOption>> = {
-  endpoints: {
-    value: "LIST",
-    help:
-      "members to ask, [https://]HOST:PORT,…, in this order; default: $FLAREDB_ENDPOINTS, else " +
-      ENDPOINT_DEFAULT,
-  },
-  ...CLIENT_TLS_OPTIONS,
-  ...CREDENTIAL_OPTIONS,
-};
+const HELP_GROUP = "Connection options:";
 
-/** The options of commands that make one call. */
-export const CALL_OPTIONS: Readonly<Record<string, CommandOption>> = callOptions(
-  TIMEOUT_MS_DEFAULT,
-);
+/** Parsed values of {@linkcode addConnectionOptions}. */
+export interface ConnectionFlags extends ClientTlsFlags, CredentialFlags {
+  readonly endpoints?: string;
+}
 
-/** The options of a command that makes one call, which may take so long unless told otherwise. */
-export function callOptions(timeoutMs: number): Readonly<Record<string, CommandOption>> {
-  const help = `how long to wait for an answer; default: ${timeoutMs}`;
-  return { ...ENDPOINTS_OPTION, "timeout-ms": { value: "MS", help } };
+/** Parsed values of {@linkcode addCallOptions}. */
+export interface CallFlags extends ConnectionFlags {
+  readonly timeoutMs: number;
+}
+
+/**
+ * Adds the TLS and authentication options. {@linkcode connectionOf} reads their environment
+ * variables, because `Option.env()` fails on Deno without the env permission.
+ */
+export function addSecurityOptions(command: Command) {
+  return command
+    .optionsGroup(HELP_GROUP)
+    .option("--cacert <file>", "use TLS and verify servers with this CA (env: FLAREDB_CACERT)")
+    .option("--cert <file>", "TLS client certificate (env: FLAREDB_CERT)")
+    .option("--key <file>", "private key for --cert (env: FLAREDB_KEY)")
+    .option(
+      "--user <name>",
+      "authenticate as NAME[:PASSWORD]; prompts for a missing password (env: FLAREDB_USER)",
+    )
+    .option("--password <password>", "password for --user (env: FLAREDB_PASSWORD)")
+    .optionsGroup("Options:");
+}
+
+/** Adds `--endpoints` and the TLS and authentication options. */
+export function addConnectionOptions(command: Command) {
+  const description = "comma-separated [https://]HOST:PORT endpoints, tried in order " +
+    `(default: ${ENDPOINT_DEFAULT}, env: FLAREDB_ENDPOINTS)`;
+  return addSecurityOptions(command)
+    .addOption(new Option("--endpoints <list>", description).helpGroup(HELP_GROUP));
+}
+
+/** Creates the `--timeout-ms` option. */
+export function timeoutOption(defaultMs: number) {
+  return new Option("--timeout-ms <ms>", "request timeout")
+    .argParser(integer(1, 86_400_000)).default(defaultMs).helpGroup(HELP_GROUP);
+}
+
+/** Adds the connection options and `--timeout-ms`. */
+export function addCallOptions(command: Command, timeoutMs = TIMEOUT_MS_DEFAULT) {
+  return addConnectionOptions(command).addOption(timeoutOption(timeoutMs));
 }
 
 /** Whom a client command asks, and how. */
@@ -65,28 +91,23 @@ export interface Connection {
 }
 
 /**
- * Whom an invocation asks, and how.
+ * Resolves the connection settings from flags and environment variables.
  *
  * @throws UsageError when an endpoint is no address. CommandFailedError when a certificate cannot be
  *   read.
  */
 export async function connectionOf(
-  invocation: Invocation,
+  flags: ConnectionFlags,
   terminal: Terminal,
 ): Promise<Connection> {
-  const endpoints = invocation.text("endpoints") ?? environment("FLAREDB_ENDPOINTS");
-  const tls = clientTlsOf(invocation);
-  const credentials = await credentialsOf(invocation, terminal);
+  const endpoints = flags.endpoints ?? environment("FLAREDB_ENDPOINTS");
+  const tls = clientTlsOf(flags);
+  const credentials = await credentialsOf(flags, terminal);
   return {
     endpoints: parseEndpoints("--endpoints", endpoints ?? ENDPOINT_DEFAULT),
     ...(tls && { tls }),
     ...(credentials && { credentials }),
   };
-}
-
-/** The time limit of an invocation, in milliseconds. @throws UsageError when it is none. */
-export function timeoutOf(invocation: Invocation, defaultMs = TIMEOUT_MS_DEFAULT): number {
-  return invocation.integer("timeout-ms", defaultMs, 1, 86_400_000);
 }
 
 /** How a command uses its client. */
@@ -103,14 +124,14 @@ export interface ClientUse {
  * @throws CommandFailedError that says what failed and what to check.
  */
 export async function withClient<Result>(
-  invocation: Invocation,
+  flags: CallFlags,
   terminal: Terminal,
   call: (client: EtcdClient) => Promise<Result>,
   use: ClientUse = {},
 ): Promise<Result> {
-  const connection = await connectionOf(invocation, terminal);
+  const connection = await connectionOf(flags, terminal);
   const session = use.writesOnce === true ? new EtcdSession() : undefined;
-  const client = new EtcdClient({ ...connection, deadlineMs: timeoutOf(invocation), session });
+  const client = new EtcdClient({ ...connection, deadlineMs: flags.timeoutMs, session });
   const close = (): void => client.close();
   if (use.endsItself !== true) terminal.signal.addEventListener("abort", close, { once: true });
   try {

@@ -1,68 +1,57 @@
 /**
- * `flaredb get`: reads one key, or many.
+ * `flaredb get`: reads keys.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
+import { type Command, Option } from "@commander-js/extra-typings";
 import type { RangeResponse } from "../etcd/clients.ts";
 import type { KeyValue } from "../kv/messages.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CALL_OPTIONS, withClient } from "./endpoints.ts";
-import { EXIT_CODE, UsageError } from "./errors.ts";
+import { jsonOption } from "./actions.ts";
+import { examples, integer } from "./command.ts";
+import { addCallOptions, withClient } from "./endpoints.ts";
+import { UsageError } from "./errors.ts";
 import { jsonPair } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The `get` command. */
-export const getCommand: CommandBody = {
-  positionals: "[KEY]",
-  description:
-    "Writes the key on one line and its value on the next, for each key found. Reads are " +
-    "linearizable: they see every write that was acknowledged before. Finding nothing is no failure.",
-  options: {
-    prefix: { help: "all keys that begin with KEY; without a KEY, all keys" },
-    limit: { value: "N", help: "at most N keys; default: all" },
-    rev: { value: "N", help: "as of revision N; default: the newest" },
-    serializable: { help: "ask one member for what it has, which may be stale" },
-    "keys-only": { help: "leave the values out" },
-    "count-only": { help: "show how many keys there are, and nothing else" },
-    "print-value-only": { help: "leave the keys out" },
-    ...CALL_OPTIONS,
-    json: { help: "write one line of JSON instead of text" },
-  },
-  examples: [
-    "flaredb get greeting",
-    "flaredb get user/ --prefix --limit 10",
-    "flaredb get --prefix",
-  ],
-  run: runGet,
-};
-
-async function runGet(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const prefix = invocation.has("prefix");
-  const key = invocation.positionals[0] ?? "";
-  if (key === "" && !prefix) throw new UsageError("a KEY is missing; --prefix reads all keys");
-  const keysOnly = invocation.has("keys-only");
-  const countOnly = invocation.has("count-only");
-  const shown = ["keys-only", "count-only", "print-value-only"].filter((name) =>
-    invocation.has(name)
-  );
-  if (shown.length > 1) {
-    throw new UsageError(`--${shown[0]} and --${shown[1]} exclude each other`);
-  }
-  const options = {
-    prefix,
-    limit: invocation.integer("limit", 0, 0, Number.MAX_SAFE_INTEGER),
-    revision: invocation.integer("rev", 0, 0, Number.MAX_SAFE_INTEGER),
-    serializable: invocation.has("serializable"),
-    keysOnly,
-    countOnly,
-  };
-  const response = await withClient(invocation, terminal, (client) => client.get(key, options));
-  if (invocation.has("json")) terminal.out(JSON.stringify(describe(response)) + "\n");
-  else if (countOnly) terminal.out(`${response.count}\n`);
-  else print(response.kvs, keysOnly, invocation.has("print-value-only"), terminal);
-  return EXIT_CODE.ok;
+/** Defines `flaredb get`. */
+export function defineGet(command: Command, terminal: Terminal): void {
+  addCallOptions(command)
+    .description(
+      "Print each matching key and its value on separate lines. Reads are linearizable by " +
+        "default. A missing key is not an error.",
+    )
+    .argument("[key]", "key to read")
+    .option("--prefix", "read all keys with the prefix [key], or all keys if it is omitted")
+    .option("--limit <n>", "maximum number of keys; 0 for no limit", integer(0), 0)
+    .option("--rev <revision>", "revision to read; 0 for the latest", integer(0), 0)
+    .option("--serializable", "read from one member without a quorum; may be stale")
+    .addOption(
+      new Option("--keys-only", "print only keys").conflicts(["countOnly", "printValueOnly"]),
+    )
+    .addOption(
+      new Option("--count-only", "print only the number of keys").conflicts("printValueOnly"),
+    )
+    .option("--print-value-only", "print only values")
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb get greeting",
+        "flaredb get user/ --prefix --limit 10",
+        "flaredb get --prefix",
+      ),
+    )
+    .action(async (key = "", flags) => {
+      const { prefix, limit, serializable, countOnly, keysOnly = false } = flags;
+      if (key === "" && !prefix) throw new UsageError("missing key; use --prefix to read all keys");
+      const options = { prefix, limit, revision: flags.rev, serializable, keysOnly, countOnly };
+      const response = await withClient(flags, terminal, (client) => client.get(key, options));
+      if (flags.json) terminal.out(JSON.stringify(describe(response)) + "\n");
+      else if (countOnly) terminal.out(`${response.count}\n`);
+      else print(response.kvs, keysOnly, flags.printValueOnly ?? false, terminal);
+    });
 }
 
 const NEWLINE = Uint8Array.of(0x0a);

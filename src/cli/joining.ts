@@ -35,7 +35,7 @@ export async function checkJoining(
   const others = options.members.filter((member) => member.nodeId !== nodeId);
   if (others.length === 0) {
     throw new CommandFailedError(
-      `--members is required: node ${nodeId} has taken no part in a cluster yet`,
+      `--members is required: node ${nodeId} has not joined a cluster yet`,
       { exitCode: EXIT_CODE.usage },
     );
   }

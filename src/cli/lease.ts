@@ -1,15 +1,23 @@
 /**
- * `flaredb lease`: leases, which delete their keys when nobody renews them.
+ * `flaredb lease`: manages leases.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
+import type { Command } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../etcd/clients.ts";
-import { type Action, type Output, runAction, showOutput } from "./actions.ts";
-import { type CommandBody, type Invocation, parseInteger } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
+import {
+  type Call,
+  jsonOption,
+  type Output,
+  type OutputFlags,
+  runCall,
+  showOutput,
+} from "./actions.ts";
+import { examples, integer } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
 import { CommandFailedError } from "./errors.ts";
 import { formatLeaseId, parseLeaseId } from "./lease_id.ts";
 import type { Terminal } from "./terminal.ts";
@@ -17,69 +25,64 @@ import type { Terminal } from "./terminal.ts";
 /** The longest time to live, in seconds. */
 const TTL_MAX = 9_000_000_000;
 
-/** The `lease` command. */
-export const leaseCommand: CommandBody = {
-  positionals: "grant|revoke|timetolive|list|keep-alive [TTL|ID]",
-  description:
-    "grant TTL makes a lease of TTL seconds and writes its id; `flaredb put --lease ID` attaches keys " +
-    "to it. keep-alive ID renews it until Ctrl-C; without that it ends after its time, and its keys " +
-    "are deleted. revoke ID ends it at once. timetolive ID shows how long it still lives. list shows " +
-    "all. Ids are hexadecimal, as those of etcdctl.",
-  options: {
-    keys: { help: "timetolive: show the keys that are attached as well" },
-    once: { help: "keep-alive: renew it once and end" },
-    ...CALL_OPTIONS,
-    json: { help: "write one line of JSON instead of text" },
-  },
-  examples: ["flaredb lease grant 60", "flaredb lease keep-alive 1b75fd3f3eb39e"],
-  run: (invocation, terminal) => runAction(ACTIONS, invocation, terminal),
-};
+/** Defines `flaredb lease`. */
+export function defineLease(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "Manage leases. Keys attached with `flaredb put --lease` are deleted when their lease " +
+        "expires or is revoked.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples("flaredb lease grant 60", "flaredb lease keep-alive 1b75fd3f3eb39e"),
+    );
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
 
-const ACTIONS: Readonly<Record<string, Action>> = {
-  grant: {
-    arguments: ["TTL"],
-    prepare([value]) {
-      const asked = parseInteger("TTL", value, 1, TTL_MAX);
-      return async (client) => {
-        const { id, ttl } = await client.leaseGrant(asked);
+  group.command("grant")
+    .description("Create a lease and print its ID")
+    .argument("<ttl>", "time to live in seconds", integer(1, TTL_MAX))
+    .action((seconds) =>
+      run(async (client) => {
+        const { id, ttl } = await client.leaseGrant(seconds);
         const name = formatLeaseId(id);
         return { text: `lease ${name} granted with TTL(${ttl}s)`, id: name, ttl };
-      };
-    },
-  },
-  revoke: {
-    arguments: ["ID"],
-    prepare([value]) {
-      const id = parseLeaseId("ID", value);
-      return async (client) => {
+      })
+    );
+
+  group.command("revoke")
+    .description("Revoke a lease and delete its keys")
+    .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
+    .action((id) =>
+      run(async (client) => {
         await client.leaseRevoke(id);
         return { text: `lease ${formatLeaseId(id)} revoked`, id: formatLeaseId(id) };
-      };
-    },
-  },
-  timetolive: {
-    arguments: ["ID"],
-    options: ["keys"],
-    prepare([value], invocation) {
-      const id = parseLeaseId("ID", value);
-      return (client) => describeLease(id, client, invocation.has("keys"));
-    },
-  },
-  list: {
-    prepare: () => async (client) => {
-      const leases = (await client.leases()).map(formatLeaseId);
-      return { text: [`found ${leases.length} leases`, ...leases].join("\n"), leases };
-    },
-  },
-  "keep-alive": {
-    arguments: ["ID"],
-    options: ["once"],
-    prepare([value], invocation, terminal) {
-      const id = parseLeaseId("ID", value);
-      return (client) => keepAlive(id, client, invocation, terminal);
-    },
-  },
-};
+      })
+    );
+
+  group.command("timetolive")
+    .description("Print the remaining TTL of a lease")
+    .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
+    .option("--keys", "also print the attached keys")
+    .action((id, { keys = false }) => run((client) => describeLease(id, client, keys)));
+
+  group.command("list")
+    .description("List all leases")
+    .action(() =>
+      run(async (client) => {
+        const leases = (await client.leases()).map(formatLeaseId);
+        return { text: [`found ${leases.length} leases`, ...leases].join("\n"), leases };
+      })
+    );
+
+  group.command("keep-alive")
+    .description("Renew a lease until interrupted")
+    .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
+    .option("--once", "renew once and exit")
+    .action((id, flags) =>
+      run((client) => keepAlive(id, client, { ...group.opts(), ...flags }, terminal))
+    );
+}
 
 async function describeLease(id: bigint, client: EtcdClient, withKeys: boolean): Promise<Output> {
   const { ttl, grantedTtl, keys } = await client.leaseTimeToLive(id, { keys: withKeys });
@@ -95,7 +98,7 @@ async function describeLease(id: bigint, client: EtcdClient, withKeys: boolean):
 async function keepAlive(
   id: bigint,
   client: EtcdClient,
-  invocation: Invocation,
+  flags: OutputFlags & { once?: boolean },
   terminal: Terminal,
 ): Promise<undefined> {
   const { signal } = terminal;
@@ -104,8 +107,8 @@ async function keepAlive(
     const ttl = await client.leaseKeepAlive(id);
     if (ttl === 0) throw new CommandFailedError(`lease ${name} expired or revoked`);
     const text = `lease ${name} keepalived with TTL(${ttl})`;
-    showOutput({ text, id: name, ttl }, invocation, terminal);
-    if (invocation.has("once")) return;
+    showOutput({ text, id: name, ttl }, flags, terminal);
+    if (flags.once) return;
     // Ending the wait is what the user wants then.
     await setTimeout(ttl * 1000 / 3, undefined, { signal }).catch(() => {});
   }

@@ -4,15 +4,15 @@
  * @module
  */
 
-import { UsageError } from "./errors.ts";
+import { InvalidArgumentError } from "@commander-js/extra-typings";
 
-/** Reads an id. @throws UsageError naming `name` when it is none */
-export function parseLeaseId(name: string, text: string): bigint {
+/** Commander parser for a lease ID. */
+export function parseLeaseId(text: string): bigint {
   const digits = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(text)?.[1];
   if (digits !== undefined && BigInt(`0x${digits}`) !== 0n) {
     return BigInt.asIntN(64, BigInt(`0x${digits}`));
   }
-  throw new UsageError(`${name} must be the id of a lease, in hexadecimal: it is "${text}"`);
+  throw new InvalidArgumentError("Expected a non-zero hexadecimal lease ID.");
 }
 
 /** Writes an id. */

@@ -1,16 +1,19 @@
 /**
- * `flaredb load`: writes many keys, with many writes in flight, and says how it goes.
+ * `flaredb load`: bulk loads keys and reports progress.
  *
  * @module
  */
 
 import { closeSync, createReadStream, openSync, statSync, writeFileSync } from "node:fs";
+import { type Command, Option } from "@commander-js/extra-typings";
 import { EtcdClient, EtcdError, EtcdSession, type SessionWrite } from "../etcd/clients.ts";
-import type { CommandBody, Invocation } from "./command.ts";
+import type { OutputFlags } from "./actions.ts";
+import { examples, integer, type SetExitCode } from "./command.ts";
 import {
+  addConnectionOptions,
   type Connection,
+  type ConnectionFlags,
   connectionOf,
-  ENDPOINTS_OPTION,
   mayPass,
   sentenceOf,
 } from "./endpoints.ts";
@@ -18,7 +21,7 @@ import { attempt, CommandFailedError, EXIT_CODE, failureOf, messageOf } from "./
 import { jsonBytes } from "./format.ts";
 import { LoadProgress } from "./load_progress.ts";
 import { initialLoadState, type LoadState, pumpRecords } from "./load_pump.ts";
-import { type LoadRecord, parseFormat, readRecords } from "./load_records.ts";
+import { detectFormat, type LoadFormat, type LoadRecord, readRecords } from "./load_records.ts";
 import type { Terminal } from "./terminal.ts";
 
 const IN_FLIGHT_DEFAULT = 64;
@@ -30,54 +33,62 @@ const TERMINAL_INTERVAL_MS = 100;
 const LINE_INTERVAL_MS = 2_000;
 const FAILURES_SHOWN_MAX = 10;
 
-/** The `load` command. */
-export const loadCommand: CommandBody = {
-  positionals: "FILE",
-  description:
-    "Writes every record of FILE, or of standard input when FILE is -. In TSV, a line is " +
-    "a key, a tab and a value; without a tab, a key with an empty value. In JSON lines, a line is " +
-    '{"key":…,"value":…}, or "keyBase64" and "valueBase64" for bytes. Writes are spread over all ' +
-    "endpoints. One that failed in passing, because a leader or a member was lost, is repeated; each " +
-    "takes effect once, except on servers of etcd. A key that occurs twice keeps its order. Exit code 1 " +
-    "when any write failed.",
-  options: {
-    format: {
-      value: "FORMAT",
-      help: "tsv or jsonl; default: jsonl for *.jsonl, *.ndjson and *.json",
-    },
-    "in-flight": {
-      value: "N",
-      help: `most writes in flight, up to ${IN_FLIGHT_MAX}; default: ${IN_FLIGHT_DEFAULT}`,
-    },
-    "patience-ms": {
-      value: "MS",
-      help: `give up when no write was acknowledged for so long; default: ${PATIENCE_MS_DEFAULT}`,
-    },
-    acknowledged: {
-      value: "FILE",
-      help: "add each acknowledged record to FILE, as JSON lines, before it is counted",
-    },
-    ...ENDPOINTS_OPTION,
-    json: { help: "write the outcome as one line of JSON to standard output" },
-  },
-  examples: [
-    "flaredb load words.tsv",
-    "flaredb load - --format jsonl < dump.jsonl",
-    "flaredb load words.tsv --in-flight 256 --endpoints 127.0.0.1:2379,127.0.0.1:2381",
-  ],
-  run: runLoad,
-};
+/** Defines `flaredb load`. */
+export function defineLoad(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addConnectionOptions(command)
+    .description(
+      "Bulk load keys, one record per line. A TSV record is a key, optionally followed by a " +
+        "tab and a value. A JSON Lines record has the fields key and value, or keyBase64 and " +
+        "valueBase64 for binary data. Writes are distributed across all endpoints and retried " +
+        "after transient failures. Retries are deduplicated, except on etcd servers. Writes " +
+        "to the same key keep their order. Exits with 1 if any write fails.",
+    )
+    .argument("<file>", "input file, or - for stdin")
+    .addOption(
+      new Option(
+        "--format <format>",
+        "input format; defaults to jsonl for *.jsonl, *.ndjson and *.json, otherwise tsv",
+      ).choices(["tsv", "jsonl"]),
+    )
+    .option(
+      "--in-flight <n>",
+      `maximum number of concurrent writes, up to ${IN_FLIGHT_MAX}`,
+      integer(1, IN_FLIGHT_MAX),
+      IN_FLIGHT_DEFAULT,
+    )
+    .option(
+      "--patience-ms <ms>",
+      "abort if no write is acknowledged for this long",
+      integer(1, 86_400_000),
+      PATIENCE_MS_DEFAULT,
+    )
+    .option("--acknowledged <file>", "append each acknowledged record to this JSON Lines file")
+    .option("--json", "print the summary to stdout as one line of JSON")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb load words.tsv",
+        "flaredb load - --format jsonl < dump.jsonl",
+        "flaredb load words.tsv --in-flight 256 --endpoints 127.0.0.1:2379,127.0.0.1:2381",
+      ),
+    )
+    .action(async (file, flags) => setExitCode(await runLoad(file, flags, terminal)));
+}
 
-async function runLoad(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const file = invocation.positionals[0];
-  const format = parseFormat(invocation.text("format"), file);
-  const inFlight = invocation.integer("in-flight", IN_FLIGHT_DEFAULT, 1, IN_FLIGHT_MAX);
-  const patienceMs = invocation.integer("patience-ms", PATIENCE_MS_DEFAULT, 1, 86_400_000);
+interface LoadFlags extends ConnectionFlags, OutputFlags {
+  readonly format?: LoadFormat;
+  readonly inFlight: number;
+  readonly patienceMs: number;
+  readonly acknowledged?: string;
+}
+
+async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Promise<number> {
+  const { format = detectFormat(file), inFlight, patienceMs } = flags;
   const deadlineMs = Math.min(ATTEMPT_MS, patienceMs);
   const input = openInput(file, terminal);
-  const acknowledgedFile = openAcknowledged(invocation.text("acknowledged"));
+  const acknowledgedFile = openAcknowledged(flags.acknowledged);
   const session = new EtcdSession();
-  const clients = openClients(await connectionOf(invocation, terminal), session);
+  const clients = openClients(await connectionOf(flags, terminal), session);
   const writes = new Map<LoadRecord, SessionWrite>();
   const describe = (error: unknown): string =>
     error instanceof EtcdError ? sentenceOf(error) : messageOf(error);
@@ -115,7 +126,7 @@ async function runLoad(invocation: Invocation, terminal: Terminal): Promise<numb
     await clients[0].endSession({ deadlineMs: SESSION_END_MS_MAX }).catch(() => {});
     for (const client of clients) client.close();
   }
-  if (invocation.has("json")) terminal.out(JSON.stringify(state) + "\n");
+  if (flags.json) terminal.out(JSON.stringify(state) + "\n");
   if (state.stoppedBecause !== undefined) {
     throw new CommandFailedError(`stopped before the end of the input: ${state.stoppedBecause}`);
   }

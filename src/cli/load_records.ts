@@ -6,7 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CommandFailedError, messageOf, UsageError } from "./errors.ts";
+import { CommandFailedError, messageOf } from "./errors.ts";
 
 /** How the input is written. */
 export type LoadFormat = "tsv" | "jsonl";
@@ -24,11 +24,9 @@ export interface LoadRecord {
 /** Most bytes of one line. */
 export const LINE_BYTES_MAX: number = 16 * 1024 * 1024;
 
-/** Reads the name of a format, or guesses it from the file's name. @throws UsageError */
-export function parseFormat(text: string | undefined, file: string): LoadFormat {
-  if (text === undefined) return /\.(jsonl|ndjson|json)$/i.test(file) ? "jsonl" : "tsv";
-  if (text === "tsv" || text === "jsonl") return text;
-  throw new UsageError(`--format must be tsv or jsonl: it is "${text}"`);
+/** Infers the input format from the file extension. */
+export function detectFormat(file: string): LoadFormat {
+  return /\.(jsonl|ndjson|json)$/i.test(file) ? "jsonl" : "tsv";
 }
 
 /**

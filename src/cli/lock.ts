@@ -1,6 +1,5 @@
 /**
- * `flaredb lock` and `flaredb elect`: hold a lock or lead in an election, for as long as this process, or
- * a command that it starts, runs. They share their names with `etcdctl`.
+ * `flaredb lock` and `flaredb elect`: distributed locks and elections, compatible with etcdctl.
  *
  * @module
  */
@@ -8,9 +7,11 @@
 import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
 import process from "node:process";
-import type { EtcdLock, LockOptions } from "../etcd/clients.ts";
-import type { CommandBody, CommandOption, Invocation } from "./command.ts";
-import { CALL_OPTIONS, withClient } from "./endpoints.ts";
+import type { Command } from "@commander-js/extra-typings";
+import type { EtcdLock } from "../etcd/clients.ts";
+import { jsonOption, type OutputFlags } from "./actions.ts";
+import { examples, integer, type SetExitCode } from "./command.ts";
+import { addCallOptions, type CallFlags, withClient } from "./endpoints.ts";
 import { CommandFailedError, EXIT_CODE, failureOf, messageOf, UsageError } from "./errors.ts";
 import { jsonBytes } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
@@ -18,72 +19,93 @@ import type { Terminal } from "./terminal.ts";
 const TTL_DEFAULT = 10;
 const TTL_MAX = 86_400;
 
-const OPTIONS: Readonly<Record<string, CommandOption>> = {
-  ttl: {
-    value: "SECONDS",
-    help: `after how long others get it when this process is gone; default: ${TTL_DEFAULT}`,
-  },
-  ...CALL_OPTIONS,
-  json: { help: "write JSON instead of text" },
-};
+type LockFlags = CallFlags & OutputFlags & { readonly ttl: number };
 
-/** The `lock` command. */
-export const lockCommand: CommandBody = {
-  positionals: "NAME [COMMAND [ARGUMENT…]]",
-  description:
-    "Waits for the lock NAME, then runs COMMAND, and releases the lock when that has ended. Exits with " +
-    "the code of COMMAND, which finds the key of the lock in $ETCD_LOCK_KEY and its revision in " +
-    "$ETCD_LOCK_REV. COMMAND is ended if the lock is lost. Without a COMMAND it writes the key and holds " +
-    "the lock until Ctrl-C. Options of COMMAND come after --.",
-  options: OPTIONS,
-  examples: ["flaredb lock backup -- tar -czf backup.tgz data", "flaredb lock printer"],
-  run: runLock,
-};
-
-/** The `elect` command. */
-export const electCommand: CommandBody = {
-  positionals: "NAME [PROPOSAL]",
-  description:
-    "Waits until this process leads in the election NAME, writes its key and PROPOSAL, and leads until " +
-    "Ctrl-C. With --listen it takes no part, and writes the key and the proposal of each leader.",
-  options: { ...OPTIONS, listen: { help: "show who leads instead" } },
-  examples: ["flaredb elect scheduler host-1", "flaredb elect scheduler --listen"],
-  run: runElect,
-};
-
-function lockOptions(invocation: Invocation, { signal }: Terminal): LockOptions {
-  return { ttl: invocation.integer("ttl", TTL_DEFAULT, 1, TTL_MAX), signal };
+function addLockOptions(command: Command) {
+  return addCallOptions(command)
+    .option(
+      "--ttl <seconds>",
+      "lease TTL, after which a failed holder is replaced",
+      integer(1, TTL_MAX),
+      TTL_DEFAULT,
+    )
+    .addOption(jsonOption());
 }
 
-async function runLock(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const [name, program, ...args] = invocation.positionals;
-  const options = lockOptions(invocation, terminal);
-  return await withClient(invocation, terminal, async (client) => {
-    const lock = await unlessInterrupted(client.lock(name!, options), terminal);
+/** Defines `flaredb lock`. */
+export function defineLock(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addLockOptions(command)
+    .description(
+      "Acquire a lock, run a command, release the lock and exit with the command's exit " +
+        "code. The command receives ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment and is " +
+        "terminated if the lock is lost. Without a command, print the lock key and hold the " +
+        "lock until interrupted.",
+    )
+    .argument("<name>", "lock name")
+    .argument("[command...]", "command and arguments; precede with -- if it has options")
+    .addHelpText(
+      "after",
+      examples("flaredb lock backup -- tar -czf backup.tgz data", "flaredb lock printer"),
+    )
+    .action(async (name, argv, flags) => setExitCode(await runLock(name, argv, flags, terminal)));
+}
+
+/** Defines `flaredb elect`. */
+export function defineElect(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addLockOptions(command)
+    .description(
+      "Campaign in an election. Once elected, print the leader key and the proposal, and " +
+        "remain the leader until interrupted.",
+    )
+    .argument("<name>", "election name")
+    .argument("[proposal]", "value to publish as the leader")
+    .option("--listen", "observe the election and print each leader's key and proposal")
+    .addHelpText(
+      "after",
+      examples("flaredb elect scheduler host-1", "flaredb elect scheduler --listen"),
+    )
+    .action(async (name, proposal, { listen = false, ...flags }) => {
+      if (listen !== (proposal === undefined)) {
+        throw new UsageError("specify either a proposal or --listen");
+      }
+      setExitCode(await runElect(name, proposal, flags, terminal));
+    });
+}
+
+async function runLock(
+  name: string,
+  [program, ...args]: readonly string[],
+  flags: LockFlags,
+  terminal: Terminal,
+): Promise<number> {
+  const options = { ttl: flags.ttl, signal: terminal.signal };
+  return await withClient(flags, terminal, async (client) => {
+    const lock = await unlessInterrupted(client.lock(name, options), terminal);
     return await releasing(lock, async () => {
       if (program !== undefined) return await runHolding(lock, program, args, terminal);
-      showKey(lock, undefined, invocation, terminal);
+      showKey(lock, undefined, flags, terminal);
       return await hold(lock, terminal);
     });
   }, { endsItself: true });
 }
 
-async function runElect(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const [name, proposal] = invocation.positionals;
-  if (invocation.has("listen") !== (proposal === undefined)) {
-    throw new UsageError("either a PROPOSAL or --listen must be given");
-  }
-  const options = lockOptions(invocation, terminal);
-  return await withClient(invocation, terminal, async (client) => {
+async function runElect(
+  name: string,
+  proposal: string | undefined,
+  flags: LockFlags,
+  terminal: Terminal,
+): Promise<number> {
+  const options = { ttl: flags.ttl, signal: terminal.signal };
+  return await withClient(flags, terminal, async (client) => {
     if (proposal === undefined) {
-      for await (const { key, value } of client.observe(name!, { signal: terminal.signal })) {
-        showKey({ key }, value, invocation, terminal);
+      for await (const { key, value } of client.observe(name, { signal: terminal.signal })) {
+        showKey({ key }, value, flags, terminal);
       }
       return EXIT_CODE.ok;
     }
-    const leadership = await unlessInterrupted(client.campaign(name!, proposal, options), terminal);
+    const leadership = await unlessInterrupted(client.campaign(name, proposal, options), terminal);
     return await releasing(leadership, () => {
-      showKey(leadership, Buffer.from(proposal), invocation, terminal);
+      showKey(leadership, Buffer.from(proposal), flags, terminal);
       return hold(leadership, terminal);
     });
   }, { endsItself: true });
@@ -116,10 +138,10 @@ async function releasing(lock: EtcdLock, action: () => Promise<number>): Promise
 function showKey(
   { key }: { readonly key: Uint8Array },
   value: Uint8Array | undefined,
-  invocation: Invocation,
+  flags: OutputFlags,
   terminal: Terminal,
 ): void {
-  if (invocation.has("json")) {
+  if (flags.json) {
     const facts = { ...jsonBytes("key", key), ...(value && jsonBytes("value", value)) };
     return terminal.out(`${JSON.stringify(facts)}\n`);
   }

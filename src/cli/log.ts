@@ -5,21 +5,12 @@
  */
 
 import type { Logger } from "../raft/mod.ts";
-import { UsageError } from "./errors.ts";
 
-const LEVELS = ["debug", "info", "warn", "error"] as const;
+/** Log levels in ascending severity. */
+export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 
 /** How important a message must be to be written. */
-export type LogLevel = (typeof LEVELS)[number];
-
-/** Reads the name of a level. @throws UsageError when it is none. */
-export function parseLogLevel(text: string): LogLevel {
-  const level = LEVELS.find((one) => one === text);
-  if (level === undefined) {
-    throw new UsageError(`--log-level must be one of ${LEVELS.join(", ")}: it is "${text}"`);
-  }
-  return level;
-}
+export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** What could end a line, move the cursor, or show a text in another order than it has. */
 const CONTROL = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -31,13 +22,9 @@ export type LogFormat = (at: Date, level: LogLevel, text: string) => string;
 export const textFormat: LogFormat = (at, level, text) =>
   `${at.toISOString().slice(11, 23)} ${level.padEnd(5)} ${text}`;
 
-/** Reads the name of a format. @throws UsageError when it is none */
-export function parseLogFormat(text: string, node: number): LogFormat {
-  if (text === "text") return textFormat;
-  if (text === "json") {
-    return (time, level, message) => JSON.stringify({ time, level, node, message });
-  }
-  throw new UsageError(`--log-format must be text or json: it is "${text}"`);
+/** Returns the JSON log format, with the fields `time`, `level`, `node` and `message`. */
+export function jsonFormat(node: number): LogFormat {
+  return (time, level, message) => JSON.stringify({ time, level, node, message });
 }
 
 /** A logger that writes messages of at least `level` as lines, by `write`. */
@@ -47,9 +34,9 @@ export function lineLogger(
   format: LogFormat = textFormat,
   now: () => Date = () => new Date(),
 ): Logger {
-  const least = LEVELS.indexOf(level);
+  const least = LOG_LEVELS.indexOf(level);
   const at = (name: LogLevel) => (text: string): void => {
-    if (LEVELS.indexOf(name) < least) return;
+    if (LOG_LEVELS.indexOf(name) < least) return;
     // Texts of other nodes and clients are among them.
     write(`${format(now(), name, text.replace(CONTROL, " "))}\n`);
   };

@@ -1,104 +1,106 @@
 /**
- * `flaredb member`: shows and changes who is a member of a cluster that runs.
+ * `flaredb member`: lists and changes the members of a running cluster.
  *
  * @module
  */
 
+import type { Command } from "@commander-js/extra-typings";
 import { type EtcdClient, EtcdError, formatMemberId, type Member } from "../etcd/clients.ts";
+import { type Call, jsonOption, type Output, runCall } from "./actions.ts";
 import { formatAddress, parseAddress, refuseWildcard } from "./addresses.ts";
-import { type Action, type Call, type Output, runAction } from "./actions.ts";
-import type { CommandBody } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
+import { examples } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
 import { CommandFailedError, UsageError } from "./errors.ts";
 import { table } from "./format.ts";
 import { memberFailure } from "./member_failures.ts";
 import { checkMemberName, findMember, memberName } from "./member_id.ts";
 import { commandForPeople } from "./runtime.ts";
+import type { Terminal } from "./terminal.ts";
 
-/** The `member` command. */
-export const memberCommand: CommandBody = {
-  positionals: "list|add|promote|remove|replace|update [ID] [HOST:PORT]",
-  description:
-    "list shows the members. add HOST:PORT adds one whose peers will reach it there, and tells the " +
-    "id to start it with; it becomes a voter once it has caught up, or with --learner when it is " +
-    "promoted. promote ID makes a learner a voter. remove ID removes a member for good: its id is " +
-    "never used again. replace ID HOST:PORT adds a member that takes the place of ID once it has " +
-    "caught up, in one step, so that there are never fewer voters; ID may be dead. update ID " +
-    "HOST:PORT says where a member's peers reach it from now on. Any member may be asked; more than " +
-    "half of the voters must be running.",
-  options: {
-    learner: { help: "add: a learner until it is promoted" },
-    serializable: {
-      help: "list: what one member has, which may be old, and needs no majority that runs",
-    },
-    ...CALL_OPTIONS,
-    json: { help: "write one line of JSON" },
-  },
-  examples: [
-    "flaredb member list",
-    "flaredb member add 10.0.0.4:2380",
-    "flaredb member replace 2 10.0.0.5:2380 --endpoints 10.0.0.1:2379",
-    "flaredb member remove 3",
-  ],
-  run: (invocation, terminal) => runAction(ACTIONS, invocation, terminal),
-};
+/** Defines `flaredb member`. */
+export function defineMember(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "Manage cluster membership. Any member accepts these requests; a quorum of voters " +
+        "must be available.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb member list",
+        "flaredb member add 10.0.0.4:2380",
+        "flaredb member replace 2 10.0.0.5:2380 --endpoints 10.0.0.1:2379",
+        "flaredb member remove 3",
+      ),
+    );
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
 
-const ACTIONS: Readonly<Record<string, Action>> = {
-  list: {
-    options: ["serializable"],
-    prepare: (_values, invocation) => async (client) => {
-      const linearizable = !invocation.has("serializable");
-      const { members } = await client.memberList({ linearizable });
-      const { leader } = await client.status();
-      const text = tableOf(members, leader).trimEnd();
-      return { text, members: members.map(plain), leader: formatMemberId(leader) };
-    },
-  },
-  add: {
-    arguments: ["HOST:PORT"],
-    options: ["learner"],
-    prepare: ([address], invocation) => add(peerAddress(address), "", invocation.has("learner")),
-  },
-  promote: {
-    arguments: ["ID"],
-    prepare: ([id]) =>
-      change(id, "", async (client, member) => ({
+  group.command("list")
+    .description("List all members")
+    .option("--serializable", "read from one member without a quorum; may be stale")
+    .action((flags) =>
+      run(async (client) => {
+        const linearizable = !flags.serializable;
+        const { members } = await client.memberList({ linearizable });
+        const { leader } = await client.status();
+        const text = tableOf(members, leader).trimEnd();
+        return { text, members: members.map(plain), leader: formatMemberId(leader) };
+      })
+    );
+
+  group.command("add")
+    .description("Add a member, which becomes a voter once it has caught up")
+    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .option("--learner", "keep the member a learner until it is promoted")
+    .action((address, { learner = false }) => run(add(address, "", learner)));
+
+  group.command("promote")
+    .description("Promote a learner to a voter")
+    .argument("<id>", "node ID or member ID", checkMemberName)
+    .action((id) =>
+      run(change(id, "", async (client, member) => ({
         ...await client.memberPromote(member.id),
         text: `Member ${memberName(member)} is a voter now.`,
-      })),
-  },
-  remove: {
-    arguments: ["ID"],
-    prepare: ([id]) =>
-      change(id, "", async (client, member) => {
+      })))
+    );
+
+  group.command("remove")
+    .description("Remove a member permanently; its ID is never reused")
+    .argument("<id>", "node ID or member ID", checkMemberName)
+    .action((id) =>
+      run(change(id, "", async (client, member) => {
         const { members } = await client.memberRemove(member.id);
         const text = `Member ${memberName(member)} is removed; the members are ` +
           `${members.map(memberName).join(", ")}. Its node stops by itself if it still runs.`;
         return { members, text };
-      }),
-  },
-  replace: {
-    arguments: ["ID", "HOST:PORT"],
-    prepare: ([id, address]) => add(peerAddress(address), checkMemberName(id), false),
-  },
-  update: {
-    arguments: ["ID", "HOST:PORT"],
-    prepare([id, text]) {
-      const address = peerAddress(text);
-      return change(id, address, async (client, member, before) => ({
+      }))
+    );
+
+  group.command("replace")
+    .description("Atomically replace a running or failed voter once the new member has caught up")
+    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .action((id, address) => run(add(address, id, false)));
+
+  group.command("update")
+    .description("Update the peer address of a member")
+    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .action((id, address) =>
+      run(change(id, address, async (client, member, before) => ({
         ...await client.memberUpdate(member.id, `${schemeOf(before)}://${address}`),
         text: `Member ${memberName(member)} is reached at ${address} from now on.`,
-      }));
-    },
-  },
-};
+      })))
+    );
+}
 
 function peerAddress(text: string): string {
-  const address = parseAddress("the address of its peers", text);
+  const address = parseAddress("the peer address", text);
   const refusal = refuseWildcard(address, "--peer-listen");
   if (refusal !== undefined) throw new UsageError(refusal);
   if (address.port !== 0) return formatAddress(address);
-  throw new UsageError("the port of the address of its peers must be from 1 to 65535: it is 0");
+  throw new UsageError("the port of the peer address must be from 1 to 65535: got 0");
 }
 
 function tableOf(members: readonly Member[], leader: bigint): string {
@@ -185,7 +187,7 @@ function change(
     before: readonly Member[],
   ) => Promise<{ readonly text: string; readonly members: readonly Member[] }>,
 ): Call {
-  return withMembers(checkMemberName(id), address, async (client, before, member) => {
+  return withMembers(id, address, async (client, before, member) => {
     const { text, members } = await call(client, member!, before);
     return { text, members: members.map(plain) };
   });

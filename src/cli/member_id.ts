@@ -5,16 +5,15 @@
  * @module
  */
 
+import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { formatMemberId, type Member } from "../etcd/clients.ts";
-import { CommandFailedError, UsageError } from "./errors.ts";
+import { CommandFailedError } from "./errors.ts";
 
-/** Checks that a text can name a member, and returns it. @throws UsageError */
+/** Commander parser for a node ID or member ID. Returns it in normalized form. */
 export function checkMemberName(text: string): string {
   const named = text.toLowerCase().replace(/^0x/, "");
   if (/^[0-9a-f]{1,20}$/.test(named) && !/^0+$/.test(named)) return named;
-  throw new UsageError(
-    `ID must be the id of a member or of its node, as \`flaredb member list\` shows them: it is "${text}"`,
-  );
+  throw new InvalidArgumentError("Expected a node ID or member ID from `flaredb member list`.");
 }
 
 /**

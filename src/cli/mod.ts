@@ -4,7 +4,7 @@
  * @module
  */
 
-export { COMMANDS, findCommand, generalHelp, runCommandLine } from "./command_line.ts";
+export { runCommandLine } from "./command_line.ts";
 export { EXIT_CODE } from "./errors.ts";
 export type { Terminal } from "./terminal.ts";
 export { VERSION } from "./version.ts";

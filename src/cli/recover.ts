@@ -1,5 +1,5 @@
 /**
- * `flaredb recover`: goes on from what one member has when a majority of the voters is lost for good.
+ * `flaredb recover`: rebuilds a cluster from one member after permanent loss of quorum.
  *
  * The rule is that of Raft for elections: the log with the highest last term, and then the highest last
  * index, holds every committed entry that any of the compared ones holds. All of it is kept. Its end may
@@ -9,40 +9,40 @@
  */
 
 import { resolve } from "node:path";
+import type { Command } from "@commander-js/extra-typings";
 import { JointQuorum, MajorityQuorum } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import type { RegionReport } from "../storage/sqlite/mod.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CommandFailedError, EXIT_CODE, failureOf } from "./errors.ts";
+import { examples, nonEmpty } from "./command.ts";
+import { CommandFailedError, failureOf, UsageError } from "./errors.ts";
 import { table } from "./format.ts";
 import { continueAlone } from "./sole_member.ts";
 import { newDataFolder, nodeData, STORE_REGION } from "./storage_store.ts";
 import { verifyNode } from "./storage_verify.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The `recover` command. */
-export const recoverCommand: CommandBody = {
-  positionals: "DIR [OTHER-DIR…]",
-  description:
-    "For a cluster that has lost a majority of its voters for good: makes the data of a new cluster " +
-    "from DIR, the data folder of one member that is left. That member is the only one then, keeps its " +
-    "id, and others are added to it. First it says what may be missing; without --yes it does nothing " +
-    "more. DIR stays as it is. With the folders of several members it says which one has most, and " +
-    "takes DIR only when no other one has more. Their nodes must be stopped.",
-  options: {
-    data: { value: "DIR", help: "the folder to make; it must not hold data yet" },
-    yes: { help: "go ahead; acknowledged writes may be lost" },
-    scratch: {
-      value: "DIR",
-      help: "where data is copied to be read; default: the system's temporary files",
-    },
-  },
-  examples: [
-    "flaredb recover /var/lib/flaredb",
-    "flaredb recover /var/lib/flaredb --data /var/lib/flaredb-recovered --yes",
-  ],
-  run: runRecover,
-};
+/** Defines `flaredb recover`. */
+export function defineRecover(command: Command, terminal: Terminal): void {
+  command
+    .description(
+      "Create a new single-member cluster from a surviving member after permanent loss of " +
+        "quorum. The member keeps its ID and its original directory is not modified. Without " +
+        "--yes, only report which writes may be lost. All surviving nodes must be stopped.",
+    )
+    .argument("<dir>", "data directory to recover from; must have the most up-to-date log")
+    .argument("[other-dirs...]", "data directories of other survivors, for comparison")
+    .option("--data <dir>", "new data directory; must not contain data", nonEmpty)
+    .option("--yes", "confirm recovery; acknowledged writes may be lost")
+    .option("--scratch <dir>", "directory for temporary copies (default: system temp directory)")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb recover /var/lib/flaredb",
+        "flaredb recover /var/lib/flaredb --data /var/lib/flaredb-recovered --yes",
+      ),
+    )
+    .action((directory, others, flags) => runRecover([directory, ...others], flags, terminal));
+}
 
 /** What one member has. */
 interface Survivor {
@@ -51,21 +51,24 @@ interface Survivor {
   readonly region: RegionReport;
 }
 
-async function runRecover(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const survivors = invocation.positionals.map((directory) =>
-    survivorOf(resolve(directory), invocation.text("scratch"))
-  );
+async function runRecover(
+  directories: readonly string[],
+  flags: { data?: string; yes?: boolean; scratch?: string },
+  terminal: Terminal,
+): Promise<void> {
+  const survivors = directories.map((directory) => survivorOf(resolve(directory), flags.scratch));
   const [chosen] = survivors;
   terminal.out(`${table([HEADING, ...survivors.map(row)])}\n`);
   requireLostQuorum(survivors);
   requireMost(survivors);
   terminal.out(lossesOf(chosen));
-  if (!invocation.has("yes")) {
+  if (!flags.yes) {
     throw new CommandFailedError(
       "nothing was done yet. If the others are lost for good, give --data NEW-DIR --yes as well",
     );
   }
-  const target = newDataFolder(invocation);
+  if (flags.data === undefined) throw new UsageError("--data is required with --yes");
+  const target = newDataFolder(flags.data);
   try {
     await continueAlone(chosen.directory, target, chosen.identity);
   } catch (error) {
@@ -76,7 +79,6 @@ async function runRecover(invocation: Invocation, terminal: Terminal): Promise<n
     `\nNode ${nodeId} is the only member of the new cluster "${clusterId}" in ${target}.\n` +
       "Start it as before, with that --data, and add the others with `flaredb member add`.\n",
   );
-  return EXIT_CODE.ok;
 }
 
 /** What is in a folder. @throws CommandFailedError when a cluster cannot go on from it */

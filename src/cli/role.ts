@@ -1,107 +1,128 @@
 /**
- * `flaredb role`: what users may do with which keys.
+ * `flaredb role`: manages roles and permissions.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
+import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { type Permission, PermissionType, prefixRangeEnd } from "../kv/messages.ts";
-import { type Action, runAction } from "./actions.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CALL_OPTIONS } from "./endpoints.ts";
+import { type Call, jsonOption, runCall } from "./actions.ts";
+import { examples } from "./command.ts";
+import { addCallOptions } from "./endpoints.ts";
 import { UsageError } from "./errors.ts";
+import type { Terminal } from "./terminal.ts";
 
-/** The `role` command. */
-export const roleCommand: CommandBody = {
-  positionals: "add|delete|get|list|grant-permission|revoke-permission [ROLE] [MORE…]",
-  description:
-    "Looks after roles, as etcdctl does. A role permits its users to read or write keys: " +
-    "grant-permission ROLE read|write|readwrite KEY [END] adds one key, those from KEY up to but " +
-    "without END, or all that --prefix or --from-key name. revoke-permission ROLE KEY [END] takes " +
-    "that back, named as it was granted.",
-  options: {
-    prefix: { help: "all keys that begin with KEY" },
-    "from-key": { help: "all keys from KEY on" },
-    ...CALL_OPTIONS,
-    json: { help: "write one line of JSON instead of text" },
-  },
-  examples: [
-    "flaredb role add shop",
-    "flaredb role grant-permission shop readwrite shop/ --prefix",
-  ],
-  run: (invocation, terminal) => runAction(ACTIONS, invocation, terminal),
-};
+/** Defines `flaredb role`. */
+export function defineRole(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "Manage roles and permissions. A role grants its users read or write access to ranges " +
+        "of keys.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb role add shop",
+        "flaredb role grant-permission shop readwrite shop/ --prefix",
+      ),
+    );
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
 
-const RANGE_SWITCHES = ["prefix", "from-key"];
+  group.command("add <role>")
+    .description("Create a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        await auth.addRole(role);
+        return { text: `Role ${role} created`, role };
+      })
+    );
 
-const ACTIONS: Readonly<Record<string, Action>> = {
-  add: {
-    arguments: ["ROLE"],
-    prepare: ([role]) => async ({ auth }) => {
-      await auth.addRole(role!);
-      return { text: `Role ${role} created`, role };
-    },
-  },
-  delete: {
-    arguments: ["ROLE"],
-    prepare: ([role]) => async ({ auth }) => {
-      await auth.deleteRole(role!);
-      return { text: `Role ${role} deleted`, role };
-    },
-  },
-  get: {
-    arguments: ["ROLE"],
-    prepare: ([role]) => async ({ auth }) => {
-      const found = await auth.permissionsOf(role!);
-      const permissions = found.map(({ type, key, rangeEnd }) => {
-        return { type: TYPE_NAMES[type], key: textOf(key), rangeEnd: textOf(rangeEnd) };
-      });
-      return { text: describeRole(role!, found), role, permissions };
-    },
-  },
-  list: {
-    prepare: () => async ({ auth }) => {
-      const roles = await auth.roles();
-      return { text: roles.join("\n"), roles };
-    },
-  },
-  "grant-permission": {
-    arguments: ["ROLE", "read|write|readwrite", "KEY", "[END]"],
-    options: RANGE_SWITCHES,
-    prepare: ([role, use, key, end], invocation) => {
-      const type = TYPE_NAMES.indexOf(use!.toLowerCase());
-      if (type < 0) throw new UsageError(`it must be read, write or readwrite: it is "${use}"`);
-      const range = rangeOf(key!, end, invocation);
-      return async ({ auth }) => {
-        await auth.grantPermission(role!, { type, ...range });
+  group.command("delete <role>")
+    .description("Delete a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        await auth.deleteRole(role);
+        return { text: `Role ${role} deleted`, role };
+      })
+    );
+
+  group.command("get <role>")
+    .description("Print the permissions of a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        const found = await auth.permissionsOf(role);
+        const permissions = found.map(({ type, key, rangeEnd }) => {
+          return { type: TYPE_NAMES[type], key: textOf(key), rangeEnd: textOf(rangeEnd) };
+        });
+        return { text: describeRole(role, found), role, permissions };
+      })
+    );
+
+  group.command("list")
+    .description("List all roles")
+    .action(() =>
+      run(async ({ auth }) => {
+        const roles = await auth.roles();
+        return { text: roles.join("\n"), roles };
+      })
+    );
+
+  group.command("grant-permission")
+    .description("Grant a role access to a key or range")
+    .argument("<role>", "role name")
+    .argument("<type>", "read, write or readwrite", parsePermissionType)
+    .argument("<key>", "key, or start of the range")
+    .argument("[end]", "end of the range (exclusive)")
+    .option("--prefix", "select all keys with the prefix <key>")
+    .option("--from-key", "select all keys greater than or equal to <key>")
+    .action((role, type, key, end, flags) => {
+      const range = rangeOf(key, end, flags);
+      return run(async ({ auth }) => {
+        await auth.grantPermission(role, { type, ...range });
         return { text: `Role ${role} updated`, role };
-      };
-    },
-  },
-  "revoke-permission": {
-    arguments: ["ROLE", "KEY", "[END]"],
-    options: RANGE_SWITCHES,
-    prepare: ([role, key, end], invocation) => {
-      const range = rangeOf(key!, end, invocation);
-      return async ({ auth }) => {
-        await auth.revokePermission(role!, range);
+      });
+    });
+
+  group.command("revoke-permission")
+    .description("Revoke a permission; the key or range must match the grant")
+    .argument("<role>", "role name")
+    .argument("<key>", "key, or start of the range")
+    .argument("[end]", "end of the range (exclusive)")
+    .option("--prefix", "select all keys with the prefix <key>")
+    .option("--from-key", "select all keys greater than or equal to <key>")
+    .action((role, key, end, flags) => {
+      const range = rangeOf(key, end, flags);
+      return run(async ({ auth }) => {
+        await auth.revokePermission(role, range);
         const keys = range.rangeEnd.length === 0 ? `key ${key}` : `range ${describeRange(range)}`;
         return { text: `Permission of ${keys} is revoked from role ${role}`, role };
-      };
-    },
-  },
-};
+      });
+    });
+}
 
 /** By their numbers. */
 const TYPE_NAMES = Object.keys(PermissionType).map((name) => name.toLowerCase());
 
+/** Parses a permission type case-insensitively, like etcdctl. */
+function parsePermissionType(text: string): number {
+  const type = TYPE_NAMES.indexOf(text.toLowerCase());
+  if (type < 0) throw new InvalidArgumentError("Expected read, write or readwrite.");
+  return type;
+}
+
 type Range = Pick<Permission, "key" | "rangeEnd">;
 
 /** The keys that the arguments name, as etcdctl reads them. */
-function rangeOf(key: string, end: string | undefined, invocation: Invocation): Range {
-  const [isPrefix, isOpen] = RANGE_SWITCHES.map((name) => invocation.has(name));
+function rangeOf(
+  key: string,
+  end: string | undefined,
+  flags: { prefix?: boolean; fromKey?: boolean },
+): Range {
+  const { prefix: isPrefix, fromKey: isOpen } = flags;
   if (isPrefix && isOpen || end !== undefined && (isPrefix || isOpen)) {
-    throw new UsageError("give one of END, --prefix and --from-key");
+    throw new UsageError("[end], --prefix and --from-key are mutually exclusive");
   }
   // The smallest key there is.
   const first = Buffer.from(key || "\0");

@@ -1,15 +1,14 @@
 /**
- * How `flaredb start` is told about TLS: certificates for peers and for clients, named as by etcd,
- * and the refusal of plaintext that leaves the machine unless it is asked for by name.
+ * TLS options of `flaredb start`, named as in etcd. Plaintext on a non-loopback address requires an
+ * explicit opt-in.
  *
  * @module
  */
 
 import { resolve } from "node:path";
+import { type Command, Option, type OptionValues } from "@commander-js/extra-typings";
 import { isLoopback } from "../transport/address.ts";
-import type { Address, MemberAddress } from "./addresses.ts";
-import { formatAddress } from "./addresses.ts";
-import type { CommandOption, Invocation } from "./command.ts";
+import { type Address, formatAddress, type MemberAddress } from "./addresses.ts";
 import { UsageError } from "./errors.ts";
 
 /** Files of certificates: absolute paths. */
@@ -39,60 +38,60 @@ export interface PlaintextReach {
   readonly clientListen: Address;
 }
 
-const FILES_READ_AGAIN = "The files are read again when they change";
+type ServerTlsFlags = ReturnType<
+  ReturnType<typeof addServerTlsOptions<Record<never, never>>>["opts"]
+>;
 
-/** The options of `flaredb start` that concern TLS. */
-export const SERVER_TLS_OPTIONS: Readonly<Record<string, CommandOption>> = {
-  "peer-cert-file": {
-    value: "FILE",
-    help: "speak TLS with peers, and show this certificate, which must carry the name " +
-      `node-ID.CLUSTER-ID.flaredb. ${FILES_READ_AGAIN}`,
-  },
-  "peer-key-file": { value: "FILE", help: "the private key of --peer-cert-file" },
-  "peer-trusted-ca-file": {
-    value: "FILE",
-    help: "the authority that the certificates of all peers must come from",
-  },
-  "cert-file": {
-    value: "FILE",
-    help: `speak TLS with clients, and show this certificate. ${FILES_READ_AGAIN}`,
-  },
-  "key-file": { value: "FILE", help: "the private key of --cert-file" },
-  "trusted-ca-file": {
-    value: "FILE",
-    help: "the authority that clients' certificates must come from; with --client-cert-auth",
-  },
-  "client-cert-auth": {
-    help: "serve only clients that show a certificate of --trusted-ca-file with a name of this " +
-      "cluster, as `flaredb cert client` makes them",
-  },
-  "client-cert-allowed-hostname": {
-    value: "LIST",
-    help: "the names that count instead, for authorities that issue others: DNS names among the " +
-      "alternative ones, where *. at the beginning stands for any one label",
-  },
-  "open-client": {
-    help:
-      "serve clients over TLS without asking who they are: whoever reaches the client address " +
-      "can read and write, and change the members. On a loopback address TLS needs no such word",
-  },
-  "host-whitelist": {
-    value: "LIST",
-    help:
-      "names by which /health, /version and the like may be asked for in plaintext, besides IP " +
-      "addresses, localhost and the names in the members' client addresses: a page of another site " +
-      "could have its own name lead here",
-  },
-  "insecure-peer": {
-    help: "let peers speak plaintext over the network: whoever reaches a peer address can alter " +
-      "the data. Between loopback addresses plaintext needs no such word",
-  },
-  "insecure-client": {
-    help:
-      "serve clients in plaintext over the network: whoever reaches the client address can read " +
-      "and write. On a loopback address plaintext needs no such word",
-  },
-};
+/** Adds the TLS options of `flaredb start`. */
+export function addServerTlsOptions<Flags extends OptionValues>(command: Command<[], Flags>) {
+  return command
+    .optionsGroup("Security options:")
+    .option(
+      "--peer-cert-file <file>",
+      "peer TLS certificate, issued for node-ID.CLUSTER-ID.flaredb; reloaded on change",
+    )
+    .option("--peer-key-file <file>", "private key for --peer-cert-file")
+    .option("--peer-trusted-ca-file <file>", "CA for verifying peer certificates")
+    .option("--cert-file <file>", "TLS certificate for the client port; reloaded on change")
+    .option("--key-file <file>", "private key for --cert-file")
+    .option("--trusted-ca-file <file>", "CA for verifying client certificates")
+    .option(
+      "--client-cert-auth",
+      "require client certificates signed by --trusted-ca-file and issued for this cluster " +
+        "(see `flaredb cert client`)",
+    )
+    .option(
+      "--client-cert-allowed-hostname <list>",
+      "DNS SANs to accept in client certificates instead of the cluster's names; a leading " +
+        "*. matches one label",
+    )
+    .addOption(
+      new Option(
+        "--open-client",
+        "allow TLS without client certificates on a non-loopback address; anyone who can " +
+          "connect can read, write and change membership",
+      ).conflicts("clientCertAuth"),
+    )
+    .option(
+      "--host-whitelist <list>",
+      "Host headers to accept in plaintext HTTP requests besides IP addresses, localhost " +
+        "and advertised client hosts (DNS rebinding protection)",
+    )
+    .addOption(
+      new Option(
+        "--insecure-peer",
+        "allow plaintext peer traffic on non-loopback addresses; anyone who can connect can " +
+          "modify data",
+      ).conflicts("peerCertFile"),
+    )
+    .addOption(
+      new Option(
+        "--insecure-client",
+        "allow plaintext client traffic on a non-loopback address; anyone who can connect can " +
+          "read and write",
+      ).conflicts("certFile"),
+    );
+}
 
 /**
  * Reads how to speak with peers and clients.
@@ -100,30 +99,30 @@ export const SERVER_TLS_OPTIONS: Readonly<Record<string, CommandOption>> = {
  * @throws UsageError when options do not go together, or plaintext would leave the machine without
  *   having been asked for.
  */
-export function serverTlsOf(invocation: Invocation, reach: PlaintextReach): ServerTls {
-  const peer = filesOf(invocation, "peer-");
-  const client = filesOf(invocation, "");
-  const clientCertificates = invocation.has("client-cert-auth");
+export function serverTlsOf(flags: ServerTlsFlags, reach: PlaintextReach): ServerTls {
+  const peer = filesOf("peer-", flags.peerTrustedCaFile, flags.peerCertFile, flags.peerKeyFile);
+  const client = filesOf("", flags.trustedCaFile, flags.certFile, flags.keyFile);
+  const clientCertificates = flags.clientCertAuth ?? false;
   if (peer !== undefined && peer.ca === undefined) {
     throw new UsageError("--peer-trusted-ca-file is required with --peer-cert-file");
   }
   if (clientCertificates !== (client?.ca !== undefined)) {
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
-  refusePlaintext(invocation, "peer", peer, "--peer-cert-file", [
+  refusePlaintext(flags, "peer", peer, "--peer-cert-file", [
     ["--peer-listen", reach.peerListen],
     ...reach.members.map((member) => ["a peer address in --members", member.peer] as const),
   ]);
-  refusePlaintext(invocation, "client", client, "--cert-file", [
+  refusePlaintext(flags, "client", client, "--cert-file", [
     ["--client-listen", reach.clientListen],
   ]);
-  refuseOpenPort(invocation, client, clientCertificates, reach.clientListen);
-  const clientNames = invocation.text("client-cert-allowed-hostname")?.split(",")
+  refuseOpenPort(flags, client, clientCertificates, reach.clientListen);
+  const clientNames = flags.clientCertAllowedHostname?.split(",")
     .map((name) => name.trim());
   if (clientNames !== undefined && !clientCertificates) {
-    throw new UsageError("--client-cert-allowed-hostname needs --client-cert-auth");
+    throw new UsageError("--client-cert-allowed-hostname requires --client-cert-auth");
   }
-  const hostNames = invocation.text("host-whitelist")?.split(",").map((name) => name.trim());
+  const hostNames = flags.hostWhitelist?.split(",").map((name) => name.trim());
   return {
     peer,
     client,
@@ -133,61 +132,57 @@ export function serverTlsOf(invocation: Invocation, reach: PlaintextReach): Serv
   };
 }
 
-function filesOf(invocation: Invocation, prefix: "peer-" | ""): TlsFiles | undefined {
-  const path = (name: string): string | undefined => {
-    const text = invocation.text(`${prefix}${name}`);
-    return text === undefined ? undefined : resolve(text);
-  };
-  const ca = path("trusted-ca-file");
-  const certificate = path("cert-file");
-  const privateKey = path("key-file");
+function filesOf(
+  prefix: "peer-" | "",
+  ca?: string,
+  certificate?: string,
+  privateKey?: string,
+): TlsFiles | undefined {
   if (certificate === undefined && privateKey === undefined && ca === undefined) return undefined;
   if (certificate === undefined || privateKey === undefined) {
     throw new UsageError(`--${prefix}cert-file and --${prefix}key-file must be given together`);
   }
-  return { ...(ca !== undefined && { ca }), certificate, privateKey };
+  return {
+    ...(ca !== undefined && { ca: resolve(ca) }),
+    certificate: resolve(certificate),
+    privateKey: resolve(privateKey),
+  };
 }
 
 function refusePlaintext(
-  invocation: Invocation,
+  flags: ServerTlsFlags,
   who: "peer" | "client",
   files: TlsFiles | undefined,
   option: string,
   addresses: readonly (readonly [string, Address])[],
 ): void {
-  const asked = invocation.has(`insecure-${who}`);
-  if (files !== undefined) {
-    if (asked) throw new UsageError(`--insecure-${who} and ${option} exclude each other`);
-    return;
-  }
+  if (files !== undefined) return;
+  const asked = who === "peer" ? flags.insecurePeer : flags.insecureClient;
   const beyond = addresses.find(([, { host }]) => !isLoopback(host));
   if (asked || beyond === undefined) return;
   const [name, address] = beyond;
   throw new UsageError(
-    `plaintext with ${who}s beyond this machine must be asked for: ${name} is ` +
-      `${formatAddress(address)}. Give ${option} (\`flaredb cert\` makes certificates), or ` +
-      `--insecure-${who} on a network where nobody else can reach it`,
+    `${who} traffic on a non-loopback address requires TLS: ${name} is ` +
+      `${formatAddress(address)}. Use ${option} (see \`flaredb cert\`), or ` +
+      `--insecure-${who} on a trusted network`,
   );
 }
 
 /** Encryption alone keeps nobody out: beyond this machine clients show who they are. */
 function refuseOpenPort(
-  invocation: Invocation,
+  flags: ServerTlsFlags,
   files: TlsFiles | undefined,
   clientCertificates: boolean,
   listen: Address,
 ): void {
-  const asked = invocation.has("open-client");
+  const asked = flags.openClient;
   if (asked && files === undefined) {
-    throw new UsageError("--open-client needs --cert-file; plaintext is --insecure-client");
-  }
-  if (asked && clientCertificates) {
-    throw new UsageError("--open-client and --client-cert-auth exclude each other");
+    throw new UsageError("--open-client requires --cert-file; use --insecure-client for plaintext");
   }
   if (asked || files === undefined || clientCertificates || isLoopback(listen.host)) return;
   throw new UsageError(
-    "clients without certificates beyond this machine must be asked for: --client-listen is " +
-      `${formatAddress(listen)}. Give --client-cert-auth and --trusted-ca-file, or --open-client ` +
-      "on a network where nobody else can reach it",
+    "a non-loopback address requires client certificates: --client-listen is " +
+      `${formatAddress(listen)}. Use --client-cert-auth and --trusted-ca-file, or --open-client ` +
+      "on a trusted network",
   );
 }

@@ -1,68 +1,76 @@
 /**
- * `flaredb snapshot`: saves the state of a running member in a file, and makes the data of a new
- * cluster from one.
+ * `flaredb snapshot`: backs up a running member and restores a new cluster from the backup.
  *
  * @module
  */
 
 import { rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import type { Command } from "@commander-js/extra-typings";
+import { createPrivateFile, makePrivateFolder, syncDirectory } from "../base/files.ts";
 import { type EtcdClient, EtcdError, type OpenBackup, openBackup } from "../etcd/mod.ts";
 import { KvStore } from "../kv/mod.ts";
 import { INITIAL_TERM, restoredFounding } from "../node/mod.ts";
 import { createConfState } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
-import { createPrivateFile, makePrivateFolder, syncDirectory } from "../base/files.ts";
 import { parseMembers } from "./addresses.ts";
-import { chooseAction } from "./actions.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CALL_OPTIONS, withClient } from "./endpoints.ts";
-import { CommandFailedError, EXIT_CODE, failureOf, messageOf, UsageError } from "./errors.ts";
+import { examples, integer, nonEmpty } from "./command.ts";
+import { addCallOptions, type CallFlags, withClient } from "./endpoints.ts";
+import { CommandFailedError, failureOf, messageOf, UsageError } from "./errors.ts";
 import { byteSize } from "./format.ts";
 import { newDataFolder } from "./storage_store.ts";
 import type { Terminal } from "./terminal.ts";
 
-const ACTIONS = {
-  save: { arguments: ["FILE"], run: save },
-  restore: { arguments: ["FILE"], options: ["data", "id", "cluster-id", "members"], run: restore },
-};
+/** Defines `flaredb snapshot`. */
+export function defineSnapshot(command: Command, terminal: Terminal): void {
+  command
+    .description("Save or restore a snapshot.")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb snapshot save backup.db --endpoints 127.0.0.1:2379",
+        "flaredb snapshot restore backup.db --data /var/lib/flaredb --id 1 --cluster-id shop-2 \\",
+        "    --members 1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380",
+      ),
+    );
 
-/** The `snapshot` command. */
-export const snapshotCommand: CommandBody = {
-  positionals: "save|restore FILE",
-  description:
-    "save streams the state of the first endpoint that answers into FILE, which appears only when it is " +
-    "whole and durable; `etcdctl snapshot save` makes the same file. restore makes the data of one " +
-    "node of a new cluster from FILE: run it for each node with the same FILE and members, then " +
-    "start them as usual. Keys keep their revisions; members and the log begin anew.",
-  options: {
-    ...CALL_OPTIONS,
-    data: { value: "DIR", help: "restore: the folder to make; it must not hold data yet" },
-    id: { value: "N", help: "restore: the id of the node" },
-    "cluster-id": {
-      value: "NAME",
-      help: "restore: the new cluster; another name than the old one",
-    },
-    members: { value: "LIST", help: "restore: its members, as for start" },
-  },
-  examples: [
-    "flaredb snapshot save backup.db --endpoints 127.0.0.1:2379",
-    "flaredb snapshot restore backup.db --data /var/lib/flaredb --id 1 --cluster-id shop-2 \\",
-    "    --members 1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380",
-  ],
-  run: runSnapshot,
-};
+  addCallOptions(command.command("save"))
+    .summary("Save a snapshot of a running member")
+    .description(
+      "Save a snapshot from the first available endpoint. The file appears only once it is " +
+        "complete and durable. `etcdctl snapshot save` produces the same file.",
+    )
+    .argument("<file>", "output file")
+    .action((file, flags) => save(flags, resolve(file), terminal));
 
-async function runSnapshot(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const { run } = chooseAction(ACTIONS, invocation);
-  return await run(invocation, resolve(invocation.positionals[1]), terminal);
+  command.command("restore")
+    .summary("Create a data directory from a snapshot")
+    .description(
+      "Create the data directory for one node of a new cluster. Run this for every node " +
+        "with the same file and --members, then start the nodes. Revisions are preserved; " +
+        "membership and the Raft log are reset.",
+    )
+    .argument("<file>", "snapshot file")
+    .requiredOption("--id <id>", "node ID (required)", integer(1))
+    .requiredOption(
+      "--cluster-id <name>",
+      "cluster ID; must differ from the original (required)",
+      nonEmpty,
+    )
+    .requiredOption("--members <list>", "initial members, as for `flaredb start` (required)")
+    .requiredOption(
+      "--data <dir>",
+      "new data directory; must not contain data (required)",
+      nonEmpty,
+    )
+    .action((file, flags) => restore(flags, resolve(file), terminal));
 }
 
-async function save(invocation: Invocation, file: string, terminal: Terminal): Promise<number> {
+async function save(flags: CallFlags, file: string, terminal: Terminal): Promise<void> {
   const partial = `${file}.part`;
   try {
     const bytes = await withClient(
-      invocation,
+      flags,
       terminal,
       (client) => saveFromAny(client, partial),
     );
@@ -71,7 +79,6 @@ async function save(invocation: Invocation, file: string, terminal: Terminal): P
     await rename(partial, file);
     syncName(file);
     terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
-    return EXIT_CODE.ok;
   } catch (error) {
     await rm(partial, { force: true });
     throw failureOf("cannot save the snapshot", error);
@@ -120,14 +127,18 @@ async function saveTo(client: EtcdClient, path: string): Promise<number> {
   }
 }
 
-async function restore(invocation: Invocation, file: string, terminal: Terminal): Promise<number> {
-  const nodeId = invocation.requiredId("id");
-  const clusterId = invocation.requiredText("cluster-id");
-  const members = parseMembers(invocation.requiredText("members"));
+async function restore(
+  flags: { id: number; clusterId: string; members: string; data: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const nodeId = flags.id;
+  const clusterId = flags.clusterId;
+  const members = parseMembers(flags.members);
   if (!members.some((member) => member.nodeId === nodeId)) {
-    throw new UsageError(`--id ${nodeId} is none of the ids in --members`);
+    throw new UsageError(`--id ${nodeId} is not listed in --members`);
   }
-  const directory = newDataFolder(invocation);
+  const directory = newDataFolder(flags.data);
   const identity = { clusterId, nodeId };
   try {
     const backup = await openBackup(file);
@@ -140,7 +151,6 @@ async function restore(invocation: Invocation, file: string, terminal: Terminal)
       `restored node ${nodeId} of cluster ${clusterId} in ${directory}: its log begins after index ` +
         `${index}\n`,
     );
-    return EXIT_CODE.ok;
   } catch (error) {
     for (
       const name of ["kv.db", "kv.db-wal", "kv.db-shm", "raft.db", "raft.db-wal", "raft.db-shm"]

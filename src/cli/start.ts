@@ -1,5 +1,5 @@
 /**
- * `flaredb start`: runs one node in this process until it is asked to end.
+ * `flaredb start`: runs one node in this process.
  *
  * @module
  */
@@ -7,8 +7,9 @@
 import { existsSync } from "node:fs";
 import { join as joinPath, resolve } from "node:path";
 import process from "node:process";
+import { type Command, Option } from "@commander-js/extra-typings";
+import { isOpenToOthers } from "../base/files.ts";
 import type { AutoCompactionOptions } from "../etcd/mod.ts";
-import type { CompactionOptions } from "../node/mod.ts";
 import { type Logger, RaftError } from "../raft/mod.ts";
 import { isWildcard } from "../transport/address.ts";
 import {
@@ -20,7 +21,7 @@ import {
 } from "./addresses.ts";
 import { parseAuthToken } from "./auth_token.ts";
 import { environment } from "./client_tls.ts";
-import type { CommandBody, Invocation } from "./command.ts";
+import { examples, integer, nonEmpty, type SetExitCode, toInteger } from "./command.ts";
 import { parseDuration } from "./duration.ts";
 import {
   CommandFailedError,
@@ -30,14 +31,12 @@ import {
   makeDataFolder,
   UsageError,
 } from "./errors.ts";
-import { lineLogger, parseLogFormat, parseLogLevel, textFormat } from "./log.ts";
+import { jsonFormat, lineLogger, LOG_LEVELS, textFormat } from "./log.ts";
 import { CONTROL_VARIABLE } from "./own_command.ts";
 import { runtimeName, runtimeWarning } from "./runtime.ts";
 import { type RunningServer, serve } from "./serve.ts";
 import type { ServerOptions } from "./server_options.ts";
-import { SERVER_TLS_OPTIONS, serverTlsOf } from "./server_tls.ts";
-import { isOpenToOthers } from "../base/files.ts";
-import type { WriterOption } from "../storage/sqlite/mod.ts";
+import { addServerTlsOptions, serverTlsOf } from "./server_tls.ts";
 import type { Terminal } from "./terminal.ts";
 import { VERSION } from "./version.ts";
 
@@ -52,153 +51,169 @@ const TXN_OPERATIONS_DEFAULT = 128;
 /** Where etcd begins to warn: while a longer request travels, heartbeats come late. */
 const REQUEST_BYTES_BOUND = 10 * 1024 * 1024;
 
-/** The `start` command. */
-export const startCommand: CommandBody = {
-  positionals: "",
-  description:
-    "Runs one node of a cluster in this process. The first start creates the data: of a new " +
-    "cluster, which begins once all members run that --members names, the same on all of them, or " +
-    "with --join of a node that `flaredb member add` has added to a cluster that runs. Later starts " +
-    "go on from the data, know who is a member by now, and refuse the data of another node or cluster. SIGINT (Ctrl-C) and " +
-    "SIGTERM end it cleanly, with exit code 0; exit code 4 says that the node was removed or has " +
-    "lost its data. The log goes to standard error.",
-  options: {
-    id: { value: "N", help: "the id of this node; required" },
-    "cluster-id": {
-      value: "NAME",
-      help: "the cluster, the same on all its nodes, up to 128 characters; required",
-    },
-    data: { value: "DIR", help: "the folder of its data, made when it does not exist; required" },
-    members: {
-      value: "LIST",
-      help:
-        "all members with the addresses where peers reach them, and clients when these are to " +
-        "be listed to clients: ID=HOST:PORT[/CLIENT-HOST:PORT],…; required at the first start. " +
-        "Later it only says where they are, and may be left out once the members were changed",
-    },
-    join: {
-      help:
-        "join a cluster that runs, as a member that was added to it; --members names some of the " +
-        "others. Means nothing once there is data",
-    },
-    "peer-listen": {
-      value: "HOST:PORT",
-      help: "where to listen for peers; default: its own address in --members; required where " +
-        "--members does not name it",
-    },
-    "client-listen": {
-      value: "HOST:PORT",
-      help: "where to listen for clients; default: its own client address in --members, else " +
-        "127.0.0.1:2379",
-    },
-    ...SERVER_TLS_OPTIONS,
-    "tick-ms": {
-      value: "MS",
-      help: `the length of a tick, the unit of the next two; default: ${TICK_MS_DEFAULT}`,
-    },
-    "election-ticks": {
-      value: "N",
-      help: "a follower campaigns after N to 2N ticks without a leader; default: " +
-        ELECTION_TICKS_DEFAULT,
-    },
-    "heartbeat-ticks": {
-      value: "N",
-      help: `a leader sends heartbeats every N ticks; default: ${HEARTBEAT_TICKS_DEFAULT}`,
-    },
-    "storage-writer": {
-      value: "WHERE",
-      help:
-        "where the log is written: direct, in the event loop; worker, in a thread of its own, " +
-        "for slow disks; or auto, as the disk's measured speed suggests; default: auto",
-    },
-    "compact-entries": {
-      value: "N",
-      help: "the log is compacted when it holds more than N applied entries; default: 50000",
-    },
-    "compact-keep": {
-      value: "N",
-      help: "applied entries kept for members that are a little behind; default: 10000, and at " +
-        "most half of --compact-entries",
-    },
-    "compact-keep-lagging": {
-      value: "N",
-      help:
-        "applied entries that a leader keeps for members that are further behind: who lacks more " +
-        "gets a snapshot; default: 1000000",
-    },
-    "max-request-bytes": {
-      value: "N",
-      help: "bytes of the longest request that writes, up to 10 MiB, the same on all members; " +
-        `default: ${REQUEST_BYTES_DEFAULT}`,
-    },
-    "max-txn-ops": {
-      value: "N",
-      help: `operations that a transaction may have; default: ${TXN_OPERATIONS_DEFAULT}`,
-    },
-    "quota-backend-bytes": {
-      value: "N",
-      help:
-        "writes are refused when the store would have more than N bytes; 0 for 2 GiB, -1 for any " +
-        "number; default: 0",
-    },
-    "auto-compaction-mode": {
-      value: "MODE",
-      help: "what --auto-compaction-retention counts: periodic for time, or revision; default: " +
-        "periodic",
-    },
-    "auto-compaction-retention": {
-      value: "N",
-      help:
-        "how much of the history of keys is kept: hours, a time such as 30m or 1h30m, or a number " +
-        "of revisions; 0 for all, until a client compacts it; default: 0",
-    },
-    "corrupt-check-time": {
-      value: "TIME",
-      help:
-        "how often the members compare their data, for which each reads all of it, such as 12h; " +
-        "0 for never; default: 0",
-    },
-    "watch-progress-notify-interval": {
-      value: "TIME",
-      help: "how often watches that asked for it are told the revision while nothing happens; " +
-        "default: 10m",
-    },
-    "auth-token": {
-      value: "KIND",
-      help:
-        "what users get when they log in: simple, for a random token, or a signed one, for which all " +
-        "members have the key: jwt,sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=5m; default: simple",
-    },
-    "auth-token-ttl": {
-      value: "N",
-      help: "seconds after which a random token ends that is not used; default: 300",
-    },
-    ui: { help: "serve a page for people at / where clients are served: members, keys, leases" },
-    "log-level": { value: "LEVEL", help: "debug, info, warn or error; default: info" },
-    "log-format": {
-      value: "FORMAT",
-      help: "text, or json: time, level, node and message; default: text",
-    },
-    "stop-with-stdin": {
-      help: "also end when standard input ends, that is with the parent process",
-    },
-  },
-  examples: [
-    "flaredb start --id 1 --cluster-id shop --data /var/lib/flaredb \\",
-    "    --members 1=10.0.0.1:2380/10.0.0.1:2379,2=10.0.0.2:2380/10.0.0.2:2379,3=10.0.0.3:2380/10.0.0.3:2379 \\",
-    "    --peer-trusted-ca-file ca.pem --peer-cert-file node-1.pem --peer-key-file node-1.key \\",
-    "    --cert-file node-1.pem --key-file node-1.key --trusted-ca-file ca.pem --client-cert-auth",
-  ],
-  run: runStart,
-};
+/** Defines `flaredb start`. */
+export function defineStart(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addStartOptions(command)
+    .description(
+      "Start a node. On first start, bootstrap a new cluster once all --members are " +
+        "running, or join an existing one with --join. Later starts use the stored membership " +
+        "and reject a data directory that belongs to another node or cluster. Logs go to " +
+        "stderr. SIGINT and SIGTERM trigger a graceful shutdown. Exits with 4 if the node was " +
+        "removed or has lost its data.",
+    )
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb start --id 1 --cluster-id shop --data /var/lib/flaredb \\",
+        "    --members 1=10.0.0.1:2380/10.0.0.1:2379,2=10.0.0.2:2380/10.0.0.2:2379,3=10.0.0.3:2380/10.0.0.3:2379 \\",
+        "    --peer-trusted-ca-file ca.pem --peer-cert-file node-1.pem --peer-key-file node-1.key \\",
+        "    --cert-file node-1.pem --key-file node-1.key --trusted-ca-file ca.pem --client-cert-auth",
+      ),
+    )
+    .action(async (flags) => setExitCode(await runStart(flags, terminal)));
+}
 
-async function runStart(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const level = parseLogLevel(invocation.text("log-level") ?? "info");
-  const given = serverOptions(invocation);
-  const format = parseLogFormat(invocation.text("log-format") ?? "text", given.nodeId);
-  const logger = lineLogger(level, (line) => terminal.error(line), format);
+type StartFlags = ReturnType<ReturnType<typeof addStartOptions>["opts"]>;
+
+function addStartOptions(command: Command) {
+  const base = command
+    .optionsGroup("Member options:")
+    .requiredOption("--id <id>", "node ID (required)", integer(1))
+    .requiredOption("--data <dir>", "data directory, created if missing (required)", nonEmpty)
+    .requiredOption(
+      "--cluster-id <name>",
+      "cluster ID, up to 128 bytes, identical on all members (required)",
+      nonEmpty,
+    )
+    .option(
+      "--members <list>",
+      "advertised addresses, ID=HOST:PORT[/CLIENT-HOST:PORT],…; required on first start and " +
+        "identical on all initial members. Later it only supplies addresses, and is optional " +
+        "after a membership change",
+    )
+    .option(
+      "--join",
+      "join an existing cluster after `flaredb member add`, through the peers in --members; " +
+        "ignored if the node has data",
+    )
+    .option(
+      "--peer-listen <host:port>",
+      "peer listen address (default: this node's address in --members)",
+      (text) => parseAddress("--peer-listen", text),
+    )
+    .option(
+      "--client-listen <host:port>",
+      "client listen address (default: this node's address in --members, or 127.0.0.1:2379)",
+      (text) => parseAddress("--client-listen", text),
+    )
+    .optionsGroup("Raft options:")
+    .option("--tick-ms <ms>", "tick interval", integer(1, 60_000), TICK_MS_DEFAULT)
+    .option(
+      "--election-ticks <n>",
+      "election timeout, randomized between n and 2n ticks",
+      integer(2, 10_000),
+      ELECTION_TICKS_DEFAULT,
+    )
+    .option(
+      "--heartbeat-ticks <n>",
+      "heartbeat interval in ticks",
+      integer(1, 10_000),
+      HEARTBEAT_TICKS_DEFAULT,
+    )
+    .addOption(
+      new Option(
+        "--storage-writer <mode>",
+        "write the log on the event loop (direct), in a thread for slow disks (worker), or " +
+          "choose by measured disk latency",
+      ).choices(["auto", "direct", "worker"]).default("auto" as const),
+    )
+    .option(
+      "--compact-entries <n>",
+      "compact the log when it exceeds n applied entries (default: 50000)",
+      integer(1),
+    )
+    .option(
+      "--compact-keep <n>",
+      "applied entries to retain, at most half of --compact-entries (default: 10000)",
+      integer(0),
+    )
+    .option(
+      "--compact-keep-lagging <n>",
+      "applied entries that a leader retains for lagging followers before it sends a " +
+        "snapshot instead (default: 1000000)",
+      integer(1),
+    )
+    .optionsGroup("Key-value store options:")
+    .option(
+      "--max-request-bytes <n>",
+      "maximum write request size, up to 10 MiB, identical on all members",
+      integer(1024, REQUEST_BYTES_BOUND),
+      REQUEST_BYTES_DEFAULT,
+    )
+    .option(
+      "--max-txn-ops <n>",
+      "maximum number of operations per transaction",
+      integer(1, 1_000_000),
+      TXN_OPERATIONS_DEFAULT,
+    )
+    .option(
+      "--quota-backend-bytes <n>",
+      "reject writes above this store size; 0 for 2 GiB, -1 for no limit",
+      (text) => /^-\d+$/.test(text) ? -1 : integer(0)(text),
+      0,
+    )
+    .addOption(
+      new Option("--auto-compaction-mode <mode>", "retain history by time or by revision count")
+        .choices(["periodic", "revision"]).default("periodic" as const),
+    )
+    .option(
+      "--auto-compaction-retention <value>",
+      "history to retain: hours or a duration such as 30m (periodic), or a count " +
+        "(revision); 0 disables auto-compaction",
+      "0",
+    )
+    .option(
+      "--corrupt-check-time <duration>",
+      "interval between corruption checks, which read all data, such as 12h; 0 disables them",
+      "0",
+    )
+    .option(
+      "--watch-progress-notify-interval <duration>",
+      "interval between progress notifications on idle watches",
+      "10m",
+    );
+  return addServerTlsOptions(base)
+    .option(
+      "--auth-token <type>",
+      "simple, or jwt with comma-separated settings such as " +
+        "sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=5m; all members need the same keys",
+      "simple",
+    )
+    .option(
+      "--auth-token-ttl <seconds>",
+      "idle timeout of simple tokens",
+      integer(1, 1_000_000_000),
+      300,
+    )
+    .optionsGroup("Options:")
+    .option("--ui", "serve the web UI at / on the client port")
+    .addOption(
+      new Option("--log-level <level>", "log level").choices(LOG_LEVELS).default("info" as const),
+    )
+    .addOption(
+      new Option("--log-format <format>", "log format").choices(["text", "json"]).default(
+        "text" as const,
+      ),
+    )
+    .option("--stop-with-stdin", "shut down when stdin closes, such as when the parent exits");
+}
+
+async function runStart(flags: StartFlags, terminal: Terminal): Promise<number> {
+  const given = serverOptions(flags);
+  const format = flags.logFormat === "json" ? jsonFormat(given.nodeId) : textFormat;
+  const logger = lineLogger(flags.logLevel, (line) => terminal.error(line), format);
   try {
-    return await run({ ...given, logger }, terminal.signal, invocation.has("stop-with-stdin"));
+    return await run({ ...given, logger }, terminal.signal, flags.stopWithStdin ?? false);
   } catch (error) {
     if (format === textFormat) throw error;
     // Whoever reads the log by a program must not miss why the node has ended.
@@ -244,84 +259,79 @@ async function open(options: ServerOptions): Promise<RunningServer> {
 }
 
 /** Reads the options. @throws UsageError when one is missing or does not fit. */
-function serverOptions(invocation: Invocation): Omit<ServerOptions, "logger"> {
-  const nodeId = invocation.requiredId("id");
-  const data = resolve(invocation.requiredText("data"));
-  const join = invocation.has("join");
-  const { members, self } = membersOf(invocation, nodeId, data, join);
-  const clientListen = listenAddress(invocation, "client-listen") ?? self.client ??
+function serverOptions(flags: StartFlags): Omit<ServerOptions, "logger"> {
+  const nodeId = flags.id;
+  const data = resolve(flags.data);
+  const join = flags.join ?? false;
+  const { members, self } = membersOf(flags, nodeId, data, join);
+  const clientListen = flags.clientListen ?? self.client ??
     { host: "127.0.0.1", port: 2379 };
-  const peerListen = listenAddress(invocation, "peer-listen") ?? self.peer;
+  const peerListen = flags.peerListen ?? self.peer;
   // Without --members it is recorded where clients reach this node.
-  if (invocation.text("members") !== undefined) requireClientAddress(self, clientListen);
+  if (flags.members !== undefined) requireClientAddress(self, clientListen);
   return {
     nodeId,
-    clusterId: invocation.requiredText("cluster-id"),
+    clusterId: flags.clusterId,
     data,
     members: members.map((member) => withClient(member, nodeId, clientListen)),
     // Without --members there is data, which must not become that of a new cluster.
-    join: join || invocation.text("members") === undefined,
+    join: join || flags.members === undefined,
     peerListen: formatAddress(peerListen),
     clientListen: formatAddress(clientListen),
-    tls: serverTlsOf(invocation, { members, peerListen, clientListen }),
-    insecurePeer: invocation.has("insecure-peer"),
-    storageWriter: storageWriterOf(invocation),
-    compaction: compactionOf(invocation),
-    requestBytesMax: invocation.integer(
-      "max-request-bytes",
-      REQUEST_BYTES_DEFAULT,
-      1024,
-      REQUEST_BYTES_BOUND,
-    ),
-    txnOperationsMax: invocation.integer("max-txn-ops", TXN_OPERATIONS_DEFAULT, 1, 1_000_000),
-    quotaBackendBytes: quotaOf(invocation),
-    autoCompaction: autoCompactionOf(invocation),
+    tls: serverTlsOf(flags, { members, peerListen, clientListen }),
+    insecurePeer: flags.insecurePeer ?? false,
+    storageWriter: flags.storageWriter,
+    compaction: {
+      entriesMax: flags.compactEntries,
+      keepEntries: flags.compactKeep,
+      laggingEntriesMax: flags.compactKeepLagging,
+    },
+    requestBytesMax: flags.maxRequestBytes,
+    txnOperationsMax: flags.maxTxnOps,
+    quotaBackendBytes: flags.quotaBackendBytes,
+    autoCompaction: autoCompactionOf(flags),
     corruptCheckMs: parseDuration(
       "--corrupt-check-time",
-      invocation.text("corrupt-check-time") ?? "0",
+      flags.corruptCheckTime,
     ),
     watchProgressMs: parseDuration(
       "--watch-progress-notify-interval",
-      invocation.text("watch-progress-notify-interval") ?? "10m",
+      flags.watchProgressNotifyInterval,
     ),
-    ...(invocation.has("ui") && { ui: { control: environment(CONTROL_VARIABLE) } }),
-    authToken: parseAuthToken(invocation.text("auth-token") ?? "simple"),
-    authTokenTtlMs: invocation.integer("auth-token-ttl", 300, 1, 1_000_000_000) * 1000,
-    tickMs: invocation.integer("tick-ms", TICK_MS_DEFAULT, 1, 60_000),
-    electionTicks: invocation.integer("election-ticks", ELECTION_TICKS_DEFAULT, 2, 10_000),
-    heartbeatTicks: invocation.integer("heartbeat-ticks", HEARTBEAT_TICKS_DEFAULT, 1, 10_000),
+    ...(flags.ui && { ui: { control: environment(CONTROL_VARIABLE) } }),
+    authToken: parseAuthToken(flags.authToken),
+    authTokenTtlMs: flags.authTokenTtl * 1000,
+    tickMs: flags.tickMs,
+    electionTicks: flags.electionTicks,
+    heartbeatTicks: flags.heartbeatTicks,
   };
 }
 
 /** The members that are known beforehand, this node among them. */
 function membersOf(
-  invocation: Invocation,
+  flags: StartFlags,
   nodeId: number,
   data: string,
   join: boolean,
 ): { members: MemberAddress[]; self: MemberAddress } {
-  const text = invocation.text("members");
+  const text = flags.members;
   const hasData = existsSync(joinPath(data, "raft.db"));
   if (text === undefined && !hasData) {
-    throw new UsageError(
-      join
-        ? "--members is required: it says where the others are"
-        : "--members is required at the first start",
-    );
+    throw new UsageError(`--members is required ${join ? "with --join" : "on first start"}`);
   }
   const named = text === undefined ? [] : parseMembers(text);
   const known = named.find((member) => member.nodeId === nodeId);
   if (known !== undefined) return { members: named, self: known };
-  const peer = listenAddress(invocation, "peer-listen");
+  const peer = flags.peerListen;
   if (!join && !hasData) {
     const ids = named.map((member) => member.nodeId).join(", ");
     throw new UsageError(
-      `--id ${nodeId} is none of the ids in --members (${ids}). To join a cluster that runs, give ` +
+      `--id ${nodeId} is not listed in --members (${ids}). To join an existing cluster, use ` +
         "--join and --peer-listen",
     );
   }
   if (peer === undefined) {
-    throw new UsageError(`--peer-listen is required where --members does not name node ${nodeId}`);
+    throw new UsageError(`--peer-listen is required when --members does not list node ${nodeId}`);
   }
   const self = { nodeId, peer, client: undefined };
   return { members: [...named, self].sort((one, other) => one.nodeId - other.nodeId), self };
@@ -331,54 +341,23 @@ function membersOf(
 function requireClientAddress({ nodeId, client }: MemberAddress, listen: Address): void {
   if (client !== undefined || !isWildcard(listen.host)) return;
   throw new UsageError(
-    `--client-listen ${formatAddress(listen)} is where node ${nodeId} listens, not where its ` +
-      `clients reach it: --members must say that, as ${nodeId}=HOST:PORT/CLIENT-HOST:PORT`,
+    `cannot advertise wildcard --client-listen ${formatAddress(listen)}: add a client address ` +
+      `to --members as ${nodeId}=HOST:PORT/CLIENT-HOST:PORT`,
   );
 }
 
-function storageWriterOf(invocation: Invocation): WriterOption {
-  const where = invocation.text("storage-writer") ?? "auto";
-  if (where === "auto" || where === "direct" || where === "worker") return where;
-  throw new UsageError(`--storage-writer must be auto, direct or worker: it is "${where}"`);
-}
-
-function quotaOf(invocation: Invocation): number {
-  const name = "quota-backend-bytes";
-  if (/^-\d+$/.test(invocation.text(name) ?? "")) return -1;
-  return invocation.integer(name, 0, 0, Number.MAX_SAFE_INTEGER);
-}
-
-function autoCompactionOf(invocation: Invocation): AutoCompactionOptions | undefined {
-  const mode = invocation.text("auto-compaction-mode") ?? "periodic";
-  const name = "auto-compaction-retention";
+function autoCompactionOf(flags: StartFlags): AutoCompactionOptions | undefined {
+  const { autoCompactionMode: mode, autoCompactionRetention: text } = flags;
+  const name = "--auto-compaction-retention";
   if (mode === "revision") {
-    const retentionRevisions = invocation.integer(name, 0, 0, Number.MAX_SAFE_INTEGER);
+    const retentionRevisions = toInteger(text, 0, Number.MAX_SAFE_INTEGER);
+    if (retentionRevisions === undefined) {
+      throw new UsageError(`${name} must be an integer in revision mode: got "${text}"`);
+    }
     return retentionRevisions === 0 ? undefined : { mode, retentionRevisions };
   }
-  if (mode !== "periodic") {
-    throw new UsageError(`--auto-compaction-mode must be periodic or revision: it is "${mode}"`);
-  }
-  const text = invocation.text(name) ?? "0";
-  const retentionMs = parseDuration(`--${name}`, /^\d+$/.test(text) ? `${text}h` : text);
+  const retentionMs = parseDuration(name, /^\d+$/.test(text) ? `${text}h` : text);
   return retentionMs === 0 ? undefined : { mode, retentionMs };
-}
-
-/** Options that are not given are left to the node's defaults. */
-function compactionOf(invocation: Invocation): CompactionOptions {
-  const count = (name: string, least: number): number | undefined =>
-    invocation.text(name) === undefined
-      ? undefined
-      : invocation.integer(name, least, least, Number.MAX_SAFE_INTEGER);
-  return {
-    entriesMax: count("compact-entries", 1),
-    keepEntries: count("compact-keep", 0),
-    laggingEntriesMax: count("compact-keep-lagging", 1),
-  };
-}
-
-function listenAddress(invocation: Invocation, name: string): Address | undefined {
-  const text = invocation.text(name);
-  return text === undefined ? undefined : parseAddress(`--${name}`, text);
 }
 
 function withClient(member: MemberAddress, nodeId: number, clientListen: Address): MemberAddress {

@@ -1,12 +1,14 @@
 /**
- * `flaredb status`: asks every endpoint how it is.
+ * `flaredb status`: prints the status of each endpoint.
  *
  * @module
  */
 
+import type { Command } from "@commander-js/extra-typings";
 import { EtcdClient, EtcdError, formatMemberId } from "../etcd/clients.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { callOptions, connectionOf, explain, timeoutOf } from "./endpoints.ts";
+import { jsonOption, type OutputFlags } from "./actions.ts";
+import { examples, type SetExitCode } from "./command.ts";
+import { addCallOptions, type CallFlags, connectionOf, explain } from "./endpoints.ts";
 import { EXIT_CODE } from "./errors.ts";
 import { byteSize, table } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
@@ -14,26 +16,27 @@ import type { Terminal } from "./terminal.ts";
 /** All are shown together, and one that hangs must not keep the others back for long. */
 const TIMEOUT_MS_DEFAULT = 3_000;
 
-/** The `status` command. */
-export const statusCommand: CommandBody = {
-  positionals: "",
-  description:
-    "Asks each endpoint for its own state. Exit code 1 when some did not answer, 3 when " +
-    "none did.",
-  options: {
-    ...callOptions(TIMEOUT_MS_DEFAULT),
-    json: { help: "write one line of JSON instead of a table" },
-  },
-  examples: ["flaredb status", "flaredb status --endpoints 127.0.0.1:2379,127.0.0.1:2381 --json"],
-  run: runStatus,
-};
+/** Defines `flaredb status`. */
+export function defineStatus(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addCallOptions(command, TIMEOUT_MS_DEFAULT)
+    .description(
+      "Print the status of each endpoint. Exits with 1 if any endpoint fails, or 3 if none " +
+        "responds.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples("flaredb status", "flaredb status --endpoints 127.0.0.1:2379,127.0.0.1:2381 --json"),
+    )
+    .action(async (flags) => setExitCode(await runStatus(flags, terminal)));
+}
 
 /** What one endpoint said, or why it said nothing. */
 type EndpointReport = Awaited<ReturnType<typeof ask>>;
 
-async function runStatus(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const deadlineMs = timeoutOf(invocation, TIMEOUT_MS_DEFAULT);
-  const { endpoints, ...how } = await connectionOf(invocation, terminal);
+async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Promise<number> {
+  const deadlineMs = flags.timeoutMs;
+  const { endpoints, ...how } = await connectionOf(flags, terminal);
   const reports = await Promise.all(
     endpoints.map((endpoint) =>
       ask(endpoint, new EtcdClient({ ...how, endpoints: [endpoint], deadlineMs }))
@@ -42,7 +45,7 @@ async function runStatus(invocation: Invocation, terminal: Terminal): Promise<nu
   const plain = reports.map((report) =>
     report.error === undefined ? report : { ...report, error: report.error.message }
   );
-  terminal.out(invocation.has("json") ? JSON.stringify(plain) + "\n" : table(rows(reports)));
+  terminal.out(flags.json ? JSON.stringify(plain) + "\n" : table(rows(reports)));
   const failures = reports.flatMap(({ error }) => error ?? []);
   for (const { message } of failures) terminal.error(`${message}\n`);
   if (failures.length === 0) return EXIT_CODE.ok;

@@ -6,7 +6,6 @@
 
 import { Buffer } from "node:buffer";
 import { type DumpRecord, dumpStorage, type VerifyOptions } from "../storage/sqlite/mod.ts";
-import type { Invocation } from "./command.ts";
 import { EXIT_CODE } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -22,12 +21,10 @@ const SHOWN_BYTES = 48;
  */
 export function runDump(
   data: VerifyOptions,
-  invocation: Invocation,
+  flags: { json?: boolean; region?: number; from?: number; to?: number; limit?: number },
   terminal: Terminal,
 ): number {
-  const integer = (name: string, min: number): number | undefined =>
-    invocation.has(name) ? invocation.integer(name, 0, min, Number.MAX_SAFE_INTEGER) : undefined;
-  const write = invocation.has("json") ? jsonLine : textLine;
+  const write = flags.json ? jsonLine : textLine;
   let chunk = "";
   let sound = true;
   const flush = (): void => {
@@ -36,10 +33,10 @@ export function runDump(
   };
   const options = {
     ...data,
-    regionId: integer("region", 1),
-    from: integer("from", 0),
-    to: integer("to", 0),
-    limit: integer("limit", 0),
+    regionId: flags.region,
+    from: flags.from,
+    to: flags.to,
+    limit: flags.limit,
   };
   try {
     dumpStorage(options, (record) => {

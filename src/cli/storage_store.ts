@@ -11,15 +11,14 @@ import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
 import { checkStoredSnapshot, INITIAL_INDEX } from "../node/mod.ts";
 import { StorageError } from "../storage/mod.ts";
 import { checkWal, type VerifyOptions, whileUntouched } from "../storage/sqlite/mod.ts";
-import type { Invocation } from "./command.ts";
 import { CommandFailedError, messageOf } from "./errors.ts";
 
 /** The region that the key-value store belongs to. */
 export const STORE_REGION = 1;
 
 /** The folder of `--data`, for a node that begins anew. @throws CommandFailedError when it holds data already */
-export function newDataFolder(invocation: Invocation): string {
-  const folder = resolve(invocation.requiredText("data"));
+export function newDataFolder(path: string): string {
+  const folder = resolve(path);
   if (["raft.db", "kv.db"].some((name) => existsSync(join(folder, name)))) {
     throw new CommandFailedError(`${folder} holds data already: name another folder`);
   }

@@ -8,7 +8,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KV_FILE } from "../kv/mod.ts";
 import { type RegionReport, type StorageReport, verifyStorage } from "../storage/sqlite/mod.ts";
-import type { Invocation } from "./command.ts";
 import { EXIT_CODE } from "./errors.ts";
 import { byteSize, table } from "./format.ts";
 import type { FoundStore, NodeData } from "./storage_store.ts";
@@ -23,10 +22,14 @@ export function verifyNode(data: NodeData): NodeReport {
 }
 
 /** Verifies and writes the report; the exit code says whether the data is sound. */
-export function runVerify(data: NodeData, invocation: Invocation, terminal: Terminal): number {
+export function runVerify(
+  data: NodeData,
+  flags: { json?: boolean; logOnly?: boolean },
+  terminal: Terminal,
+): number {
   const report = verifyNode(data);
-  const text = (): string => describe(report, invocation.has("log-only"));
-  terminal.out(invocation.has("json") ? JSON.stringify(report) + "\n" : text());
+  const text = (): string => describe(report, flags.logOnly ?? false);
+  terminal.out(flags.json ? JSON.stringify(report) + "\n" : text());
   return report.sound ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 

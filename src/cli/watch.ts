@@ -1,57 +1,56 @@
 /**
- * `flaredb watch`: shows changes as they happen.
+ * `flaredb watch`: streams key changes.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
+import type { Command } from "@commander-js/extra-typings";
 import type { WatchEvent } from "../etcd/clients.ts";
-import type { CommandBody, Invocation } from "./command.ts";
-import { CALL_OPTIONS, withClient } from "./endpoints.ts";
-import { EXIT_CODE, UsageError } from "./errors.ts";
+import { jsonOption } from "./actions.ts";
+import { examples, integer } from "./command.ts";
+import { addCallOptions, withClient } from "./endpoints.ts";
+import { UsageError } from "./errors.ts";
 import { jsonPair } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The `watch` command. */
-export const watchCommand: CommandBody = {
-  positionals: "[KEY] [RANGE-END]",
-  description:
-    "Writes PUT or DELETE, the key and its value on a line each, for every change from now on, until " +
-    "Ctrl-C. RANGE-END makes it all keys from KEY up to there. When the member that is asked stops, " +
-    "another one goes on, and no change is left out or shown twice.",
-  options: {
-    prefix: { help: "all keys that begin with KEY; without a KEY, all keys" },
-    rev: {
-      value: "N",
-      help: "from revision N on, which must not be compacted; default: from now on",
-    },
-    "prev-kv": { help: "also show the key and value as they were before" },
-    ...CALL_OPTIONS,
-    json: { help: "write a line of JSON for each change" },
-  },
-  examples: ["flaredb watch greeting", "flaredb watch user/ --prefix --rev 1200"],
-  run: runWatch,
-};
-
-async function runWatch(invocation: Invocation, terminal: Terminal): Promise<number> {
-  const prefix = invocation.has("prefix");
-  const [key = "", rangeEnd] = invocation.positionals;
-  if (key === "" && !prefix) throw new UsageError("a KEY is missing; --prefix watches all keys");
-  if (prefix && rangeEnd !== undefined) {
-    throw new UsageError("--prefix and RANGE-END exclude each other");
-  }
-  const options = {
-    prefix,
-    ...(rangeEnd !== undefined && { rangeEnd }),
-    startRevision: invocation.integer("rev", 0, 1, Number.MAX_SAFE_INTEGER),
-    prevKv: invocation.has("prev-kv"),
-    signal: terminal.signal,
-  };
-  const show = invocation.has("json") ? asJson : asText;
-  await withClient(invocation, terminal, async (client) => {
-    for await (const event of client.watch(key, options)) terminal.outBytes(show(event));
-  });
-  return EXIT_CODE.ok;
+/** Defines `flaredb watch`. */
+export function defineWatch(command: Command, terminal: Terminal): void {
+  addCallOptions(command)
+    .description(
+      "Print the event type, key and value of each change until interrupted. If a member " +
+        "fails, the watch resumes on another endpoint without missing or repeating events.",
+    )
+    .argument("[key]", "key to watch, or start of the range")
+    .argument("[range-end]", "end of the range (exclusive)")
+    .option("--prefix", "watch all keys with the prefix [key], or all keys if it is omitted")
+    .option("--rev <revision>", "revision to start from (default: the next revision)", integer(1))
+    .option("--prev-kv", "also print the previous key-value pair")
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples("flaredb watch greeting", "flaredb watch user/ --prefix --rev 1200"),
+    )
+    .action(async (key = "", rangeEnd, flags) => {
+      const { prefix } = flags;
+      if (key === "" && !prefix) {
+        throw new UsageError("missing key; use --prefix to watch all keys");
+      }
+      if (prefix && rangeEnd !== undefined) {
+        throw new UsageError("--prefix and [range-end] are mutually exclusive");
+      }
+      const options = {
+        prefix,
+        ...(rangeEnd !== undefined && { rangeEnd }),
+        startRevision: flags.rev ?? 0,
+        prevKv: flags.prevKv,
+        signal: terminal.signal,
+      };
+      const show = flags.json ? asJson : asText;
+      await withClient(flags, terminal, async (client) => {
+        for await (const event of client.watch(key, options)) terminal.outBytes(show(event));
+      });
+    });
 }
 
 const NEWLINE = Uint8Array.of(0x0a);

@@ -67,7 +67,7 @@ test("an address where a node only listens is no member's, and the refusal names
   for (const host of ["0.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]"]) {
     const text = (option: string): RegExp =>
       new RegExp(
-        `is where a node listens, not where others reach it: give --${option} .*:5 to the`,
+        `cannot advertise wildcard address .* start the node with --${option} .*:5`,
       );
     assert.throws(() => parseMembers(`1=a:1,2=${host}:5`), text("peer-listen"));
     assert.throws(() => parseMembers(`1=a:1/${host}:5`), text("client-listen"));

@@ -48,8 +48,8 @@ test("users and roles are looked after as with etcdctl, and commands log in", ()
       await run(`auth status ${root}`),
       "Authentication Status: true\nAuthRevision: 9\n",
     );
-    assert.match(await run(`user list ann ${root}`), /list takes no arguments: found ann/);
-    assert.match(await run(`user list --detail ${root}`), /--detail is for get only/);
+    assert.match(await run(`user list ann ${root}`), /too many arguments for 'list'/);
+    assert.match(await run(`user list --detail ${root}`), /unknown option '--detail'/);
     assert.equal(await run(`auth disable ${root}`), "Authentication Disabled\n");
   }));
 

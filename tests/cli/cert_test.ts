@@ -97,14 +97,14 @@ test("cert says what is missing or wrong", () =>
     };
     await fails(1, /cannot read the authority: .*`flaredb cert ca` makes one/, "client", ...CLIENT);
     await cert(folder, "ca");
-    await fails(2, /must be ca, node, client: it is "server"/, "server");
-    await fails(2, /--id is required/, "node", "--cluster-id", "shop");
-    await fails(2, /--cluster-id is required/, "node", "--id", "1");
-    await fails(2, /--hosts is for node only/, "client", "--hosts", "a");
-    await fails(2, /--days must be an integer from 1 to 36500/, "client", "--days", "0");
+    await fails(2, /unknown command 'server'/, "server");
+    await fails(2, /required option '--id/, "node", "--cluster-id", "shop");
+    await fails(2, /required option '--cluster-id/, "node", "--id", "1");
+    await fails(2, /unknown option '--hosts'/, "client", ...CLIENT, "--hosts", "a");
+    await fails(2, /--days .* an integer from 1 to 36500/, "client", "--days", "0");
     await fails(1, /A client's name must be/, "client", ...CLIENT, "--name", "../x");
-    await fails(2, /not be ca/, "client", ...CLIENT, "--name", "ca");
-    await fails(2, /--cluster-id is required/, "client");
+    await fails(2, /"ca" is reserved/, "client", ...CLIENT, "--name", "ca");
+    await fails(2, /required option '--cluster-id/, "client");
     await fails(1, /must be lower-case/, "node", "--id", "1", "--cluster-id", "Shop");
     await fails(
       1,

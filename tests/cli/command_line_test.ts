@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
-import { COMMANDS, EXIT_CODE, findCommand, runCommandLine, VERSION } from "../../src/cli/mod.ts";
+import { COMMANDS } from "../../src/cli/command_line.ts";
+import { EXIT_CODE, runCommandLine, VERSION } from "../../src/cli/mod.ts";
 import { runtimeTooOld, runtimeWarning } from "../../src/cli/runtime.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
+import { helpOf, subcommandsIn } from "./help.ts";
 
 async function run(args: string[], input = ""): Promise<FakeTerminal & { code: number }> {
   const terminal = new FakeTerminal(input);
@@ -21,75 +23,114 @@ test("the version is that of the package", async () => {
   assert.match(output, new RegExp(`^flaredb ${VERSION.replaceAll(".", "\\.")} \\(\\w+ [\\d.]+`));
 });
 
-test("the help names every command, and each command has a help that names its options", async () => {
-  const { code, output } = await run(["--help"]);
-  assert.equal(code, EXIT_CODE.ok);
-  for (const { name } of COMMANDS) {
-    const command = (await findCommand(name))!;
-    assert.match(output, new RegExp(`^  ${command.name} `, "m"));
-    for (const args of [[command.name, "--help"], ["help", command.name]]) {
-      const help = await run(args);
-      assert.equal(help.code, EXIT_CODE.ok);
-      assert.match(help.output, new RegExp(`^Usage: flaredb ${command.name}`, "m"));
-      for (const option of Object.keys(command.options)) {
-        assert.match(help.output, new RegExp(`^  --${option}( [A-Z:]+)?  `, "m"));
-      }
-    }
+test("every command has help that fits in 100 columns, except for examples", async () => {
+  assert.deepEqual(subcommandsIn(await helpOf()), [...Object.keys(COMMANDS), "version"]);
+  const paths: string[][] = [[]];
+  for (const path of paths) {
+    const help = await helpOf(...path);
+    const { code, output } = await run(["help", ...path]);
+    assert.deepEqual([code, output], [EXIT_CODE.ok, help]);
+    assert.deepEqual(
+      help.split("Examples:")[0].split("\n").filter((line) => line.length > 100),
+      [],
+    );
+    paths.push(...subcommandsIn(help).map((name) => [...path, name]));
+  }
+  assert.ok(paths.some((path) => path.join(" ") === "member add"));
+});
+
+test("the help of a subcommand lists its own options and those of its group", async () => {
+  const help = await helpOf("member", "add");
+  assert.match(help, /^ {2}--learner [^]*^ {2}--endpoints /m);
+  assert.doesNotMatch(help, /--serializable|--version/);
+});
+
+test("group options may precede the subcommand, and values may start with a dash", async () => {
+  const [port] = await reservePorts(1);
+  for (
+    const line of [
+      "member list",
+      "put -- --help --version",
+      "role grant-permission r read --prefix -- -k",
+      "user add u --no-password --user root --password=--secret",
+    ]
+  ) {
+    const [name, ...rest] = line.split(" ");
+    const { code, errors } = await run([
+      name,
+      "--endpoints",
+      `127.0.0.1:${port}`,
+      "--timeout-ms",
+      "200",
+      ...rest,
+    ]);
+    assert.equal(code, EXIT_CODE.unavailable, errors);
+    assert.ok(errors.includes(`127.0.0.1:${port}`), errors);
   }
 });
 
-test("no line of the help is wider than 100 columns, but for examples", async () => {
-  for (const args of [["--help"], ...COMMANDS.map(({ name }) => [name, "--help"])]) {
-    const { output } = await run(args);
-    const wide = output.split("Examples:")[0].split("\n").filter((line) => line.length > 100);
-    assert.deepEqual(wide, []);
-  }
+test("load --format overrides the detected format", async () => {
+  const { code, errors } = await run(["load", "-", "--format", "jsonl"], "a\t1\n");
+  assert.equal(code, EXIT_CODE.failed);
+  assert.match(errors, /line 1 .*JSON/);
 });
 
 test("a wrong command line ends with exit code 2, says what is wrong and writes no output", async () => {
   const members = ["--members", "1=127.0.0.1:1,2=127.0.0.1:2"];
-  const data = ["--data", "/nonexistent/data"];
+  const data = ["--data", "/nonexistent/data", "--cluster-id", "c"];
   const cases: [string[], RegExp][] = [
-    [[], /^A replicated/],
-    [["fly"], /no such command: "fly"/],
-    [["put"], /arguments are missing: expected KEY \[VALUE\]/],
+    [[], /^Usage: flaredb/],
+    [["fly"], /unknown command 'fly'/],
+    [["put"], /missing required argument 'key'/],
     [["put", "a", "b", "c"], /too many arguments/],
-    [["put", "", "b"], /KEY must not be empty/],
-    [["dev", "now"], /dev takes no arguments: found "now"/],
-    [["get"], /a KEY is missing/],
+    [["put", "", "b"], /'key'.*non-empty/],
+    [["dev", "now"], /too many arguments for 'dev'/],
+    [["get"], /missing key/],
     [["get", "a", "--limit", "-1"], /limit/],
-    [["get", "a", "--limit", "many"], /--limit must be an integer from 0 to \d+: it is "many"/],
-    [["get", "a", "--rev", "9007199254740993"], /--rev must be an integer/],
+    [
+      ["get", "a", "--limit", "many"],
+      /--limit .*'many' is invalid\. Expected an integer from 0 to \d+/,
+    ],
+    [["get", "a", "--rev", "9007199254740993"], /--rev .* an integer/],
     [
       ["get", "a", "--keys-only", "--print-value-only"],
-      /--keys-only and --print-value-only exclude/,
+      /--keys-only' cannot be used with option '--print-value-only/,
     ],
-    [["get", "a", "--colour"], /Unknown option '--colour'/],
+    [["get", "a", "--colour"], /unknown option '--colour'/],
     [["get", "a", "--endpoints"], /--endpoints/],
-    [["get", "a", "--endpoints", "--json"], /'--endpoints' argument is ambiguous\. `flaredb get/],
+    [
+      ["get", "a", "--endpoints", "--json"],
+      /'--endpoints <list>' argument missing.*\nRun 'flaredb get --help'/,
+    ],
     [["get", "a", "--endpoints", "nowhere"], /--endpoints must be HOST:PORT.*"nowhere"/],
-    [["get", "a", "--limit", "1", "--limit", "2"], /--limit is given twice/],
-    [["load", "a", "--format", "csv"], /--format must be tsv or jsonl/],
-    [["load", "a", "--in-flight", "0"], /--in-flight must be an integer from 1/],
-    [["dev", "--log-level", "loud"], /--log-level must be one of debug, info, warn, error/],
-    [["start", "--id", "1"], /--data is required/],
-    [["start", "--id", "1", ...data], /--members is required at the first start/],
-    [["start", "--id", "1", "--join", ...data], /--members is required: it says where the others/],
-    [["start", "--id", "one", ...members], /--id must be an integer from 1/],
-    [["start", "--id", "3", ...members, ...data], /--id 3 is none of the ids .* \(1, 2\).*--join/],
+    [["get", "a", "--limit", "1", "--limit", "2"], /--limit <n>' cannot be repeated/],
+    [["load", "a", "--format", "csv"], /--format .* tsv, jsonl/],
+    [["load", "a", "--in-flight", "0"], /--in-flight .* an integer from 1/],
+    [["dev", "--log-level", "loud"], /--log-level .* debug, info, warn, error/],
+    [["start", "--id", "1"], /required option '--data/],
+    [["start", "--id", "1", ...data], /--members is required on first start/],
+    [["start", "--id", "1", "--join", ...data], /--members is required with --join/],
+    [["start", "--id", "one", ...members], /--id .* an integer from 1/],
+    [["start", "--id", "3", ...members, ...data], /--id 3 is not listed in .* \(1, 2\).*--join/],
     [["start", "--id", "3", "--join", ...members, ...data], /--peer-listen is required/],
-    [["start", "--id", "1", ...members, ...data], /--cluster-id is required/],
+    [["start", "--id", "1", ...members, "--data", "d"], /required option '--cluster-id/],
+    [["start", "--data", ""], /--data .* non-empty/],
+    [["start", "--data", "--join"], /'--data <dir>' argument missing/],
+    [["start", "--log-format", "xml"], /--log-format .* text, json/],
+    [["put", "a", "--version"], /unknown option '--version'/],
+    [["snapshot", "restore", "f", "--id", "1", "--id", "2"], /cannot be repeated/],
+    [["member", "--json", "list", "--json"], /cannot be repeated/],
     [
       ["start", "--id", "1", ...members, ...data, "--client-listen", "0.0.0.0:3"],
-      /--client-listen 0\.0\.0\.0:3 is where .* --members must say that, as 1=HOST:PORT\/CLIENT/,
+      /--client-listen 0\.0\.0\.0:3: add a client address to --members as 1=HOST:PORT\/CLIENT/,
     ],
     [
       ["start", "--id", "4", "--join", ...members, ...data, "--peer-listen", "[::]:4"].concat(
         ["--client-listen", "[::]:3"],
       ),
-      /--members must say that, as 4=HOST:PORT\/CLIENT/,
+      /--members as 4=HOST:PORT\/CLIENT/,
     ],
-    [["start", "--id", "1", ...members, "--cluster-id", "c"], /--data is required/],
+    [["start", "--id", "1", ...members, "--cluster-id", "c"], /required option '--data/],
   ];
   for (const [args, message] of cases) {
     const { code, output, errors } = await run(args);

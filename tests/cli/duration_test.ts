@@ -13,6 +13,6 @@ test("times are read as etcd's options have them", () => {
     250,
   ]);
   for (const text of ["", "5", "m", "10m x", "-1s", "1d", "9e9h"]) {
-    assert.throws(() => read(text), /--for must be a time such as 30s/, text);
+    assert.throws(() => read(text), /--for must be a duration such as 30s/, text);
   }
 });

@@ -1,9 +1,8 @@
 /** How keys, values, tables and log lines are written. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UsageError } from "../../src/cli/errors.ts";
 import { byteSize, jsonBytes, table } from "../../src/cli/format.ts";
-import { lineLogger, parseLogFormat, parseLogLevel, textFormat } from "../../src/cli/log.ts";
+import { jsonFormat, lineLogger, textFormat } from "../../src/cli/log.ts";
 
 test("bytes are text in JSON when they are UTF-8, and base64 otherwise", () => {
   assert.deepEqual(jsonBytes("key", new TextEncoder().encode("äé\n")), { key: "äé\n" });
@@ -35,16 +34,14 @@ test("a log line has the time, the level and one line of text, from the chosen l
     "03:04:05.678 info  first second\n",
     "03:04:05.678 error bad [2J    end\n",
   ]);
-  assert.throws(() => parseLogLevel("loud"), UsageError);
 });
 
 test("a log as JSON has the same fields on every line", () => {
   const lines: string[] = [];
   const at = new Date("2026-01-02T03:04:05.678Z");
-  const format = parseLogFormat("json", 3);
+  const format = jsonFormat(3);
   lineLogger("info", (line) => lines.push(line), format, () => at).warn('a "disk"\nis slow');
   assert.deepEqual(lines, [
     '{"time":"2026-01-02T03:04:05.678Z","level":"warn","node":3,"message":"a \\"disk\\" is slow"}\n',
   ]);
-  assert.throws(() => parseLogFormat("xml", 3), UsageError);
 });

@@ -15,7 +15,7 @@ test("a cluster may have 31 members, and no more", () => {
     Array.from({ length: count }, (_, index) => `${index + 1}=a:${index + 1}`).join(",");
   assert.equal(MEMBERS_MAX, 31);
   assert.equal(parseMembers(members(31)).length, 31);
-  assert.throws(() => parseMembers(members(32)), { code: "USAGE", message: /it names 32/ });
+  assert.throws(() => parseMembers(members(32)), { code: "USAGE", message: /got 32/ });
 });
 
 test("a load has up to 4,096 writes under way", async () => {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { CommandFailedError, UsageError } from "../../src/cli/errors.ts";
-import { type LoadFormat, parseFormat, readRecords } from "../../src/cli/load_records.ts";
+import { CommandFailedError } from "../../src/cli/errors.ts";
+import { detectFormat, type LoadFormat, readRecords } from "../../src/cli/load_records.ts";
 
 async function read(chunks: Uint8Array[], format: LoadFormat): Promise<[string, string][]> {
   const found: [string, string][] = [];
@@ -92,9 +92,7 @@ test("the bytes of the input are counted up to each record", async () => {
   assert.deepEqual(seen, [4, 10]);
 });
 
-test("the format follows the file's name unless it is given", () => {
-  assert.equal(parseFormat(undefined, "a.jsonl"), "jsonl");
-  assert.equal(parseFormat(undefined, "words"), "tsv");
-  assert.equal(parseFormat("tsv", "a.jsonl"), "tsv");
-  assert.throws(() => parseFormat("csv", "a"), UsageError);
+test("detectFormat() uses the file extension", () => {
+  assert.equal(detectFormat("a.jsonl"), "jsonl");
+  assert.equal(detectFormat("words"), "tsv");
 });

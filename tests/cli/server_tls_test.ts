@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { startCommand } from "../../src/cli/start.ts";
 import { withFolder } from "../tls/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
+import { helpOf } from "./help.ts";
 
 /** Runs `flaredb start`, which must refuse the command line before anything else happens. */
 async function refused(pattern: RegExp, ...args: string[]): Promise<void> {
@@ -20,15 +20,15 @@ const REMOTE = "1=127.0.0.1:1/127.0.0.1:2,2=10.0.0.2:1";
 const PEER_TLS = ["--peer-cert-file", "c", "--peer-key-file", "k", "--peer-trusted-ca-file", "a"];
 
 test("plaintext with peers beyond loopback is refused unless it is asked for by name", async () => {
-  const peers = /plaintext with peers beyond this machine must be asked for/;
+  const peers = /peer traffic on a non-loopback address requires TLS/;
   await refused(peers, "--members", REMOTE);
   await refused(/--peer-listen is 0\.0\.0\.0:1/, "--members", LOCAL, "--peer-listen", "0.0.0.0:1");
   await refused(/--peer-listen is \[::\]:1/, "--members", LOCAL, "--peer-listen", "[::]:1");
-  await refused(/--insecure-peer on a network/, "--members", REMOTE, "--insecure-client");
+  await refused(/--insecure-peer on a trusted network/, "--members", REMOTE, "--insecure-client");
 });
 
 test("plaintext with clients beyond loopback is refused unless it is asked for by name", async () => {
-  const clients = /plaintext with clients beyond this machine must be asked for/;
+  const clients = /client traffic on a non-loopback address requires TLS/;
   const listen = ["--client-listen", "10.0.0.1:2"];
   await refused(clients, "--members", LOCAL, ...listen);
   await refused(clients, "--members", LOCAL, ...listen, "--insecure-peer");
@@ -37,11 +37,11 @@ test("plaintext with clients beyond loopback is refused unless it is asked for b
 
 test("TLS without client certificates beyond loopback is refused unless it is asked for by name", async () => {
   const tls = ["--cert-file", "c", "--key-file", "k"];
-  const open = /clients without certificates beyond this machine must be asked for/;
+  const open = /non-loopback address requires client certificates/;
   await refused(open, "--members", LOCAL, "--client-listen", "10.0.0.1:2", ...tls);
-  await refused(/--open-client needs --cert-file/, "--members", LOCAL, "--open-client");
+  await refused(/--open-client requires --cert-file/, "--members", LOCAL, "--open-client");
   const closed = [...tls, "--trusted-ca-file", "a", "--client-cert-auth"];
-  const both = /--open-client and --client-cert-auth exclude each other/;
+  const both = /--open-client' cannot be used with option '--client-cert-auth/;
   await refused(both, "--members", LOCAL, ...closed, "--open-client");
 });
 
@@ -51,7 +51,7 @@ test("every command line that is recommended serves known clients only", () =>
       ...["docs/running.md", "docs/security.md", "docs/operations.md"].map((path) =>
         readFileSync(new URL(`../../${path}`, import.meta.url), "utf8")
       ),
-      startCommand.examples.join("\n"),
+      (await helpOf("start")).replace(/^ +/gm, ""),
     ];
     const lines = texts.flatMap((text) =>
       text.replace(/\\\n\s*/g, "").match(/^flaredb start .*/gm) ?? []
@@ -70,10 +70,10 @@ test("every command line that is recommended serves known clients only", () =>
   }));
 
 test("TLS and plaintext exclude each other", async () => {
-  const peers = /--insecure-peer and --peer-cert-file exclude each other/;
+  const peers = /--insecure-peer' cannot be used with option '--peer-cert-file/;
   await refused(peers, "--members", REMOTE, ...PEER_TLS, "--insecure-peer");
   const clientTls = ["--cert-file", "c", "--key-file", "k"];
-  const clients = /--insecure-client and --cert-file exclude each other/;
+  const clients = /--insecure-client' cannot be used with option '--cert-file/;
   await refused(clients, "--members", LOCAL, ...clientTls, "--insecure-client");
 });
 

@@ -93,24 +93,24 @@ test("revisions are compacted, space is given back, and alarms are cleared", () 
 
 test("a wrong command line ends with exit code 2 and says what is wrong", async () => {
   const cases: [string, RegExp][] = [
-    ["watch", /a KEY is missing; --prefix watches all keys/],
-    ["watch a b --prefix", /exclude each other/],
-    ["watch a --rev 0", /--rev must be an integer from 1/],
-    ["lease", /arguments are missing/],
+    ["watch", /missing key; use --prefix to watch all keys/],
+    ["watch a b --prefix", /mutually exclusive/],
+    ["watch a --rev 0", /--rev .* an integer from 1/],
+    ["lease", /^Usage: flaredb lease/],
     [
       "lease make 5",
-      /the action must be grant, revoke, timetolive, list, keep-alive: it is "make"/,
+      /unknown command 'make'/,
     ],
-    ["lease grant", /grant takes TTL: found nothing/],
-    ["lease grant 0", /TTL must be an integer from 1/],
-    ["lease list 5", /list takes no arguments: found 5/],
-    ["lease revoke xyz", /ID must be the id of a lease, in hexadecimal: it is "xyz"/],
-    ["lease revoke 0", /ID must be the id of a lease/],
-    ["lease list --once", /--once is for keep-alive only/],
-    ["put a b --lease nine", /--lease must be the id of a lease/],
-    ["compact", /arguments are missing/],
-    ["compact now", /REVISION must be an integer/],
-    ["alarm ring", /must be list or disarm: it is "ring"/],
+    ["lease grant", /missing required argument 'ttl'/],
+    ["lease grant 0", /'ttl'.* an integer from 1/],
+    ["lease list 5", /too many arguments for 'list'/],
+    ["lease revoke xyz", /'xyz' is invalid.*hexadecimal lease ID/],
+    ["lease revoke 0", /non-zero hexadecimal lease ID/],
+    ["lease list --once", /unknown option '--once'/],
+    ["put a b --lease nine", /--lease .* lease ID/],
+    ["compact", /missing required argument 'revision'/],
+    ["compact now", /'revision'.* an integer/],
+    ["alarm ring", /unknown command 'ring'/],
   ];
   for (const [line, expected] of cases) {
     const terminal = new FakeTerminal();

@@ -65,7 +65,9 @@ test("a command that only asks a cluster loads nothing of a node, and nothing of
   for (const command of ["get", "put", "del", "status", "member", "load"]) {
     const file = files.find((path) => path.startsWith(`src/cli/${command}-`));
     const graph = moduleGraph(folder, file!);
-    assert.deepEqual(graph.external.filter((one) => !one.startsWith("node:")), [], command);
+    assert.deepEqual(graph.external.filter((one) => !one.startsWith("node:")), [
+      "@commander-js/extra-typings",
+    ], command);
     assert.ok(!graph.external.includes("node:sqlite"), command);
     const bytes = graph.files.reduce((sum, path) => sum + read(path).length, 0);
     assert.ok(bytes < 150_000, `${command} loads ${bytes} bytes`);

@@ -157,7 +157,7 @@ test("a node compacts its log as its options say, and refuses those that do not 
     const node = await oneNode(sandbox);
     const refused = await sandbox.run(node.arguments({ "compact-entries": "0" }));
     assert.equal(refused.code, 2, refused.stderr);
-    assert.match(refused.stderr, /--compact-entries must be an integer from 1/);
+    assert.match(refused.stderr, /--compact-entries .* an integer from 1/);
 
     const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
     const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));

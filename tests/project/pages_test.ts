@@ -7,7 +7,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
-import { findCommand } from "../../src/cli/mod.ts";
+import { helpOf, subcommandsIn } from "../cli/help.ts";
 
 const PAGES = new Map(
   [
@@ -44,10 +44,14 @@ test("every flaredb command line names a command and options that exist", async 
     // In code only, and not the first line that `flaredb dev` prints: "flaredb on Deno …".
     const lines = text.matchAll(/(?:task |`|^ *)flaredb (?!on )([a-z]+)((?:\\\n|[^`\n|])*)/gm);
     for (const [line, name, rest] of lines) {
-      const command = await findCommand(name);
-      assert.ok(command !== undefined, `${path}: ${line}`);
+      let help = await helpOf(name);
+      const [, subcommand] = rest.split(" ");
+      if (subcommandsIn(help).includes(subcommand)) help = await helpOf(name, subcommand);
       for (const [, option] of rest.matchAll(/ --([a-z-]+)/g)) {
-        assert.ok(option === "help" || option in command.options, `${path}: ${line}: --${option}`);
+        assert.ok(
+          new RegExp(`^  (-h, )?--${option} `, "m").test(help),
+          `${path}: ${line}: --${option}`,
+        );
       }
     }
   }
