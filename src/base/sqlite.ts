@@ -59,7 +59,9 @@ export interface ConnectionOptions {
 export function connect(path: string | URL, options: ConnectionOptions = {}): Connection {
   const { readOnly = false, busyTimeoutMs: timeout = 0 } = options;
   if (!readOnly) createPrivateDatabase(path);
-  const connection = new DatabaseSync(path, { readOnly, timeout });
+  const connection = new DatabaseSync(path, { readOnly });
+  // Deno 2.9.3 ignores the `timeout` option and always waits 5 seconds.
+  connection.exec(`PRAGMA busy_timeout = ${timeout}`);
   let open = true;
   let keepsLog = false;
   return {

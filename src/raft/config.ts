@@ -39,7 +39,8 @@ export interface Config {
   readonly heartbeatTick?: number;
   /**
    * The last index the state machine has applied; committed entries are handed out after it. Below
-   * the snapshot in storage it counts as that. Default 0: hand out everything.
+   * the snapshot in storage it counts as that. It raises a lower commit index, and must not exceed
+   * the last log index. Default 0: hand out everything.
    */
   readonly applied?: number;
   /**

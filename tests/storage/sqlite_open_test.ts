@@ -16,7 +16,7 @@ import { test } from "node:test";
 import { createConfState, createEntry } from "../../src/raft/mod.ts";
 import { StorageError } from "../../src/storage/mod.ts";
 import type { RegionState } from "../../src/storage/region_state.ts";
-import type { SqlValue } from "../../src/base/sqlite.ts";
+import { type SqlValue, whileConnected } from "../../src/base/sqlite.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import {
   decodeRegion,
@@ -363,3 +363,11 @@ test("invalid options are refused before anything is created", () =>
     }
     assert.equal(existsSync(directory), false);
   }));
+
+test("a connection uses the configured busy timeout, and none by default", () => {
+  for (const busyTimeoutMs of [undefined, 7]) {
+    whileConnected(":memory:", { busyTimeoutMs }, (database) => {
+      assert.deepEqual(database.prepare("PRAGMA busy_timeout").all(), [[busyTimeoutMs ?? 0]]);
+    });
+  }
+});

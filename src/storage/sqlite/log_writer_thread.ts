@@ -131,7 +131,9 @@ class StatementRunner {
   readonly #statements: StatementSync[] = [];
 
   constructor({ path, busyTimeoutMs }: WorkerOptions) {
-    this.#connection = new DatabaseSync(path, { timeout: busyTimeoutMs });
+    this.#connection = new DatabaseSync(path);
+    // Deno 2.9.3 ignores the `timeout` option.
+    this.#connection.exec(`PRAGMA busy_timeout = ${busyTimeoutMs}`);
   }
 
   /** Runs a batch; after an error none of it has happened. */
