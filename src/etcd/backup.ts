@@ -20,7 +20,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { RaftError } from "../raft/mod.ts";
+import { RaftError } from "../raft/errors.ts";
 
 /** What a backup was taken of. */
 export interface BackupDescription {

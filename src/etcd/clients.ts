@@ -10,6 +10,7 @@ export * from "../grpc/status.ts";
 export { EtcdAuth } from "./auth_client.ts";
 export type { ApiMethod } from "./methods.ts";
 export { AUTH_STATUS } from "./auth_status.ts";
+export * from "./backup.ts";
 export * from "./client.ts";
 export * from "./client_options.ts";
 export * from "./errors.ts";

@@ -5,7 +5,6 @@
  */
 
 export type { AutoCompactionOptions } from "./server_options.ts";
-export * from "./backup.ts";
 export * from "./clients.ts";
 export { CallTimes } from "./call_times.ts";
 export type { Histogram } from "../base/histogram.ts";
