@@ -189,7 +189,8 @@ export class SessionTable {
     });
     this.#count(owner, 1);
     this.#touched.add(index);
-    if (!this.#wasUsed) this.#advance(0);
+    if (!this.#wasUsed) this.#clockChanged = true;
+    this.#wasUsed = true;
     this.#counters.sessionsOpened++;
     return { type: "opened", session: { index, nonce } };
   }
