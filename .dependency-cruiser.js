@@ -93,6 +93,7 @@ const ENTRY_POINTS = [
   "node/simulation.ts",
   "node/state_machine.ts",
   "kv/messages.ts",
+  "kv/request_codec.ts",
   "etcd/clients.ts",
   "cli/member_reports.ts",
 ];

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { decode } from "../../src/base/protobuf/mod.ts";
 import { METHODS } from "../../src/etcd/methods.ts";
 import { type Counters, EtcdClient } from "../../src/etcd/mod.ts";
 import { goProgram } from "../bench/go_program.ts";
@@ -242,7 +241,7 @@ class Run {
       this.#control.map((connection) => connection.ask(METHODS.counters.path, new Uint8Array())),
     );
     return sum(answers.map((answer) => {
-      const { counters } = decode(METHODS.counters.response, answer);
+      const { counters } = METHODS.counters.response.decode(answer);
       return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
     }));
   }

@@ -7,8 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { decode } from "../../src/base/protobuf/mod.ts";
-import { PUT_RESPONSE, RANGE_RESPONSE } from "../../src/etcd/codec.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
 
 /** Least bytes of a value: what names its key and write. */
 export const VALUE_BYTES_MIN = 16;
@@ -65,7 +64,7 @@ export class ClientWork {
 
   /** Takes the answer to the put of a key. @throws Error when it cannot be right. */
   acknowledge(key: number, response: Uint8Array): void {
-    const { revision } = decode(PUT_RESPONSE, response).header;
+    const { revision } = pb.PutResponse.decode(response).header;
     if (revision <= this.#revision) {
       throw new Error(`revision ${revision} was given after revision ${this.#revision}`);
     }
@@ -83,7 +82,7 @@ export class ClientWork {
 
   /** Checks what a linearizable read of a key returned. @throws Error when it is not the last write. */
   check(key: number, response: Uint8Array): void {
-    const { kvs } = decode(RANGE_RESPONSE, response);
+    const { kvs } = pb.RangeResponse.decode(response);
     if (kvs.length !== 1) {
       throw new Error(`${this.nameOf(key)}: expected 1 pair, found ${kvs.length}`);
     }

@@ -20,7 +20,44 @@ const FIELD_RULES: Readonly<
   "eraftpb.Message.msg_type": { name: "type" },
   "eraftpb.Message.priority": { overflow: "reject" },
   "flaredb.kv.SnapshotHeader.purged_links": { overflow: "reject" },
+  "authpb.Permission.permType": { name: "type" },
+  "etcdserverpb.AlarmMember.alarm": { name: "type" },
+  "etcdserverpb.AlarmRequest.alarm": { name: "type" },
+  "etcdserverpb.AuthRoleGetResponse.perm": { name: "permissions" },
+  "etcdserverpb.AuthRoleGrantPermissionRequest.perm": { name: "permission" },
+  "etcdserverpb.DefragmentResponse.header": { always: false },
+  "etcdserverpb.MemberAddResponse.member": { always: true },
+  "etcdserverpb.MoveLeaderRequest.targetID": { name: "id" },
+  "etcdserverpb.MoveLeaderResponse.header": { always: false },
+  "etcdserverpb.SnapshotResponse.header": { always: false },
+  "etcdserverpb.StatusResponse.dbSize": { name: "dbSizeBytes" },
+  "etcdserverpb.StatusResponse.dbSizeInUse": { name: "dbSizeInUseBytes" },
+  "etcdserverpb.StatusResponse.dbSizeQuota": { name: "dbSizeQuotaBytes" },
+  "flaredb.kv.RangeOutcome.request": { always: true },
+  "flaredb.v1.SessionCloseRequest.session": { name: "id" },
+  "flaredb.v1.SessionDeleteRangeRequest.position": { always: true },
+  "flaredb.v1.SessionDeleteRangeRequest.request": { always: true },
+  "flaredb.v1.SessionOpenRequest.timeout_ms": { overflow: "clamp" },
+  "flaredb.v1.SessionOpenResponse.session": { name: "id" },
+  "flaredb.v1.SessionPosition.acknowledged": { overflow: "clamp" },
+  "flaredb.v1.SessionPosition.sequence": { overflow: "clamp" },
+  "flaredb.v1.SessionPosition.session": { name: "id" },
+  "flaredb.v1.SessionPutRequest.position": { always: true },
+  "flaredb.v1.SessionPutRequest.request": { always: true },
+  "flaredb.v1.SessionTxnRequest.position": { always: true },
+  "flaredb.v1.SessionTxnRequest.request": { always: true },
+  "mvccpb.Event.kv": { always: true },
+  "mvccpb.KeyValue.create_revision": { overflow: "reject" },
+  "mvccpb.KeyValue.mod_revision": { overflow: "reject" },
+  "mvccpb.KeyValue.version": { overflow: "reject" },
+  "v3electionpb.LeaderKey.rev": { name: "revision" },
 };
+
+/** Returns the rule of a field. Response headers are always present unless listed above. */
+function ruleOf(field: protobuf.Field): (typeof FIELD_RULES)[string] {
+  const isHeader = field.resolvedType?.name === "ResponseHeader";
+  return FIELD_RULES[fullName(field)] ?? (isHeader ? { always: true } : {});
+}
 
 /** Type names that would otherwise collide within a bundle. */
 const TYPE_NAMES: Readonly<Record<string, string>> = {
@@ -101,7 +138,7 @@ function bundleSource(all: Definition[]): string {
 
 function descriptor(type: protobuf.Type): object {
   const fields = type.fieldsArray.map((field) => {
-    const { name: _, ...rule } = FIELD_RULES[fullName(field)] ?? {};
+    const { name: _, ...rule } = ruleOf(field);
     const name = propertyName(field);
     const options = {
       ...(name !== field.name && { protoName: field.name }),
@@ -153,7 +190,7 @@ function propertySource(field: protobuf.Field): string {
     throw new Error(`Unsupported type of ${fullName(field)}: add it to src/proto/writer.ts first`);
   }
   if (field.repeated) return `  readonly ${propertyName(field)}: readonly ${type}[];`;
-  const optional = field.partOf !== null || (isMessage && !FIELD_RULES[fullName(field)]?.always);
+  const optional = field.partOf !== null || (isMessage && !ruleOf(field).always);
   return `  readonly ${propertyName(field)}${optional ? "?" : ""}: ${type};`;
 }
 

@@ -13,12 +13,11 @@ import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { ProtoWriter } from "../../src/base/protobuf/mod.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
 import {
   CompareResult,
   CompareTarget,
   putRequest,
-  RANGE_REQUEST,
   rangeRequest,
   SortOrder,
   SortTarget,
@@ -72,9 +71,7 @@ export const NOISES: Readonly<Record<string, Noise>> = {
 async function abandon(endpoint: string): Promise<void> {
   const session = connect(`http://${endpoint}`);
   session.on("error", () => {});
-  const writer = new ProtoWriter();
-  RANGE_REQUEST.write(writer, rangeRequest(everything));
-  const message = writer.finish();
+  const message = pb.RangeRequest.encode(rangeRequest(everything));
   const frame = Buffer.alloc(5 + message.length);
   frame.writeUInt32BE(message.length, 1);
   frame.set(message, 5);

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { decode, NO_BYTES } from "../base/protobuf/mod.ts";
+import { NO_BYTES } from "../proto/mod.ts";
 import {
   type Alarm,
   AlarmAction,
@@ -347,7 +347,7 @@ export class EtcdClient {
     const failure = yield* endpoint.channel.stream(
       METHODS.snapshot.path,
       NO_BYTES,
-      (bytes) => decode(METHODS.snapshot.response, bytes).blob,
+      (bytes) => METHODS.snapshot.response.decode(bytes).blob,
       { deadline, silenceMs: SNAPSHOT_SILENCE_MS },
     );
     if (failure === undefined) return;

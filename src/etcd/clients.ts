@@ -8,7 +8,7 @@
 export type { ConnectionProblem, ConnectionProblemKind } from "../grpc/client/mod.ts";
 export * from "../grpc/status.ts";
 export { EtcdAuth } from "./auth_client.ts";
-export type { ApiMethod } from "./methods.ts";
+export type { ApiMethod, MessageCodec } from "./methods.ts";
 export { AUTH_STATUS } from "./auth_status.ts";
 export * from "./backup.ts";
 export * from "./client.ts";

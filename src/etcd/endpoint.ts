@@ -7,7 +7,6 @@
 import { Buffer } from "node:buffer";
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { decode, encode } from "../base/protobuf/mod.ts";
 import { type CallFailure, type CallLimits, Channel } from "../grpc/client/mod.ts";
 import { ConfigError } from "../raft/errors.ts";
 import { certificateIsForHost, certificateNames } from "../tls/mod.ts";
@@ -31,10 +30,10 @@ export function attemptCall<Request, Response>(
   limits: CallLimits,
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
-    channel.unary(method.path, encode(method.request, request), limits, (failure, message) => {
+    channel.unary(method.path, method.request.encode(request), limits, (failure, message) => {
       if (failure !== undefined) return reject(toEtcdError(failure, name, method.write));
       try {
-        resolve(decode(method.response, message!));
+        resolve(method.response.decode(message!));
       } catch (error) {
         reject(error);
       }

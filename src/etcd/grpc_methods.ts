@@ -13,53 +13,18 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../grpc/mod.ts";
-import { decode, type MessageCodec, ProtoWriter } from "../base/protobuf/mod.ts";
-import type { Reading } from "../kv/mod.ts";
 import type { Callers } from "./callers.ts";
-import type { Writing } from "./codec.ts";
+import type { Encoded } from "./codec.ts";
 import type { DuplexHandler, ServeDuplex } from "./duplex.ts";
-import type { ApiMethod } from "./methods.ts";
+import type { ApiMethod, MessageCodec } from "./methods.ts";
 
-/** One for all methods: the bytes are copied before another response is written. */
-const writer = new ProtoWriter();
-
-/** Encodes a message; the bytes are valid until the next one is. */
-export function encodeWith<Message>(
-  write: (writer: ProtoWriter, message: Message) => void,
-  message: Message,
-): Uint8Array {
-  writer.reset();
-  write(writer, message);
-  return writer.view();
+/** Encoder of a method's responses. */
+export interface ResponseEncoder<Response> {
+  readonly encode: (response: Response) => Uint8Array | Encoded;
 }
 
-/** A response as bytes, in parts: the first is valid until another response is encoded. */
-export type Encoded = readonly Uint8Array[];
-
-/** The writer of the last response that was encoded in pieces, until another one is. */
-let idle: ProtoWriter | undefined;
-
-/** Encodes a response that may be large; others have their turn between the pieces. */
-export function* encodeInPieces<Response>(
-  write: (writer: ProtoWriter, response: Response) => Writing | void,
-  response: Response,
-): Reading<Encoded> {
-  const writer = idle ?? new ProtoWriter();
-  idle = undefined;
-  writer.reset();
-  const writing = write(writer, response);
-  if (writing !== undefined) yield* writing;
-  idle = writer;
-  return writer.parts();
-}
-
-/** Instead of a function that writes responses: the handler answers with {@linkcode Encoded} ones. */
-export const ENCODED = "encoded";
-
-/** How the responses of a method are written. */
-export type ResponseWriter<Response> =
-  | ((writer: ProtoWriter, response: Response) => void)
-  | typeof ENCODED;
+/** Pass-through encoder for handlers that encode their own responses. */
+export const ENCODED: ResponseEncoder<Encoded> = { encode: (chunks) => chunks };
 
 /** Registers a method whose handler answers with {@linkcode Encoded} responses. */
 export type AddMethod = <Request>(
@@ -70,13 +35,13 @@ export type AddMethod = <Request>(
 /** A method that takes one message and answers with one. */
 export function unaryMethod<Request, Response>(
   request: MessageCodec<Request>,
-  write: ResponseWriter<Response>,
+  response: ResponseEncoder<Response>,
   handle: (request: Request, call: Call, respond: Respond<Response>) => void,
 ): UnaryMethod<Request, Response> {
   return {
     kind: "unary",
-    decode: (bytes) => decode(request, bytes),
-    encode: (response) => write === ENCODED ? response as Encoded : encodeWith(write, response),
+    decode: (bytes) => request.decode(bytes),
+    encode: (message) => response.encode(message),
     handle,
   };
 }
@@ -84,7 +49,7 @@ export function unaryMethod<Request, Response>(
 /** Reads what a client sent on a stream. @throws CallRefusal when it is no such message. */
 export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8Array): Message {
   try {
-    return decode(codec, bytes);
+    return codec.decode(bytes);
   } catch (error) {
     const details = `grpc: the request cannot be read: ${(error as Error).message}`;
     throw new CallRefusal({ code: GrpcStatus.INTERNAL, details });

@@ -26,9 +26,8 @@ import {
 } from "../kv/mod.ts";
 import { type Call, CallRefusal, type Respond, type StatusError } from "../grpc/mod.ts";
 import type { SessionPosition } from "../node/mod.ts";
-import { writeResponse } from "./codec.ts";
+import { type Encoded, encodeResponse } from "./codec.ts";
 import { Callers } from "./callers.ts";
-import { type Encoded, encodeInPieces } from "./grpc_methods.ts";
 import { knowsLeader } from "./leadership.ts";
 import { measureRange } from "./long_range.ts";
 import { memberIdOf } from "./member_id.ts";
@@ -238,7 +237,7 @@ export class EtcdHandlers {
       throw new Error(`unexpected result ${result.kind}`);
     }
     const header = this.header(term, result.revision);
-    return yield* encodeInPieces(writeResponse, responseOf(header, result));
+    return yield* encodeResponse(responseOf(header, result));
   }
 
   /** Answers with what `action` throws: an exception would end the process. */

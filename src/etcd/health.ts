@@ -12,29 +12,21 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../grpc/mod.ts";
-import { decode, encode, integer, message, nested, string } from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/etcd.ts";
 
-const REQUEST = message({ service: string(1) });
-const RESPONSE = message({ status: integer(1) });
+const SERVING: pb.HealthCheckResponse = { status: 1 };
 
-/** A `HealthCheckResponse` that says `SERVING`. */
-const SERVING = encode(RESPONSE, { status: 1 });
-
-/** One that says `SERVICE_UNKNOWN`, which streams have instead of a status. */
-const SERVICE_UNKNOWN = encode(RESPONSE, { status: 3 });
-
-/** A `HealthListResponse`: a map, which knows the server as a whole only. */
-const STATUSES = message({ statuses: nested(1, message({ status: nested(2, RESPONSE) })) });
-const ALL_SERVING = encode(STATUSES, { statuses: { status: { status: 1 } } });
+/** Sent on streams instead of an error status. */
+const SERVICE_UNKNOWN: pb.HealthCheckResponse = { status: 3 };
 
 const UNKNOWN_SERVICE = { code: GrpcStatus.NOT_FOUND, details: "unknown service" };
 
 const codec = {
-  decode: (bytes: Uint8Array) => decode(REQUEST, bytes).service,
-  encode: (response: Uint8Array) => response,
+  decode: (bytes: Uint8Array) => pb.HealthCheckRequest.decode(bytes).service,
+  encode: (response: pb.HealthCheckResponse) => pb.HealthCheckResponse.encode(response),
 };
 
-const check: UnaryMethod<string, Uint8Array> = {
+const check: UnaryMethod<string, pb.HealthCheckResponse> = {
   ...codec,
   kind: "unary",
   handle: (service, _call, respond) => {
@@ -43,13 +35,14 @@ const check: UnaryMethod<string, Uint8Array> = {
   },
 };
 
-const list: UnaryMethod<string, Uint8Array> = {
-  ...codec,
+const list: UnaryMethod<pb.HealthListRequest, pb.HealthListResponse> = {
+  decode: (bytes) => pb.HealthListRequest.decode(bytes),
+  encode: (response) => pb.HealthListResponse.encode(response),
   kind: "unary",
-  handle: (_service, _call, respond) => respond(null, ALL_SERVING),
+  handle: (_request, _call, respond) => respond(null, { statuses: [{ key: "", value: SERVING }] }),
 };
 
-const watch: StreamMethod<string, Uint8Array> = {
+const watch: StreamMethod<string, pb.HealthCheckResponse> = {
   ...codec,
   kind: "stream",
   handle: async (call) => {
@@ -63,7 +56,7 @@ const watch: StreamMethod<string, Uint8Array> = {
 
 /** The methods of the health service, by their paths. */
 export const HEALTH_METHODS: Methods = new Map<string, Method>([
-  ["/grpc.health.v1.Health/Check", check],
-  ["/grpc.health.v1.Health/List", list],
-  ["/grpc.health.v1.Health/Watch", watch],
+  [pb.HealthService.Check.path, check],
+  [pb.HealthService.List.path, list],
+  [pb.HealthService.Watch.path, watch],
 ]);

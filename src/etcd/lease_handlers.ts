@@ -6,14 +6,14 @@
  */
 
 import { type Call, CallRefusal } from "../grpc/mod.ts";
-import { encode, message, type ProtoWriter } from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/etcd.ts";
 import { encodeCommand, type Reading } from "../kv/mod.ts";
 import type { DuplexCall, DuplexHandler } from "./duplex.ts";
-import { header, type Writing } from "./codec.ts";
-import { ENCODED, type Encoded, encodeInPieces, readStreamed } from "./grpc_methods.ts";
-import type { LeaseGrantResponse, ResponseHeader } from "./messages.ts";
+import type { Encoded } from "./codec.ts";
+import { ENCODED, readStreamed } from "./grpc_methods.ts";
+import type { LeaseGrantResponse } from "./messages.ts";
 import type { Lessor } from "./lessor.ts";
-import { leases, METHODS, type RequestOf } from "./methods.ts";
+import { METHODS, type RequestOf } from "./methods.ts";
 import type { RareMethods } from "./rare_methods.ts";
 import type { ReadableStore } from "./server_options.ts";
 import { EtcdStatus } from "./etcd_status.ts";
@@ -21,8 +21,8 @@ import { EtcdStatus } from "./etcd_status.ts";
 /** The longest time to live, in seconds, as in etcd. */
 const TTL_MAX = 9_000_000_000;
 
-/** Leases that are written in one piece. */
-const WRITTEN_AT_ONCE = 1_000;
+/** Leases encoded between two yields. */
+const LEASES_PER_CHUNK = 1_000;
 
 /** Registers the methods that take one message. @param ttlMin shorter times to live become it, in seconds. */
 export function addLeaseMethods(
@@ -46,7 +46,7 @@ export function addLeaseMethods(
     const grantedTtl = store.leases.get(id)?.ttl ?? 0;
     return { header: methods.handlers.header(), id, ttl, grantedTtl, keys: attached };
   });
-  methods.add({ ...METHODS.leases, response: { write: ENCODED } }, async (_request, call) => {
+  methods.add({ ...METHODS.leases, response: ENCODED }, async (_request, call) => {
     await methods.barrier(call);
     return await methods.read(listLeases(methods, lessor, call), call);
   });
@@ -57,22 +57,13 @@ function* listLeases(methods: RareMethods, lessor: Lessor, call: Call): Reading<
   const ids = yield* lessor.inOrder();
   // As in etcd, who may not read all keys of all leases is told of none.
   yield* methods.storeOf(call).requireAttachedKeys();
-  return yield* encodeInPieces(writeLeases, { header, ids });
-}
-
-const [HEAD, PART] = [message({ header }), message({ leases })];
-
-/** Writes a `LeaseLeasesResponse`, the end first. */
-function* writeLeases(
-  writer: ProtoWriter,
-  { header, ids }: { readonly header: ResponseHeader; readonly ids: readonly bigint[] },
-): Writing {
-  for (let end = ids.length; end > 0; end -= WRITTEN_AT_ONCE) {
-    const leases = ids.slice(Math.max(0, end - WRITTEN_AT_ONCE), end).map((id) => ({ id }));
-    PART.write(writer, { leases });
+  const chunks = [pb.LeaseLeasesResponse.encode({ header })];
+  for (let start = 0; start < ids.length; start += LEASES_PER_CHUNK) {
+    const leases = ids.slice(start, start + LEASES_PER_CHUNK).map((id) => ({ id }));
+    chunks.push(pb.LeaseLeasesResponse.encode({ leases }));
     yield;
   }
-  HEAD.write(writer, { header });
+  return chunks;
 }
 
 /** Grants a lease. @throws CallRefusal by rejection */
@@ -131,7 +122,7 @@ export function serveKeepAlive(
       waiting++;
       renew(id, call, store, lessor).then((ttl) => {
         const header = methods.handlers.header();
-        call.send(encode(METHODS.leaseKeepAlive.response, { header, id, ttl }));
+        call.send(METHODS.leaseKeepAlive.response.encode({ header, id, ttl }));
         waiting--;
         if (isHalfClosed && waiting === 0) call.end();
       }, (error) => call.end(methods.handlers.statusOf(error)));

@@ -14,10 +14,8 @@ import {
   type StreamCall,
   type StreamMethod,
 } from "../grpc/mod.ts";
-import { decode } from "../base/protobuf/mod.ts";
 import { encodeCommand, NO_BYTES } from "../kv/mod.ts";
 import { EtcdStatus } from "./etcd_status.ts";
-import { encodeWith } from "./grpc_methods.ts";
 import {
   awaitTurn,
   enterQueue,
@@ -117,8 +115,8 @@ export class LockHandlers {
   ): StreamMethod<Request, Response> {
     return {
       kind: "stream",
-      decode: (bytes) => decode(request, bytes),
-      encode: (message) => encodeWith(response.write, message),
+      decode: (bytes) => request.decode(bytes),
+      encode: (message) => response.encode(message),
       handle: async (call) => {
         for await (const message of call.requests) {
           try {

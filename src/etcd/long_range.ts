@@ -7,15 +7,14 @@
  */
 
 import { KvReadError, type RangeRequest, type Reading, type StoreView } from "../kv/mod.ts";
-import { writeRangePart } from "./codec.ts";
-import { encodeWith } from "./grpc_methods.ts";
+import * as pb from "../proto/generated/etcd.ts";
 import type { ResponseHeader } from "./messages.ts";
 
 /** A response that is made while it is sent. */
 export interface LongResponse {
   /** The length of all parts. */
   readonly bytes: number;
-  /** Each is valid until the next one is asked for. It ends with an error if the revision is compacted. */
+  /** Chunks of the message. Iteration throws if the revision is compacted. */
   readonly parts: Iterable<Uint8Array>;
 }
 
@@ -46,8 +45,6 @@ export function* measureRange(
   return { bytes, parts: encodedParts(asOfNow, store, header) };
 }
 
-const NOTHING = { header: undefined, kvs: [], count: 0, more: false };
-
 function* encodedParts(
   request: RangeRequest,
   store: StoreView,
@@ -59,11 +56,11 @@ function* encodedParts(
   while (!parts.isDone && count < limit) {
     const kvs = parts.next(limit - count);
     count += kvs.length;
-    yield encodeWith(writeRangePart, { ...NOTHING, kvs });
+    yield pb.RangeResponse.encode({ kvs });
   }
   while (!parts.isDone) {
     count += parts.countSome();
     yield new Uint8Array();
   }
-  yield encodeWith(writeRangePart, { header, kvs: [], count, more: count > limit });
+  yield pb.RangeResponse.encode({ header, count, more: count > limit });
 }

@@ -7,7 +7,6 @@
 
 import { type Call, CallRefusal, GrpcStatus } from "../grpc/mod.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../kv/mod.ts";
-import { NO_HEADER } from "./codec.ts";
 import { EtcdStatus } from "./etcd_status.ts";
 import { listMembers } from "./handlers.ts";
 import type { AlarmResponse } from "./messages.ts";
@@ -31,7 +30,7 @@ export function addMaintenanceMethods(methods: RareMethods, options: CheckedServ
   });
   methods.add(METHODS.defragment, async (_request, call) => {
     await methods.storeOf(call).defragment();
-    return { header: NO_HEADER };
+    return {};
   });
   methods.add(METHODS.downgrade, (request) => {
     const version = checkDowngrade(request.action, request.version);
@@ -49,7 +48,7 @@ export function addMaintenanceMethods(methods: RareMethods, options: CheckedServ
   });
   methods.add(METHODS.moveLeader, async (request, call) => {
     await moveLeader(options, request.id, methods.handlers.remaining(call));
-    return { header: NO_HEADER };
+    return {};
   });
 }
 

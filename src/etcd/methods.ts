@@ -1,272 +1,159 @@
 /**
- * The methods of the API with the messages of each, for the server and the client alike. Most messages are
- * tables of fields, as the `.proto` files have them; those of keys have codecs of their own.
+ * The API's methods with their decoding options, shared by the server and the client.
  *
  * @module
  */
 
-import {
-  bytes,
-  embedded,
-  type Field,
-  flag,
-  integer,
-  message,
-  type MessageCodec,
-  type MessageIn,
-  type MessageOf,
-  nested,
-  repeated,
-  repeatedBytes,
-  signedId,
-  string,
-  strings,
-  unsignedId,
-} from "../base/protobuf/mod.ts";
-import {
-  AUTH_CHANGES,
-  type AuthMethod,
-  DELETE_RANGE_REQUEST,
-  KEY_VALUE,
-  permissions,
-  PUT_REQUEST,
-  RANGE_REQUEST,
-  TXN_REQUEST,
-} from "../kv/messages.ts";
-import type { SessionPosition } from "../node/mod.ts";
-import {
-  DELETE_RANGE_RESPONSE,
-  header,
-  PUT_RESPONSE,
-  RANGE_RESPONSE,
-  TXN_RESPONSE,
-} from "./codec.ts";
+import type { AuthMethod, TxnRequest } from "../kv/messages.ts";
+import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "../kv/request_codec.ts";
+import * as pb from "../proto/generated/etcd.ts";
+import type { DecodeOptions, Method } from "../proto/mod.ts";
+import { txnResponseFromProto, txnResponseToProto } from "./codec.ts";
+import type { TxnResponse } from "./messages.ts";
 
-/** A method of a server, for itself and for clients. */
+export type { LeaderKey } from "../proto/generated/etcd.ts";
+
+/** Maximum number of list elements in a request. Transactions have a configurable limit instead. */
+export const REQUEST_ELEMENTS_MAX = 1024;
+
+/** Encoder and decoder of one message type. Both throw `WireError` on invalid input. */
+export interface MessageCodec<Message> {
+  /** Encodes a message as protobuf. */
+  encode(message: Message): Uint8Array;
+  /** Decodes a message, optionally with another limit on its total number of list elements. */
+  decode(bytes: Uint8Array, limits?: { readonly elementsMax: number }): Message;
+}
+
+/** A gRPC method of the API. */
 export interface ApiMethod<Request, Response> {
-  /** Such as `/etcdserverpb.KV/Put`. */
+  /** HTTP/2 path, such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
-  /** Whether it may change something. */
+  /** Whether a call may change state. */
   readonly write: boolean;
-  /** How requests are read and written. */
+  /** Codec of requests. */
   readonly request: MessageCodec<Request>;
-  /** How responses are. */
+  /** Codec of responses. */
   readonly response: MessageCodec<Response>;
 }
 
-/** A method by its path, or `KV/Compact` for one of `etcdserverpb`. */
-function method<Request, Response>(
-  name: string,
-  write: boolean,
-  request: MessageCodec<Request>,
-  response: MessageCodec<Response>,
-): ApiMethod<Request, Response> {
-  return { path: name.startsWith("/") ? name : `/etcdserverpb.${name}`, write, request, response };
-}
-
-// deno-lint-ignore no-explicit-any
-type Fields = Record<string, Field<any>>;
-
-/** A method that changes nothing, by the fields of its messages. */
-function reading<Asked extends Fields, Told extends Fields>(
-  name: string,
-  request: Asked,
-  response: Told,
-): ApiMethod<MessageOf<Asked>, MessageOf<Told>> {
-  return method(name, false, message(request), message(response));
-}
-
-/** The same for one that may change something. */
-function writing<Asked extends Fields, Told extends Fields>(
-  name: string,
-  request: Asked,
-  response: Told,
-): ApiMethod<MessageOf<Asked>, MessageOf<Told>> {
-  return method(name, true, message(request), message(response));
-}
-
-/** A write with its place in a session. */
+/** A write in a session. */
 export interface Positioned<Request> {
-  /** Which write it is. */
-  readonly position: SessionPosition;
+  /** Session ID and sequence number. */
+  readonly position: pb.SessionPosition;
   /** The write. */
   readonly request: Request;
 }
 
-const POSITION: MessageCodec<SessionPosition> = message({
-  id: string(1),
-  sequence: integer(2),
-  acknowledged: integer(3),
-});
+/** Options of the hot methods, whose keys and values are views of the received message. */
+const ZERO_COPY: DecodeOptions = { copyBytes: false };
 
-function positioned<Request>(request: MessageCodec<Request>): MessageCodec<Positioned<Request>> {
-  return message({ position: embedded(1, POSITION), request: embedded(2, request) });
+function reading<Request, Response>(
+  { path, request, response }: Method<Request, Response>,
+  options: DecodeOptions = { copyBytes: true },
+): ApiMethod<Request, Response> {
+  const limits = { depthMax: TXN_MESSAGE_DEPTH, elementsMax: REQUEST_ELEMENTS_MAX };
+  return {
+    path,
+    write: false,
+    request: request.with({ ...options, ...limits }) as MessageCodec<Request>,
+    // A range may return any number of keys.
+    response: response.with({ ...options, elementsMax: Infinity }) as MessageCodec<Response>,
+  };
 }
 
-const MEMBER = message({
-  id: unsignedId(1),
-  name: string(2),
-  peerUrls: strings(3),
-  clientUrls: strings(4),
-  isLearner: flag(5),
-  nodeId: integer(1001),
-  votesOnlyAmong: string(1002),
-});
-const MEMBERS = { header, members: repeated(2, MEMBER) };
-const MEMBER_ID = { id: unsignedId(1) };
-const LEASE_ID = { id: signedId(1) };
-/** The leases in a list of them. */
-export const leases = repeated(2, message(LEASE_ID));
-const HEADER = { header };
-const HEADER_ONLY = message(HEADER);
+function writing<Request, Response>(
+  method: Method<Request, Response>,
+  options?: DecodeOptions,
+): ApiMethod<Request, Response> {
+  return { ...reading(method, options), write: true };
+}
 
-const LEADER_KEY = message({
-  name: bytes(1),
-  key: bytes(2),
-  revision: integer(3),
-  lease: signedId(4),
-});
-/** What a leader proves by that it leads. */
-export type LeaderKey = MessageIn<typeof LEADER_KEY>;
-const LEADER = { header, kv: nested(2, KEY_VALUE) };
+function transaction<Proto, Request>(
+  method: Method<Proto, pb.TxnResponse>,
+  fromProto: (message: Proto) => Request,
+  toProto: (request: Request) => Proto,
+): ApiMethod<Request, TxnResponse> {
+  const { request, response, ...rest } = writing(method, ZERO_COPY);
+  return {
+    ...rest,
+    request: {
+      encode: (message) => request.encode(toProto(message)),
+      decode: (bytes, limits) => fromProto(request.decode(bytes, limits)),
+    },
+    response: {
+      encode: (message) => response.encode(txnResponseToProto(message)),
+      decode: (bytes, limits) => txnResponseFromProto(response.decode(bytes, limits)),
+    },
+  };
+}
 
-/** The methods of etcd's API, of `flaredb.v1.Sessions`, and of the counters. */
+const AUTH_CHANGES: Record<AuthMethod, ApiMethod<unknown, { header: pb.ResponseHeader }>> = {
+  AuthEnable: writing(pb.AuthService.AuthEnable),
+  AuthDisable: writing(pb.AuthService.AuthDisable),
+  UserAdd: writing(pb.AuthService.UserAdd),
+  UserDelete: writing(pb.AuthService.UserDelete),
+  UserChangePassword: writing(pb.AuthService.UserChangePassword),
+  UserGrantRole: writing(pb.AuthService.UserGrantRole),
+  UserRevokeRole: writing(pb.AuthService.UserRevokeRole),
+  RoleAdd: writing(pb.AuthService.RoleAdd),
+  RoleDelete: writing(pb.AuthService.RoleDelete),
+  RoleGrantPermission: writing(pb.AuthService.RoleGrantPermission),
+  RoleRevokePermission: writing(pb.AuthService.RoleRevokePermission),
+};
+
+/** Methods of the etcd API, `flaredb.v1.Sessions` and `flaredb.v1.Diagnostics`. */
 export const METHODS = {
-  range: method("KV/Range", false, RANGE_REQUEST, RANGE_RESPONSE),
-  put: method("KV/Put", true, PUT_REQUEST, PUT_RESPONSE),
-  deleteRange: method("KV/DeleteRange", true, DELETE_RANGE_REQUEST, DELETE_RANGE_RESPONSE),
-  txn: method("KV/Txn", true, TXN_REQUEST, TXN_RESPONSE),
-  compact: writing("KV/Compact", { revision: integer(1), physical: flag(2) }, HEADER),
-  status: reading("Maintenance/Status", {}, {
-    header,
-    version: string(2),
-    dbSizeBytes: integer(3),
-    leader: unsignedId(4),
-    raftIndex: integer(5),
-    raftTerm: integer(6),
-    raftAppliedIndex: integer(7),
-    errors: strings(8),
-    dbSizeInUseBytes: integer(9),
-    isLearner: flag(10),
-    storageVersion: string(11),
-    dbSizeQuotaBytes: integer(12),
-    downgradeInfo: nested(13, message({ enabled: flag(1), targetVersion: string(2) })),
-    nodeId: integer(1001),
-    leaderNodeId: integer(1002),
-  }),
-  moveLeader: writing("Maintenance/MoveLeader", MEMBER_ID, HEADER),
-  alarm: writing(
-    "Maintenance/Alarm",
-    { action: integer(1), memberId: unsignedId(2), type: integer(3) },
-    { header, alarms: repeated(2, message({ memberId: unsignedId(1), type: integer(2) })) },
+  range: reading(pb.KVService.Range, ZERO_COPY),
+  put: writing(pb.KVService.Put, ZERO_COPY),
+  deleteRange: writing(pb.KVService.DeleteRange, ZERO_COPY),
+  txn: transaction(pb.KVService.Txn, txnFromProto, txnToProto),
+  watch: reading(pb.WatchService.Watch, ZERO_COPY),
+  compact: writing(pb.KVService.Compact),
+  status: reading(pb.MaintenanceService.Status),
+  moveLeader: writing(pb.MaintenanceService.MoveLeader),
+  alarm: writing(pb.MaintenanceService.Alarm),
+  defragment: reading(pb.MaintenanceService.Defragment),
+  downgrade: writing(pb.MaintenanceService.Downgrade),
+  hash: reading(pb.MaintenanceService.Hash),
+  hashKv: reading(pb.MaintenanceService.HashKV),
+  snapshot: reading(pb.MaintenanceService.Snapshot),
+  memberList: reading(pb.ClusterService.MemberList),
+  memberAdd: writing(pb.ClusterService.MemberAdd),
+  memberUpdate: writing(pb.ClusterService.MemberUpdate),
+  memberPromote: writing(pb.ClusterService.MemberPromote),
+  memberRemove: writing(pb.ClusterService.MemberRemove),
+  leaseGrant: writing(pb.LeaseService.LeaseGrant),
+  leaseRevoke: writing(pb.LeaseService.LeaseRevoke),
+  leaseKeepAlive: reading(pb.LeaseService.LeaseKeepAlive),
+  leaseTimeToLive: reading(pb.LeaseService.LeaseTimeToLive),
+  leases: reading(pb.LeaseService.LeaseLeases),
+  auth: AUTH_CHANGES,
+  authenticate: reading(pb.AuthService.Authenticate),
+  authStatus: reading(pb.AuthService.AuthStatus),
+  userGet: reading(pb.AuthService.UserGet),
+  userList: reading(pb.AuthService.UserList),
+  roleGet: reading(pb.AuthService.RoleGet),
+  roleList: reading(pb.AuthService.RoleList),
+  lock: writing(pb.LockService.Lock),
+  unlock: writing(pb.LockService.Unlock),
+  campaign: writing(pb.ElectionService.Campaign),
+  proclaim: writing(pb.ElectionService.Proclaim),
+  resign: writing(pb.ElectionService.Resign),
+  leader: reading(pb.ElectionService.Leader),
+  observe: reading(pb.ElectionService.Observe),
+  counters: reading(pb.DiagnosticsService.Counters),
+  sessionOpen: reading(pb.SessionsService.Open),
+  sessionClose: reading(pb.SessionsService.Close),
+  sessionPut: writing(pb.SessionsService.Put, ZERO_COPY),
+  sessionDeleteRange: writing(pb.SessionsService.DeleteRange, ZERO_COPY),
+  sessionTxn: transaction<pb.SessionTxnRequest, Positioned<TxnRequest>>(
+    pb.SessionsService.Txn,
+    ({ position, request }) => ({ position, request: txnFromProto(request) }),
+    ({ position, request }) => ({ position, request: txnToProto(request) }),
   ),
-  defragment: reading("Maintenance/Defragment", {}, HEADER),
-  downgrade: writing(
-    "Maintenance/Downgrade",
-    { action: integer(1), version: string(2) },
-    { header, version: string(2) },
-  ),
-  hash: reading("Maintenance/Hash", {}, { header, hash: integer(2) }),
-  hashKv: reading("Maintenance/HashKV", { revision: integer(1) }, {
-    header,
-    hash: integer(2),
-    compactRevision: integer(3),
-    hashRevision: integer(4),
-  }),
-  snapshot: reading("Maintenance/Snapshot", {}, {
-    header,
-    remainingBytes: integer(2),
-    blob: bytes(3),
-    version: string(4),
-  }),
-  memberList: reading("Cluster/MemberList", { linearizable: flag(1) }, MEMBERS),
-  // Once the new member has caught up it takes the place of the one that it `replaces`, in one step; 0n: of
-  // none. etcd's servers ignore that.
-  memberAdd: writing(
-    "Cluster/MemberAdd",
-    { peerUrls: strings(1), isLearner: flag(2), replaces: unsignedId(1001) },
-    { header, member: embedded(2, MEMBER), members: repeated(3, MEMBER) },
-  ),
-  memberUpdate: writing("Cluster/MemberUpdate", { ...MEMBER_ID, peerUrls: strings(2) }, MEMBERS),
-  memberPromote: writing("Cluster/MemberPromote", MEMBER_ID, MEMBERS),
-  memberRemove: writing("Cluster/MemberRemove", MEMBER_ID, MEMBERS),
-  leaseGrant: writing(
-    "Lease/LeaseGrant",
-    { ttl: integer(1), id: signedId(2) },
-    { header, id: signedId(2), ttl: integer(3), error: string(4) },
-  ),
-  leaseRevoke: writing("Lease/LeaseRevoke", LEASE_ID, HEADER),
-  // A client sends one request, and the end of the stream: it is then answered like any other call.
-  leaseKeepAlive: reading("Lease/LeaseKeepAlive", LEASE_ID, {
-    header,
-    id: signedId(2),
-    ttl: integer(3),
-  }),
-  leaseTimeToLive: reading("Lease/LeaseTimeToLive", { ...LEASE_ID, keys: flag(2) }, {
-    header,
-    id: signedId(2),
-    ttl: integer(3),
-    grantedTtl: integer(4),
-    keys: repeatedBytes(5),
-  }),
-  leases: reading("Lease/LeaseLeases", {}, { header, leases }),
-  /** The changes of users and roles, by their names. */
-  auth: Object.fromEntries(
-    Object.entries(AUTH_CHANGES).map(([name, { codec }]) => [
-      name,
-      method(`Auth/${name}`, true, codec as MessageCodec<unknown>, HEADER_ONLY),
-    ]),
-  ) as Record<AuthMethod, ApiMethod<unknown, MessageIn<typeof HEADER_ONLY>>>,
-  authenticate: reading(
-    "Auth/Authenticate",
-    { name: string(1), password: string(2) },
-    { header, token: string(2) },
-  ),
-  authStatus: reading("Auth/AuthStatus", {}, {
-    header,
-    enabled: flag(2),
-    authRevision: integer(3),
-  }),
-  userGet: reading("Auth/UserGet", { name: string(1) }, { header, roles: strings(2) }),
-  userList: reading("Auth/UserList", {}, { header, users: strings(2) }),
-  roleGet: reading("Auth/RoleGet", { role: string(1) }, { header, permissions: permissions(2) }),
-  roleList: reading("Auth/RoleList", {}, { header, roles: strings(2) }),
-  lock: writing(
-    "/v3lockpb.Lock/Lock",
-    { name: bytes(1), lease: signedId(2) },
-    { header, key: bytes(2) },
-  ),
-  unlock: writing("/v3lockpb.Lock/Unlock", { key: bytes(1) }, HEADER),
-  campaign: writing(
-    "/v3electionpb.Election/Campaign",
-    { name: bytes(1), lease: signedId(2), value: bytes(3) },
-    { header, leader: nested(2, LEADER_KEY) },
-  ),
-  proclaim: writing(
-    "/v3electionpb.Election/Proclaim",
-    { leader: nested(1, LEADER_KEY), value: bytes(2) },
-    HEADER,
-  ),
-  resign: writing("/v3electionpb.Election/Resign", { leader: nested(1, LEADER_KEY) }, HEADER),
-  leader: reading("/v3electionpb.Election/Leader", { name: bytes(1) }, LEADER),
-  observe: reading("/v3electionpb.Election/Observe", { name: bytes(1) }, LEADER),
-  counters: reading("/flaredb.v1.Diagnostics/Counters", {}, {
-    counters: repeated(1, message({ name: string(1), value: integer(2) })),
-  }),
-  // A timeout of 0 is the server's default.
-  sessionOpen: reading("/flaredb.v1.Sessions/Open", { timeoutMs: integer(1) }, { id: string(1) }),
-  sessionClose: reading("/flaredb.v1.Sessions/Close", { id: string(1) }, {}),
-  sessionPut: method("/flaredb.v1.Sessions/Put", true, positioned(PUT_REQUEST), PUT_RESPONSE),
-  sessionDeleteRange: method(
-    "/flaredb.v1.Sessions/DeleteRange",
-    true,
-    positioned(DELETE_RANGE_REQUEST),
-    DELETE_RANGE_RESPONSE,
-  ),
-  sessionTxn: method("/flaredb.v1.Sessions/Txn", true, positioned(TXN_REQUEST), TXN_RESPONSE),
 } as const;
 
-/** What a method is asked for. */
-export type RequestOf<Name extends Exclude<keyof typeof METHODS, "auth">> = MessageIn<
-  (typeof METHODS)[Name]["request"]
+/** Request type of a method. */
+export type RequestOf<Name extends Exclude<keyof typeof METHODS, "auth">> = ReturnType<
+  (typeof METHODS)[Name]["request"]["decode"]
 >;

@@ -8,17 +8,14 @@
 
 import { setImmediate } from "node:timers/promises";
 import { CallRefusal, GrpcStatus, type StreamCall, type StreamMethod } from "../grpc/mod.ts";
-import { decode } from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/etcd.ts";
 import {
   type KeyValue,
-  RANGE_REQUEST,
   type RangeRequest,
   SortOrder,
   SortTarget,
   type StoreView,
 } from "../kv/mod.ts";
-import { type RangePart, writeRangeStreamResponse } from "./codec.ts";
-import { encodeWith } from "./grpc_methods.ts";
 import type { RareMethods } from "./rare_methods.ts";
 import type { CheckedServerOptions } from "./server_options.ts";
 import { checkRange } from "./validation.ts";
@@ -35,6 +32,9 @@ const BYTES_MANY = 2 * 1024 * 1024;
 /** A part has no more pairs once it has so many bytes: long values may follow many short ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
 
+/** Part of a range. Only the last has `header`, `count` and `more`. */
+type RangePart = Partial<pb.RangeResponse>;
+
 /** The method. */
 export function rangeStreamMethod(
   methods: RareMethods,
@@ -42,8 +42,8 @@ export function rangeStreamMethod(
 ): StreamMethod<RangeRequest, RangePart> {
   return {
     kind: "stream",
-    decode: (bytes) => decode(RANGE_REQUEST, bytes),
-    encode: (part) => encodeWith(writeRangeStreamResponse, part),
+    decode: (bytes) => pb.RangeRequest.decode(bytes),
+    encode: (rangeResponse) => pb.RangeStreamResponse.encode({ rangeResponse }),
     async handle(call) {
       for await (const request of call.requests) {
         return await serve(request, call, methods, responseBytesMax);
@@ -69,7 +69,7 @@ async function serve(
     if (call.signal.aborted) return;
     if ("pairs" in step) {
       if (last !== undefined) {
-        await call.send({ header: undefined, kvs: last, count: 0, more: false });
+        await call.send({ kvs: last });
       }
       last = step.pairs;
     } else if ("count" in step) {

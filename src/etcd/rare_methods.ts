@@ -8,7 +8,7 @@
 import { type Call, CallRefusal, type Method } from "../grpc/mod.ts";
 import { type Caller, type Reading, type StoreView, withCaller } from "../kv/mod.ts";
 import type { EtcdHandlers } from "./handlers.ts";
-import { type ResponseWriter, unaryMethod } from "./grpc_methods.ts";
+import { type ResponseEncoder, unaryMethod } from "./grpc_methods.ts";
 import type { ApiMethod } from "./methods.ts";
 import type { ResponseHeader } from "./messages.ts";
 import type { CheckedServerOptions } from "./server_options.ts";
@@ -30,11 +30,11 @@ export class RareMethods {
   /** Registers a method. @param handle may throw a {@linkcode CallRefusal}. */
   add<Request, Response>(
     { path, request, response }: Pick<ApiMethod<Request, unknown>, "path" | "request"> & {
-      readonly response: { readonly write: ResponseWriter<Response> };
+      readonly response: ResponseEncoder<Response>;
     },
     handle: (request: Request, call: Call) => Response | Promise<Response>,
   ): void {
-    const method = unaryMethod<Request, Response>(request, response.write, (...asked) => {
+    const method = unaryMethod<Request, Response>(request, response, (...asked) => {
       const [message, call, respond] = asked;
       new Promise<Response>((resolve) => resolve(handle(message, call))).then(
         (result) => respond(null, result),

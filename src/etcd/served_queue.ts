@@ -7,10 +7,9 @@
 
 import { Buffer } from "node:buffer";
 import { type Call, CallRefusal, type Respond } from "../grpc/mod.ts";
-import { decode, type MessageCodec } from "../base/protobuf/mod.ts";
 import { deleteRangeRequest, type KvEvent, type RangeRequest, type TxnRequest } from "../kv/mod.ts";
-import { DELETE_RANGE_RESPONSE, RANGE_RESPONSE, TXN_RESPONSE } from "./codec.ts";
-import type { Encoded } from "./grpc_methods.ts";
+import { type MessageCodec, METHODS } from "./methods.ts";
+import type { Encoded } from "./codec.ts";
 import type { EtcdHandlers } from "./handlers.ts";
 import type { KeyChange, QueueStore } from "./key_queue.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "./messages.ts";
@@ -38,12 +37,15 @@ export class ServedQueue implements QueueStore {
   }
 
   txn(request: TxnRequest): Promise<TxnResponse> {
-    return answered(TXN_RESPONSE, (respond) => this.#handlers.txn(request, this.#call, respond));
+    return answered(
+      METHODS.txn.response,
+      (respond) => this.#handlers.txn(request, this.#call, respond),
+    );
   }
 
   range(request: RangeRequest): Promise<RangeResponse> {
     return answered(
-      RANGE_RESPONSE,
+      METHODS.range.response,
       (respond) => this.#handlers.range(request, this.#call, respond),
     );
   }
@@ -52,7 +54,7 @@ export class ServedQueue implements QueueStore {
   async delete(key: Uint8Array): Promise<ResponseHeader> {
     const request = deleteRangeRequest({ key });
     const { header } = await answered(
-      DELETE_RANGE_RESPONSE,
+      METHODS.deleteRange.response,
       (respond) => this.#handlers.deleteRange(request, this.#call, respond),
     );
     return header;
@@ -107,7 +109,7 @@ function answered<Response>(
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
     call((error, parts) => {
-      if (error === null) resolve(decode(codec, Buffer.concat(parts!)));
+      if (error === null) resolve(codec.decode(Buffer.concat(parts!)));
       else reject(new CallRefusal(error));
     });
   });

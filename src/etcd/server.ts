@@ -24,6 +24,7 @@ import {
   type EtcdServerOptions,
   FRAME_OVERHEAD_BYTES,
 } from "./server_options.ts";
+import { withTxnLimit } from "./validation.ts";
 import { snapshotMethod } from "./snapshot_stream.ts";
 import { addSessionMethods } from "./session_handlers.ts";
 import { METHODS as DESCRIPTORS } from "./descriptors.ts";
@@ -119,7 +120,7 @@ function servedMethods(
   add(METHODS.range, handlers.range.bind(handlers));
   add(METHODS.put, handlers.put.bind(handlers));
   add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
-  add(METHODS.txn, handlers.txn.bind(handlers));
+  add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
   const methods = new RareMethods(served, handlers, options);
   methods.add(METHODS.status, () => handlers.status());
   methods.add(METHODS.counters, () => {

@@ -9,17 +9,19 @@ import { createHash } from "node:crypto";
 import { addressKey, type Call, CallRefusal, type Respond } from "../grpc/mod.ts";
 import type { Caller } from "../kv/mod.ts";
 import type { SessionPosition } from "../node/mod.ts";
-import type { AddMethod, Encoded } from "./grpc_methods.ts";
+import type { Encoded } from "./codec.ts";
+import type { AddMethod } from "./grpc_methods.ts";
 import { METHODS, type Positioned } from "./methods.ts";
 import type { CheckedServerOptions } from "./server_options.ts";
 import type { RareMethods } from "./rare_methods.ts";
 import { EtcdStatus } from "./etcd_status.ts";
+import { withTxnLimit } from "./validation.ts";
 
 /** Registers the methods of sessions; nothing when the node has none. */
 export function addSessionMethods(
   add: AddMethod,
   methods: RareMethods,
-  { node }: CheckedServerOptions,
+  { node, txnOperationsMax }: CheckedServerOptions,
 ): void {
   const { handlers } = methods;
   const { openSessionId, closeSessionId } = node;
@@ -50,7 +52,7 @@ export function addSessionMethods(
   };
   add(METHODS.sessionPut, once(handlers.put));
   add(METHODS.sessionDeleteRange, once(handlers.deleteRange));
-  add(METHODS.sessionTxn, once(handlers.txn));
+  add(withTxnLimit(METHODS.sessionTxn, txnOperationsMax), once(handlers.txn));
 }
 
 type Write<Request> = (

@@ -9,10 +9,8 @@
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CallRefusal, GrpcStatus, type StreamCall, type StreamMethod } from "../grpc/mod.ts";
-import { encode } from "../base/protobuf/mod.ts";
 import { backupChunks } from "./backup.ts";
 import type { Callers } from "./callers.ts";
-import { NO_HEADER } from "./codec.ts";
 import { METHODS } from "./methods.ts";
 import { CLIENT_SNAPSHOTS_MAX, SnapshotPace } from "./snapshot_pace.ts";
 import { type CheckedServerOptions, STORAGE_VERSION } from "./server_options.ts";
@@ -65,11 +63,8 @@ async function serveSnapshot(
     // clients that read until nothing is left, and after that the checksum.
     const remainingBytes = isEnd ? 0 : Math.max(1, inUseBytes - sentBytes);
     // The revision of a header would say nothing here.
-    const response = {
-      ...{ header: NO_HEADER, remainingBytes, blob: bytes },
-      version: STORAGE_VERSION,
-    };
-    const taken = call.send(encode(METHODS.snapshot.response, response));
+    const response = { remainingBytes, blob: bytes, version: STORAGE_VERSION };
+    const taken = call.send(METHODS.snapshot.response.encode(response));
     if (taken !== undefined && await isStalled(taken, snapshotStallMs)) {
       giveUp(`its client took nothing of it for ${snapshotStallMs} ms`);
     }

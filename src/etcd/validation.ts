@@ -15,8 +15,10 @@ import {
   type TxnOperation,
   type TxnRequest,
 } from "../kv/mod.ts";
-import type { StatusError } from "../grpc/status.ts";
+import { CallRefusal, type StatusError } from "../grpc/mod.ts";
+import { WireError } from "../proto/mod.ts";
 import { EtcdStatus } from "./etcd_status.ts";
+import type { ApiMethod } from "./methods.ts";
 
 /** Refuses a range request without a key or with a sort option that does not exist. */
 export function checkRange(request: RangeRequest): StatusError | undefined {
@@ -48,6 +50,23 @@ export function checkDeleteRange(request: DeleteRangeRequest): StatusError | und
  * the comparisons and once for each branch, as a transaction that etcd takes without nested ones.
  */
 const LISTS = 3;
+
+/** Enforces the total of {@linkcode checkTxn} during decoding, before the excess is allocated. */
+export function withTxnLimit<Request, Response>(
+  method: ApiMethod<Request, Response>,
+  operationsMax: number,
+): ApiMethod<Request, Response> {
+  const limits = { elementsMax: LISTS * operationsMax };
+  const decode = (bytes: Uint8Array): Request => {
+    try {
+      return method.request.decode(bytes, limits);
+    } catch (error) {
+      const isTooMany = error instanceof WireError && error.limit === "elementsMax";
+      throw isTooMany ? new CallRefusal(EtcdStatus.tooManyOperations) : error;
+    }
+  };
+  return { ...method, request: { encode: (request) => method.request.encode(request), decode } };
+}
 
 /**
  * Refuses a transaction with too many operations, with one that is malformed, or with writes of one

@@ -7,15 +7,14 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { steadyNow } from "../grpc/client/mod.ts";
 import { GrpcStatus } from "../grpc/status.ts";
-import { encode } from "../base/protobuf/mod.ts";
 import { type Endpoint, toEtcdError } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { EtcdError } from "./errors.ts";
 import { EtcdStatus } from "./etcd_status.ts";
 import { mayPass } from "./exactly_once.ts";
 import {
+  encodeWatchCreate,
   readWatchResponse,
-  WATCH_REQUEST,
   type WatchCreateRequest,
   type WatchEvent,
   type WatchResponse,
@@ -211,8 +210,7 @@ async function* eventsOf(
 }
 
 function encodeRequest(keys: WatchedKeys): Uint8Array {
-  const create = { ...keys, progressNotify: true, watchId: 0n, fragment: false };
-  return encode(WATCH_REQUEST, { create, cancel: undefined, progress: undefined });
+  return encodeWatchCreate({ ...keys, progressNotify: true, watchId: 0n, fragment: false });
 }
 
 /** The server has ended the watch, which no other would go on with. */

@@ -15,13 +15,14 @@ import { AUTH_STATUS } from "./auth_status.ts";
 import type { DuplexCall, DuplexHandler } from "./duplex.ts";
 import { readStreamed } from "./grpc_methods.ts";
 import type { ResponseHeader } from "./messages.ts";
+import { METHODS } from "./methods.ts";
 import type { ReadableStore } from "./server_options.ts";
 import { EtcdStatus } from "./etcd_status.ts";
 import {
   encodeEvent,
   encodeWatchResponse,
-  WATCH_REQUEST,
   type WatchCreateRequest,
+  watchFromProto,
   type WatchResponseHead,
 } from "./watch_codec.ts";
 
@@ -130,10 +131,10 @@ class WatchStream implements DuplexHandler {
   }
 
   message(bytes: Uint8Array): void {
-    const { create, cancel, progress } = readStreamed(WATCH_REQUEST, bytes);
-    if (create !== undefined) this.#create(create);
-    else if (cancel !== undefined) this.#cancel(cancel.watchId);
-    else if (progress !== undefined) this.#requestProgress();
+    const request = readStreamed(METHODS.watch.request, bytes);
+    if (request.createRequest) this.#create(watchFromProto(request.createRequest));
+    else if (request.cancelRequest) this.#cancel(request.cancelRequest.watchId);
+    else if (request.progressRequest) this.#requestProgress();
   }
 
   drained(): void {

@@ -42,7 +42,7 @@ export type Respond<Response> = (error: StatusError | null, response?: Response)
 
 /** How messages become bytes and back. */
 export interface Codec<Request, Response, Bytes = Uint8Array> {
-  /** Reads a request. What it throws fails the call with `INTERNAL`. */
+  /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRefusal`. */
   readonly decode: (bytes: Uint8Array) => Request;
   /** Writes a response. The bytes are copied before anything else is encoded. */
   readonly encode: (response: Response) => Bytes;

@@ -5,10 +5,12 @@
  */
 
 import { Buffer } from "node:buffer";
-import { decode, encode, type MessageCodec } from "../base/protobuf/mod.ts";
-import { AUTH_STATE, type AuthState, ROLE, type Role, USER, type User } from "./auth_messages.ts";
+import { AuthState, Role, User } from "../proto/generated/etcd.ts";
+import type { Codec, Init } from "../proto/mod.ts";
 import type { Database, Statement } from "./database.ts";
 import { readRecords, recordRow, WRITE_RECORD } from "./schema.ts";
+
+const ROLE = Role.with({ copyBytes: true });
 
 const STATE = "state";
 const USERS = "user/";
@@ -30,9 +32,9 @@ export class AuthTable {
     this.#write = database.prepare(WRITE_RECORD.auth);
     this.#delete = database.prepare("DELETE FROM auth WHERE key = ?");
     for (const [key, value] of readRecords(database, "auth")) {
-      if (key.startsWith(USERS)) this.#users.set(key.slice(USERS.length), decode(USER, value));
-      else if (key.startsWith(ROLES)) this.#roles.set(key.slice(ROLES.length), decode(ROLE, value));
-      else this.#state = decode(AUTH_STATE, value);
+      if (key.startsWith(USERS)) this.#users.set(key.slice(USERS.length), User.decode(value));
+      else if (key.startsWith(ROLES)) this.#roles.set(key.slice(ROLES.length), ROLE.decode(value));
+      else this.#state = AuthState.decode(value);
     }
   }
 
@@ -53,27 +55,27 @@ export class AuthTable {
 
   /** Replaces what concerns all. */
   writeState(state: AuthState): void {
-    this.#store(STATE, AUTH_STATE, state);
+    this.#store(STATE, AuthState, state);
     this.#state = state;
   }
 
   /** Adds a user, replaces one, or removes it. */
   writeUser(name: string, user: User | undefined): void {
-    this.#store(USERS + name, USER, user);
+    this.#store(USERS + name, User, user);
     if (user === undefined) this.#users.delete(name);
     else this.#users.set(name, user);
   }
 
   /** Adds a role, replaces one, or removes it. */
   writeRole(name: string, role: Role | undefined): void {
-    this.#store(ROLES + name, ROLE, role);
+    this.#store(ROLES + name, Role, role);
     if (role === undefined) this.#roles.delete(name);
     else this.#roles.set(name, role);
   }
 
-  #store<Record>(key: string, codec: MessageCodec<Record>, record: Record | undefined): void {
+  #store<Record>(key: string, codec: Codec<Record>, record: Init<Record> | undefined): void {
     if (record === undefined) return this.#delete.run(key);
-    this.#write.run(...recordRow(key, encode(codec, record)));
+    this.#write.run(...recordRow(key, codec.encode(record)));
   }
 }
 

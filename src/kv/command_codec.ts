@@ -2,72 +2,61 @@
  * What the store puts into a log entry: a versioned envelope (`proto/etcd/command.proto`) around one
  * request. A new kind of command, or a new meaning of an old one, may be proposed only once every
  * member knows it; a member that meets one it does not know refuses it as a result and goes on.
+ * Requests are re-encoded, so fields unknown to the proposer never reach the log.
  *
  * @module
  */
 
 import { joinBytes } from "../base/join_bytes.ts";
-import {
-  flag,
-  integer,
-  LENGTH_DELIMITED,
-  message,
-  type MessageCodec,
-  ProtoReader,
-  ProtoWriter,
-  signedId,
-  signedIds,
-  string,
-  unsignedId,
-  VARINT,
-  WireError,
-} from "../base/protobuf/mod.ts";
 import { smallCopies } from "../base/small_copies.ts";
-import { AUTH_CHANGES, type AuthChange, LOGIN } from "./auth_messages.ts";
+import * as pb from "../proto/generated/etcd.ts";
+import { WireError } from "../proto/mod.ts";
+import type { AuthMethod } from "./auth_messages.ts";
 import { type Caller, NOBODY } from "./caller.ts";
-import { DELETE_RANGE_REQUEST, PUT_REQUEST, TXN_REQUEST } from "./request_codec.ts";
+import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";
 import type { KvCommand, KvFailureReason, KvRequests } from "./types.ts";
 
 /** The version of the envelope this build writes, and the newest it applies. */
 export const COMMAND_VERSION = 1;
 
-const VERSION_TAG = 1 << 3 | VARINT;
-const CALLER_TAG = 2 << 3 | LENGTH_DELIMITED;
+type RequestField = NonNullable<pb.Command["request"]>;
 
-/** A request in an envelope: the number of its field, and how it is read and written. */
-interface CodedRequest<Request> {
-  readonly number: number;
-  readonly codec: MessageCodec<Request>;
-}
-
-/** Changes of users and roles have a number each. */
-type PlainKind = Exclude<keyof KvRequests, "auth">;
-
-/** The other requests. */
-const REQUESTS: { readonly [Kind in PlainKind]: CodedRequest<KvRequests[Kind]> } = {
-  "put": { number: 4, codec: PUT_REQUEST },
-  "delete-range": { number: 5, codec: DELETE_RANGE_REQUEST },
-  "txn": { number: 6, codec: TXN_REQUEST },
-  "compact": { number: 7, codec: message({ revision: integer(1) }) },
-  "lease-grant": { number: 8, codec: message({ ttl: integer(1), id: signedId(2) }) },
-  "lease-revoke": { number: 9, codec: message({ id: signedId(1) }) },
-  "alarm": {
-    number: 10,
-    codec: message({ action: integer(1), memberId: unsignedId(2), type: integer(3) }),
-  },
-  "lease-expire": {
-    number: 20,
-    codec: message({ id: signedId(1), term: integer(2), index: integer(3) }),
-  },
-  "lease-renew": { number: 21, codec: message({ ids: signedIds(1) }) },
-  "hash": {
-    number: 22,
-    codec: message({ hash: integer(1), revision: integer(2), compactedRevision: integer(3) }),
-  },
-  "login": { number: 1012, codec: LOGIN },
+/** Envelope field of each kind of command. */
+const FIELDS: Readonly<Record<Exclude<keyof KvRequests, "auth">, RequestField>> = {
+  "put": "put",
+  "delete-range": "deleteRange",
+  "txn": "txn",
+  "compact": "compaction",
+  "lease-grant": "leaseGrant",
+  "lease-revoke": "leaseRevoke",
+  "alarm": "alarm",
+  "lease-expire": "leaseExpiry",
+  "lease-renew": "leaseRenewal",
+  "hash": "hash",
+  "login": "login",
 };
 
-const writer = new ProtoWriter();
+/** Envelope field of each `auth` command. */
+const AUTH_FIELDS: Readonly<Record<AuthMethod, RequestField>> = {
+  AuthEnable: "authEnable",
+  AuthDisable: "authDisable",
+  UserAdd: "authUserAdd",
+  UserDelete: "authUserDelete",
+  UserChangePassword: "authUserChangePassword",
+  UserGrantRole: "authUserGrantRole",
+  UserRevokeRole: "authUserRevokeRole",
+  RoleAdd: "authRoleAdd",
+  RoleDelete: "authRoleDelete",
+  RoleGrantPermission: "authRoleGrantPermission",
+  RoleRevokePermission: "authRoleRevokePermission",
+};
+
+const KINDS = new Map(Object.entries(FIELDS).map(([kind, field]) => [field, kind]));
+const AUTH_METHODS = new Map(Object.entries(AUTH_FIELDS).map(([method, field]) => [field, method]));
+
+/** Element limits are per-member settings, so they apply before proposing and not here. */
+const ENVELOPE = pb.Command.with({ depthMax: TXN_MESSAGE_DEPTH, elementsMax: Infinity });
+
 const copyCommand = smallCopies();
 
 /**
@@ -80,28 +69,23 @@ export function encodeCommand<Kind extends keyof KvRequests>(
   kind: Kind,
   request: KvRequests[Kind],
 ): Uint8Array {
-  const isChange = kind === "auth";
-  const { method, request: change } = request as AuthChange;
-  const { number, codec } = isChange ? AUTH_CHANGES[method] : REQUESTS[kind as PlainKind];
-  (codec as MessageCodec<unknown>).write(writer, isChange ? change : request);
-  writer.message(number << 3 | LENGTH_DELIMITED, 0);
-  writer.number(VERSION_TAG, COMMAND_VERSION);
-  return writer.finish(copyCommand);
+  const bytes = ENVELOPE.encode(toEnvelope({ kind, request } as KvCommand));
+  // A log entry must not retain the encoder's pool, which is mostly short-lived messages.
+  return bytes.length === bytes.buffer.byteLength ? bytes : copyCommand(bytes);
+}
+
+function toEnvelope({ kind, request }: KvCommand): pb.Command {
+  const version = COMMAND_VERSION;
+  if (kind === "txn") return { version, txn: txnToProto(request) };
+  if (kind === "auth") return { version, [AUTH_FIELDS[request.method]]: request.request };
+  return { version, [FIELDS[kind]]: request };
 }
 
 /** Says on whose behalf a command is to be applied; without that it is nobody's. */
 export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
   if (caller === NOBODY) return command;
-  CALLER.write(writer, { ...caller, isMember: caller.isMember ?? false });
-  writer.message(CALLER_TAG, 0);
-  return joinBytes([command, writer.finish()]);
+  return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
-
-const CALLER: MessageCodec<Required<Caller>> = message({
-  user: string(1),
-  revision: integer(2),
-  isMember: flag(3),
-});
 
 /** A command that cannot be applied: the same finding on every member of this version. */
 export interface CommandRefusal {
@@ -119,50 +103,45 @@ export type CalledCommand = KvCommand & { readonly caller?: Caller };
 /** Reads a command. Never throws because of the bytes: what cannot be applied is a refusal. */
 export function decodeCommand(bytes: Uint8Array): CalledCommand | CommandRefusal {
   try {
-    return decodeEnvelope(new ProtoReader(bytes));
+    return decodeEnvelope(bytes);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return { kind: "refused", reason: "malformed-command", message: error.message };
   }
 }
 
-/** What reads each request, by its tag. */
-const READERS: ReadonlyMap<number, (reader: ProtoReader) => KvCommand> = new Map([
-  ...Object.entries(REQUESTS).map(([kind, { number, codec }]) =>
-    [
-      number << 3 | LENGTH_DELIMITED,
-      (reader: ProtoReader) => ({ kind, request: codec.read(reader) }) as KvCommand,
-    ] as const
-  ),
-  ...Object.entries(AUTH_CHANGES).map(([method, { number, codec }]) =>
-    [
-      number << 3 | LENGTH_DELIMITED,
-      (reader: ProtoReader) =>
-        ({ kind: "auth", request: { method, request: codec.read(reader) } }) as KvCommand,
-    ] as const
-  ),
-]);
-
-function decodeEnvelope(reader: ProtoReader): CalledCommand | CommandRefusal {
-  let command: KvCommand | undefined;
-  let caller: Caller | undefined;
-  let version = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    const read = READERS.get(tag);
-    if (read !== undefined) command = reader.message(read);
-    else if (tag === VERSION_TAG) {
-      version = reader.int32();
-      if (version !== COMMAND_VERSION) return unknownVersion(version);
-    } else if (tag === CALLER_TAG) caller = reader.message(CALLER.read);
-    else reader.skip(tag);
+function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRefusal {
+  let envelope: pb.Command;
+  try {
+    envelope = ENVELOPE.decode(bytes);
+  } catch (error) {
+    // Another version may have another schema.
+    const { version } = pb.CommandVersion.decode(bytes);
+    if (version === COMMAND_VERSION) throw error;
+    return unknownVersion(version);
   }
-  if (version === 0) return unknownVersion(0);
-  if (command !== undefined) return caller === undefined ? command : { ...command, caller };
-  return {
-    kind: "refused",
-    reason: "unknown-command",
-    message: "Cannot apply command: it holds no request that this version knows",
-  };
+  const { version, caller, request: field } = envelope;
+  if (version !== COMMAND_VERSION) return unknownVersion(version);
+  if (field === undefined) {
+    return {
+      kind: "refused",
+      reason: "unknown-command",
+      message: "Cannot apply command: it holds no request that this version knows",
+    };
+  }
+  const command = fromEnvelope(envelope, field, bytes);
+  return caller === undefined ? command : { ...command, caller };
+}
+
+function fromEnvelope(envelope: pb.Command, field: RequestField, bytes: Uint8Array): KvCommand {
+  if (field === "txn") return { kind: "txn", request: txnFromProto(envelope.txn!) };
+  const method = AUTH_METHODS.get(field);
+  if (method === undefined) {
+    return { kind: KINDS.get(field), request: envelope[field] } as KvCommand;
+  }
+  // Permissions stay in memory, so their keys must not be views of the log entry.
+  const request = ENVELOPE.decode(bytes, { copyBytes: true })[field];
+  return { kind: "auth", request: { method, request } } as KvCommand;
 }
 
 function unknownVersion(version: number): CommandRefusal {

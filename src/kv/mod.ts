@@ -5,7 +5,6 @@
  * @module
  */
 
-export type { MessageCodec, ProtoReader, ProtoWriter } from "../base/protobuf/mod.ts";
 export * from "./caller.ts";
 export * from "./command_codec.ts";
 export * from "./kv_store.ts";

@@ -6,93 +6,28 @@
  * @module
  */
 
-import { NO_BYTES } from "../base/protobuf/mod.ts";
+import type {
+  AlarmMember as Alarm,
+  DeleteRangeRequest,
+  HistoryHash as KvHash,
+  KeyValue,
+  PutRequest,
+  RangeRequest,
+} from "../proto/generated/etcd.ts";
+import { NO_BYTES } from "../proto/mod.ts";
 import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
 
 export { NO_BYTES };
+export type { Alarm, DeleteRangeRequest, KeyValue, KvHash, PutRequest, RangeRequest };
 
 /** The lease of a key that has none. */
 export const NO_LEASE = 0n;
-
-/** One version of a key. */
-export interface KeyValue {
-  /** 1 byte or more. */
-  readonly key: Uint8Array;
-  /** The revision at which the key was last created. */
-  readonly createRevision: number;
-  /** The revision that wrote this version. */
-  readonly modRevision: number;
-  /** 1 at creation, one more with each put. */
-  readonly version: number;
-  /** Empty also when only keys were asked for. */
-  readonly value: Uint8Array;
-  /** The lease it is attached to, an exact 64-bit integer, or {@linkcode NO_LEASE}. */
-  readonly lease: bigint;
-}
 
 /** The order of a range: `none` is ascending by the target, except for keys, which always are. */
 export const SortOrder = { none: 0, ascend: 1, descend: 2 } as const;
 
 /** What a range is ordered by. */
 export const SortTarget = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
-
-/** A read of one key, of the keys from `key` up to but without `rangeEnd`, or from `key` on. */
-export interface RangeRequest {
-  /** The key, not empty; in a range the first one. */
-  readonly key: Uint8Array;
-  /** Empty: `key` alone. One zero byte: every key from `key` on. */
-  readonly rangeEnd: Uint8Array;
-  /** At most this many pairs; 0 for all. */
-  readonly limit: number;
-  /** Read as of this revision; 0 for the newest. */
-  readonly revision: number;
-  /** One of {@linkcode SortOrder}; as received, so that a server can refuse what it does not know. */
-  readonly sortOrder: number;
-  /** One of {@linkcode SortTarget}. Equal targets are in ascending order of keys. */
-  readonly sortTarget: number;
-  /** Read the member's own state without a barrier; of no meaning to the store itself. */
-  readonly serializable: boolean;
-  /** Leave the values out. */
-  readonly keysOnly: boolean;
-  /** Return no pairs, only their count. */
-  readonly countOnly: boolean;
-  /** Leave out pairs modified before this revision; 0 for none. */
-  readonly minModRevision: number;
-  /** Leave out pairs modified after it; 0 for none. */
-  readonly maxModRevision: number;
-  /** Leave out pairs created before it; 0 for none. */
-  readonly minCreateRevision: number;
-  /** Leave out pairs created after it; 0 for none. */
-  readonly maxCreateRevision: number;
-}
-
-/** A write of one key. */
-export interface PutRequest {
-  /** The key, not empty; in a range the first one. */
-  readonly key: Uint8Array;
-  /** The value. */
-  readonly value: Uint8Array;
-  /** The lease to attach the key to, or {@linkcode NO_LEASE}. */
-  readonly lease: bigint;
-  /** Return the pair as it was before. */
-  readonly prevKv: boolean;
-  /** Keep the value; the key must exist. */
-  readonly ignoreValue: boolean;
-  /** Keep the lease; the key must exist. */
-  readonly ignoreLease: boolean;
-}
-
-/** A deletion of one key or of a range, which is given as in {@linkcode RangeRequest}. */
-export interface DeleteRangeRequest {
-  /** The key, not empty; in a range the first one. */
-  readonly key: Uint8Array;
-  /**
-   * Where the range ends, as etcd has it: empty for one key, a single 0 for all from the key on.
-   */
-  readonly rangeEnd: Uint8Array;
-  /** Return the pairs as they were before. */
-  readonly prevKv: boolean;
-}
 
 /** How a {@linkcode Compare} relates what is stored (left) to its operand (right). */
 export const CompareResult = { equal: 0, greater: 1, less: 2, notEqual: 3 } as const;
@@ -142,24 +77,6 @@ export const AlarmType = { none: 0, noSpace: 1, corrupt: 2 } as const;
 
 /** What is done to an alarm, as etcd has it. */
 export const AlarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
-
-/** What a member raised an alarm about. */
-export interface Alarm {
-  /** The member's id in the API. */
-  readonly memberId: bigint;
-  /** One of {@linkcode AlarmType}, never `none`. */
-  readonly type: number;
-}
-
-/** A hash of the versions of keys. */
-export interface KvHash {
-  /** An unsigned 32-bit integer. */
-  readonly hash: number;
-  /** Up to which revision it goes. */
-  readonly revision: number;
-  /** The compacted revision of the store; -1 for none. Only hashes of equal ones can be compared. */
-  readonly compactedRevision: number;
-}
 
 /** A lease that was granted and has not ended. */
 export interface Lease {

@@ -5,7 +5,7 @@
  */
 
 import protobuf from "protobufjs/light.js";
-import { fieldRule, fieldTable, NO_BYTES } from "./fields.ts";
+import { fieldRule, fieldTable, LENGTH_DELIMITED, NO_BYTES } from "./fields.ts";
 import { CheckedReader, type DecodeOptions, type Decoder, type Fields } from "./reader.ts";
 import { MessageWriter, write } from "./writer.ts";
 
@@ -67,6 +67,13 @@ export class Codec<Message> {
     } catch (error) {
       throw reader.wireError(error);
     }
+  }
+
+  /** Encodes a message whose only field is the sub-message in `chunks`, without copying them. */
+  embed(field: keyof Message & string, chunks: readonly Uint8Array[]): Uint8Array[] {
+    const tag = this.type.fields[field].id << 3 | LENGTH_DELIMITED;
+    const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    return [new protobuf.Writer().uint32(tag).uint64(length).finish(), ...chunks];
   }
 
   /** Returns a codec with other default options. */

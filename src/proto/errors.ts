@@ -30,6 +30,8 @@ export type WireErrorCode =
 export class WireError extends RaftError {
   /** Failure category. */
   declare readonly code: WireErrorCode;
+  /** Set if a message exceeded its total number of list elements, as opposed to another limit. */
+  declare limit?: "elementsMax";
 
   /** Creates an error whose message names the field, the rule and the value. */
   constructor(code: WireErrorCode, message: string) {

@@ -195,7 +195,10 @@ export class CheckedReader extends Reader {
       throw this.#error("WIRE_LIMIT", `it must have at most ${limit} elements`);
     }
     if ((this.#elements += added) > elementsMax) {
-      throw this.#error("WIRE_LIMIT", `a message must have at most ${elementsMax} list elements`);
+      const reason = `a message must have at most ${elementsMax} list elements`;
+      const error = this.#error("WIRE_LIMIT", reason);
+      error.limit = "elementsMax";
+      throw error;
     }
   }
 

@@ -14,9 +14,7 @@ import { percentile } from "../../scripts/bench_cluster/measures.ts";
 import { ClientWork } from "../../scripts/bench_cluster/workload.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { currentRuntime } from "../../scripts/package/runtimes.ts";
-import { PUT_RESPONSE, RANGE_RESPONSE } from "../../src/etcd/codec.ts";
-import { decode, encode } from "../../src/base/protobuf/mod.ts";
-import { PUT_REQUEST } from "../../src/kv/mod.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
 
 const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
 const LONG = { timeout: 300_000 };
@@ -62,18 +60,18 @@ test(
 function rangeResponse(key: Buffer, value: Uint8Array): Uint8Array {
   const pair = { key, value, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
   const header = { clusterId: 1n, memberId: 1n, revision: 2, raftTerm: 1 };
-  return encode(RANGE_RESPONSE, { header, kvs: [pair], more: false, count: 1 });
+  return pb.RangeResponse.encode({ header, kvs: [pair], more: false, count: 1 });
 }
 
 function putResponse(revision: number): Uint8Array {
   const header = { clusterId: 1n, memberId: 1n, revision, raftTerm: 1 };
-  return encode(PUT_RESPONSE, { header, prevKv: undefined });
+  return pb.PutResponse.encode({ header, prevKv: undefined });
 }
 
 test("a value that is stale, of another key, damaged or missing is noticed", () => {
   const work = new ClientWork("bench/2", 0, 2, 64);
   const values = [0, 1].map((version) => {
-    const { value } = decode(PUT_REQUEST, work.putRequest(5));
+    const { value } = pb.PutRequest.decode(work.putRequest(5));
     work.acknowledge(5, putResponse(version + 1));
     return Uint8Array.from(value);
   });
@@ -86,7 +84,7 @@ test("a value that is stale, of another key, damaged or missing is noticed", () 
   const damaged = Uint8Array.from(values[1]!);
   damaged[63] ^= 1;
   assert.throws(() => work.check(5, rangeResponse(name, damaged)), /expected the value/);
-  const other = decode(PUT_REQUEST, work.putRequest(6)).value;
+  const other = pb.PutRequest.decode(work.putRequest(6)).value;
   assert.throws(() => work.check(5, rangeResponse(name, other)), /expected the value/);
   assert.throws(() => work.check(5, new Uint8Array()), /expected 1 pair, found 0/);
 });

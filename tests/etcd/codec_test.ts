@@ -2,20 +2,24 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import {
-  DELETE_RANGE_RESPONSE,
-  NO_HEADER,
-  PUT_RESPONSE,
-  RANGE_RESPONSE,
-  TXN_RESPONSE,
-  writeResponse,
-} from "../../src/etcd/codec.ts";
+import { encodeResponse } from "../../src/etcd/codec.ts";
+import { EtcdStatus } from "../../src/etcd/etcd_status.ts";
+import { withTxnLimit } from "../../src/etcd/validation.ts";
+import { METHODS, REQUEST_ELEMENTS_MAX } from "../../src/etcd/methods.ts";
 import type { ResponseHeader, ResponseOperation, TxnResponse } from "../../src/etcd/mod.ts";
-import { ENUMS, MESSAGES, METHODS } from "../../src/etcd/descriptors.ts";
-import { readDescriptors } from "../../scripts/descriptors.ts";
-import { decode, ProtoWriter } from "../../src/base/protobuf/mod.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
 import { keyValues } from "../kv/arbitraries.ts";
 import { checkCodec, record, someIds, someNumbers } from "../kv/reflection.ts";
+
+const NO_HEADER = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+
+function encodeAll(operation: ResponseOperation) {
+  const encoding = encodeResponse(operation);
+  for (let steps = 1;; steps++) {
+    const step = encoding.next();
+    if (step.done) return { chunks: step.value, steps };
+  }
+}
 
 const headers: fc.Arbitrary<ResponseHeader> = record({
   clusterId: someIds,
@@ -31,10 +35,10 @@ const rangeResponses = record({
   more: fc.boolean(),
   count: someNumbers,
 });
-const putResponses = record({
-  header: headers,
-  prevKv: fc.option(keyValues, { nil: undefined }),
-});
+const putResponses = fc.oneof(
+  record({ header: headers }),
+  record({ header: headers, prevKv: keyValues }),
+);
 const deleteRangeResponses = record({
   header: headers,
   deleted: someNumbers,
@@ -44,8 +48,10 @@ test("RangeResponse is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.RangeResponse",
     arbitrary: rangeResponses,
-    write: (writer, response) => writeResponse(writer, { kind: "range", response }),
-    read: RANGE_RESPONSE.read,
+    codec: {
+      encode: (response) => Buffer.concat(encodeAll({ kind: "range", response }).chunks),
+      decode: (bytes) => pb.RangeResponse.decode(bytes),
+    },
   }));
 
 test("a large response is encoded in pieces that are short, and is the same bytes", () => {
@@ -60,35 +66,43 @@ test("a large response is encoded in pieces that are short, and is the same byte
   const kvs = Array.from({ length: 2_000 }, (_, i) => pair(i));
   const response = { header: NO_HEADER, kvs, more: false, count: kvs.length };
   const nested = { kind: "range", response } as const;
-  const txn = { header: NO_HEADER, succeeded: true, responses: [nested, nested] };
-  const writer = new ProtoWriter();
-  let [written, longest] = [0, 0];
-  for (const _ of writeResponse(writer, { kind: "txn", response: txn })!) {
-    longest = Math.max(longest, writer.written - written);
-    written = writer.written;
-  }
-  assert.ok(longest < 400_000, `a piece has ${longest} bytes`);
-  const parts = writer.parts();
-  assert.ok(parts.every((part) => part.length < 800_000), "no part grows with the response");
-  const joined = writer.finish();
-  assert.deepEqual(Buffer.concat(parts), Buffer.from(joined));
-  assert.deepEqual(decode(TXN_RESPONSE, joined), txn);
+  const deletion = { header: NO_HEADER, deleted: kvs.length, prevKvs: kvs };
+  const inner: TxnResponse = {
+    header: NO_HEADER,
+    succeeded: false,
+    responses: [{ kind: "none" }, { kind: "delete-range", response: deletion }],
+  };
+  const txn: TxnResponse = {
+    header: NO_HEADER,
+    succeeded: true,
+    responses: [nested, { kind: "txn", response: inner }],
+  };
+  const { chunks, steps } = encodeAll({ kind: "txn", response: txn });
+  assert.ok(chunks.every((chunk) => chunk.length < 400_000), "no chunk grows with the response");
+  assert.ok(steps >= chunks.filter((chunk) => chunk.length > 1_000).length, "it yields per chunk");
+  const joined = Buffer.concat(chunks);
+  assert.ok(joined.equals(METHODS.txn.response.encode(txn)));
+  assert.deepEqual(METHODS.txn.response.decode(joined), txn);
 });
 
 test("PutResponse is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.PutResponse",
     arbitrary: putResponses,
-    write: (writer, response) => writeResponse(writer, { kind: "put", response }),
-    read: PUT_RESPONSE.read,
+    codec: {
+      encode: (response) => Buffer.concat(encodeAll({ kind: "put", response }).chunks),
+      decode: (bytes) => pb.PutResponse.decode(bytes),
+    },
   }));
 
 test("DeleteRangeResponse is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.DeleteRangeResponse",
     arbitrary: deleteRangeResponses,
-    write: (writer, response) => writeResponse(writer, { kind: "delete-range", response }),
-    read: DELETE_RANGE_RESPONSE.read,
+    codec: {
+      encode: (response) => Buffer.concat(encodeAll({ kind: "delete-range", response }).chunks),
+      decode: (bytes) => pb.DeleteRangeResponse.decode(bytes),
+    },
   }));
 
 const { txn } = fc.letrec<{ txn: TxnResponse; operation: ResponseOperation }>((tie) => ({
@@ -128,17 +142,41 @@ test("TxnResponse is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.TxnResponse",
     arbitrary: txn,
-    write: (writer, response) => writeResponse(writer, { kind: "txn", response }),
-    read: TXN_RESPONSE.read,
+    codec: {
+      encode: (response) => Buffer.concat(encodeAll({ kind: "txn", response }).chunks),
+      decode: (bytes) => METHODS.txn.response.decode(bytes),
+    },
     toProto: txnToProto,
   }));
 
 test("a response without a header reads as one from nobody", () => {
   const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
-  assert.deepEqual(decode(PUT_RESPONSE, new Uint8Array(0)).header, header);
-  assert.deepEqual(NO_HEADER, header);
+  assert.deepEqual(pb.PutResponse.decode(new Uint8Array(0)).header, header);
 });
 
-test("the descriptors are those of the .proto files", () => {
-  assert.deepEqual({ MESSAGES, ENUMS, METHODS }, readDescriptors(), "run: deno task descriptors");
+test("decoding a transaction stops at the first excess operation with etcd's error", () => {
+  const { request } = withTxnLimit(METHODS.txn, 2);
+  const session = withTxnLimit(METHODS.sessionTxn, 2).request;
+  const full = { compare: [{}, {}], success: [{}, {}], failure: [{}, {}] };
+  assert.equal(request.decode(pb.TxnRequest.encode(full)).failure.length, 2);
+  // The excess operation is malformed: decoding it would raise another error.
+  const excess = { ...full, failure: [{}, { requestTxn: { success: [Uint8Array.of(0xff)] } }] };
+  const expected = { status: EtcdStatus.tooManyOperations };
+  assert.throws(() => request.decode(pb.TxnRequest.encode(excess)), expected);
+  assert.throws(() => session.decode(pb.SessionTxnRequest.encode({ request: excess })), expected);
+});
+
+test("the transaction limit can exceed REQUEST_ELEMENTS_MAX", () => {
+  const count = REQUEST_ELEMENTS_MAX + 1;
+  const bytes = pb.TxnRequest.encode({ success: Array(count).fill({}) });
+  assert.equal(withTxnLimit(METHODS.txn, count).request.decode(bytes).success.length, count);
+});
+
+test("other requests have at most REQUEST_ELEMENTS_MAX list elements", () => {
+  const decode = (count: number) =>
+    METHODS.memberAdd.request.decode(
+      pb.MemberAddRequest.encode({ peerUrls: Array(count).fill("") }),
+    );
+  assert.equal(decode(REQUEST_ELEMENTS_MAX).peerUrls.length, REQUEST_ELEMENTS_MAX);
+  assert.throws(() => decode(REQUEST_ELEMENTS_MAX + 1), { code: "WIRE_LIMIT" });
 });

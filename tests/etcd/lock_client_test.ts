@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NO_HEADER } from "../../src/etcd/codec.ts";
 import { HeldLease } from "../../src/etcd/held_lease.ts";
 import { type EtcdClient, EtcdError, GrpcStatus } from "../../src/etcd/mod.ts";
 import { until } from "../process/support.ts";
 import { withServer } from "./support.ts";
+
+const NO_HEADER = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
 const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes);
 

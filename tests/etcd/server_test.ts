@@ -2,16 +2,9 @@ import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
-import { TXN_RESPONSE } from "../../src/etcd/codec.ts";
+import { METHODS } from "../../src/etcd/methods.ts";
 import { EtcdClient, type EtcdError, memberIdOf, type TxnResponse } from "../../src/etcd/mod.ts";
-import { decode, encode } from "../../src/base/protobuf/mod.ts";
-import {
-  encodeCommand,
-  putRequest,
-  rangeRequest,
-  TXN_REQUEST,
-  type TxnRequest,
-} from "../../src/kv/mod.ts";
+import { encodeCommand, putRequest, rangeRequest, type TxnRequest } from "../../src/kv/mod.ts";
 import {
   MembershipError,
   OverloadedError,
@@ -32,8 +25,8 @@ function putOf(name: string, value: string) {
 
 function txnClient(address: string) {
   const client = new grpc.Client(address, grpc.credentials.createInsecure());
-  const serialize = (request: TxnRequest) => Buffer.from(encode(TXN_REQUEST, request));
-  const deserialize = (bytes: Buffer) => decode(TXN_RESPONSE, bytes);
+  const serialize = (request: TxnRequest) => Buffer.from(METHODS.txn.request.encode(request));
+  const deserialize = (bytes: Buffer) => METHODS.txn.response.decode(bytes);
   const txn = (request: TxnRequest) =>
     new Promise<TxnResponse>((resolve, reject) => {
       const done = (error: grpc.ServiceError | null, response?: TxnResponse) => {

@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import * as grpc from "@grpc/grpc-js";
-import { decode } from "../../src/base/protobuf/mod.ts";
 import { checkServerOptions, type EtcdClient, type EtcdServerOptions } from "../../src/etcd/mod.ts";
 import { METHODS } from "../../src/etcd/methods.ts";
 import { SnapshotPace } from "../../src/etcd/snapshot_pace.ts";
@@ -37,7 +36,7 @@ async function withCall<T>(
     const call = client.makeServerStreamRequest(
       path,
       () => Buffer.alloc(0),
-      (bytes) => decode(METHODS.snapshot.response, bytes).blob,
+      (bytes) => METHODS.snapshot.response.decode(bytes).blob,
       {},
     );
     return await action(call);

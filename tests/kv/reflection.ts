@@ -7,7 +7,6 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
-import { ProtoReader, ProtoWriter } from "../../src/base/protobuf/mod.ts";
 
 const root = new protobuf.Root();
 root.loadSync(
@@ -29,7 +28,7 @@ export function reflectMethod(path: string): [request: string, response: string]
   return [fullName(requestType), fullName(responseType)];
 }
 
-/** Numbers of every kind as text, bytes as hex, absent as null: what two decoders can agree on. */
+/** Numbers of every kind as text, bytes as hex, absent fields omitted: what two decoders can agree on. */
 export function normalize(value: unknown): unknown {
   if (value === null || value === undefined) return null;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
@@ -38,7 +37,9 @@ export function normalize(value: unknown): unknown {
   if (typeof value !== "object") return value;
   if ("low" in value && "high" in value) return String(value);
   return Object.fromEntries(
-    Object.entries(value).map(([name, field]) => [name, normalize(field)]),
+    Object.entries(value).filter(([, field]) => field !== null && field !== undefined).map((
+      [name, field],
+    ) => [name, normalize(field)]),
   );
 }
 
@@ -58,27 +59,27 @@ export interface Codec<Message> {
   /** The name in the .proto files. */
   readonly name: string;
   readonly arbitrary: fc.Arbitrary<Message>;
-  /** What it returns, if anything, writes a piece with each `next()`. */
-  readonly write: (writer: ProtoWriter, message: Message) => Iterable<undefined> | void;
-  readonly read: (reader: ProtoReader) => Message;
+  readonly codec: {
+    encode(message: NoInfer<Message>): Uint8Array;
+    decode(bytes: Uint8Array): unknown;
+  };
   /** The message with the field names of the .proto files. */
   readonly toProto?: (message: Message) => unknown;
 }
 
 /** Checks a codec both ways, and against itself. */
-export async function checkCodec<Message>(codec: Codec<Message>): Promise<void> {
-  const type = reflect(codec.name);
-  const toProto = codec.toProto ?? ((message: Message) => message);
-  const writer = new ProtoWriter();
+export async function checkCodec<Message>(
+  { name, arbitrary, codec, toProto = (message) => message }: Codec<Message>,
+): Promise<void> {
+  const type = reflect(name);
   await fc.assert(
-    fc.property(codec.arbitrary, (message) => {
-      for (const _ of codec.write(writer, message) ?? []);
-      const encoded = writer.finish();
-      assert.deepEqual(codec.read(new ProtoReader(encoded)), message);
+    fc.property(arbitrary, (message) => {
+      const encoded = codec.encode(message);
+      assert.deepEqual(codec.decode(encoded), message);
       const decoded = type.toObject(type.decode(encoded), { defaults: true, arrays: true });
       assert.deepEqual(normalize(decoded), normalize(toProto(message)));
       const theirs = type.encode(type.fromObject(toInput(toProto(message)) as object)).finish();
-      assert.deepEqual(codec.read(new ProtoReader(theirs)), message);
+      assert.deepEqual(codec.decode(theirs), message);
     }),
     { numRuns: 100 },
   );

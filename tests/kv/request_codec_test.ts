@@ -1,19 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { ProtoReader, ProtoWriter, WireError } from "../../src/base/protobuf/mod.ts";
+import { METHODS } from "../../src/etcd/methods.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
+import { WireError } from "../../src/proto/mod.ts";
 import {
-  COMPARE,
   type Compare,
   decodeCommand,
-  DELETE_RANGE_REQUEST,
   encodeCommand,
-  KEY_VALUE,
-  PUT_REQUEST,
   putRequest,
-  RANGE_REQUEST,
   TXN_DEPTH_MAX,
-  TXN_REQUEST,
   type TxnOperation,
   type TxnRequest,
 } from "../../src/kv/mod.ts";
@@ -32,43 +28,45 @@ test("KeyValue is encoded as the .proto says", () =>
   checkCodec({
     name: "mvccpb.KeyValue",
     arbitrary: keyValues,
-    write: KEY_VALUE.write,
-    read: KEY_VALUE.read,
+    codec: pb.KeyValue,
   }));
 
 test("RangeRequest is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.RangeRequest",
     arbitrary: rangeRequests,
-    write: RANGE_REQUEST.write,
-    read: RANGE_REQUEST.read,
+    codec: pb.RangeRequest,
   }));
 
 test("PutRequest is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.PutRequest",
     arbitrary: putRequests,
-    write: PUT_REQUEST.write,
-    read: PUT_REQUEST.read,
+    codec: pb.PutRequest,
   }));
 
 test("DeleteRangeRequest is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.DeleteRangeRequest",
     arbitrary: deleteRangeRequests,
-    write: DELETE_RANGE_REQUEST.write,
-    read: DELETE_RANGE_REQUEST.read,
+    codec: pb.DeleteRangeRequest,
   }));
 
 const OPERAND_FIELDS = ["version", "createRevision", "modRevision", "value", "lease"];
 
-/** proto3 leaves out an operand of 0; it then reads as absent, which means the same. */
-function isDefault(operand: number | bigint | Uint8Array): boolean {
-  return operand === 0 || operand === 0n || operand instanceof Uint8Array && operand.length === 0;
-}
+const COMPARE = {
+  encode: (compare: Compare) =>
+    pb.Compare.encode(
+      pb.TxnRequest.decode(
+        METHODS.txn.request.encode({ compare: [compare], success: [], failure: [] }),
+      ).compare[0],
+    ),
+  decode: (encoded: Uint8Array) =>
+    METHODS.txn.request.decode(pb.TxnRequest.encode({ compare: [encoded] })).compare[0],
+};
 
 function compareToProto({ operand, ...rest }: Compare): unknown {
-  return isDefault(operand) ? rest : { ...rest, [OPERAND_FIELDS[rest.target]!]: operand };
+  return { ...rest, [OPERAND_FIELDS[rest.target]!]: operand };
 }
 
 const OPERATION_FIELDS = {
@@ -96,8 +94,7 @@ test("Compare is encoded as the .proto says", () =>
   checkCodec({
     name: "etcdserverpb.Compare",
     arbitrary: compares,
-    write: COMPARE.write,
-    read: COMPARE.read,
+    codec: COMPARE,
     toProto: compareToProto,
   }));
 
@@ -105,8 +102,7 @@ test("TxnRequest is encoded as the .proto says, nested ones included", () =>
   checkCodec({
     name: "etcdserverpb.TxnRequest",
     arbitrary: txnRequests,
-    write: TXN_REQUEST.write,
-    read: (reader) => TXN_REQUEST.read(reader),
+    codec: METHODS.txn.request,
     toProto: txnToProto,
   }));
 
@@ -142,9 +138,9 @@ test("no bytes make a decoder throw anything but its own error", async () => {
   await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       decodeCommand(garbage);
-      for (const read of [RANGE_REQUEST.read, PUT_REQUEST.read, TXN_REQUEST.read, KEY_VALUE.read]) {
+      for (const codec of [pb.RangeRequest, pb.PutRequest, METHODS.txn.request, pb.KeyValue]) {
         try {
-          (read as (reader: ProtoReader) => unknown)(new ProtoReader(garbage));
+          codec.decode(garbage);
         } catch (error) {
           assert.ok(error instanceof WireError, String(error));
         }
@@ -165,9 +161,7 @@ test("a message cut anywhere is refused or reads as a shorter message, never pas
 });
 
 test("fields that are not known are passed over, whatever their wire type", () => {
-  const writer = new ProtoWriter();
   const known = putRequest({ key: bytes("a"), value: bytes("b") });
-  PUT_REQUEST.write(writer, known);
   const unknown = [
     [15 << 3 | 0, 0xff, 0x01],
     [15 << 3 | 1, 1, 2, 3, 4, 5, 6, 7, 8],
@@ -175,16 +169,16 @@ test("fields that are not known are passed over, whatever their wire type", () =
     [15 << 3 | 5, 1, 2, 3, 4],
     [1 << 3 | 0, 7],
   ].flat();
-  const message = Uint8Array.from([...unknown, ...writer.finish(), ...unknown]);
-  assert.deepEqual(PUT_REQUEST.read(new ProtoReader(message)), known);
+  const message = Uint8Array.from([...unknown, ...pb.PutRequest.encode(known), ...unknown]);
+  assert.deepEqual(pb.PutRequest.decode(message), known);
 });
 
 test("a number beyond 2^53-1 is refused where it must be exact", () => {
   const type = reflect("mvccpb.KeyValue");
   const message = type.encode(type.fromObject({ modRevision: "9007199254740992" })).finish();
-  assert.throws(() => KEY_VALUE.read(new ProtoReader(message)), {
+  assert.throws(() => pb.KeyValue.decode(message), {
     code: "WIRE_INTEGER_RANGE",
-    message: /field 3 as it must be an integer .*: found 9007199254740992/,
+    message: /KeyValue.modRevision as it must be an integer .*: found 9007199254740992/,
   });
 });
 
@@ -195,43 +189,68 @@ test("a limit or revision beyond 2^53-1 counts as the greatest there is", () => 
     maxModRevision: "9223372036854775807",
     revision: "-9223372036854775808",
   })).finish();
-  const request = RANGE_REQUEST.read(new ProtoReader(message));
+  const request = pb.RangeRequest.decode(message);
   assert.equal(request.limit, Number.MAX_SAFE_INTEGER);
   assert.equal(request.maxModRevision, Number.MAX_SAFE_INTEGER);
   assert.equal(request.revision, Number.MIN_SAFE_INTEGER);
 });
 
 test("a number that is no safe integer cannot be written, and leaves the writer usable", () => {
-  const writer = new ProtoWriter();
   for (const value of [0.5, Number.NaN, 2 ** 53, Number.POSITIVE_INFINITY]) {
-    assert.throws(() => writer.number(1 << 3, value), { code: "WIRE_INTEGER_RANGE" });
+    assert.throws(() => pb.KeyValue.encode({ key: bytes("a"), version: value }), {
+      code: "WIRE_INTEGER_RANGE",
+    });
   }
-  assert.throws(() => writer.bigint(1 << 3, 2n ** 64n), { code: "WIRE_INTEGER_RANGE" });
-  assert.equal(writer.written, 0);
+  assert.throws(() => pb.KeyValue.encode({ key: bytes("a"), lease: 2n ** 64n }), {
+    code: "WIRE_INTEGER_RANGE",
+  });
+  assert.equal(pb.KeyValue.encode({}).length, 0);
 });
 
 test("a comparison whose operand does not belong to its target is refused or counts as absent", () => {
   const compare = { result: 0, target: 3, key: bytes("a"), rangeEnd: bytes(""), operand: 5 };
-  assert.throws(() => COMPARE.write(new ProtoWriter(), compare), { code: "WIRE_NOT_ENCODABLE" });
+  assert.throws(() => COMPARE.encode(compare), { code: "WIRE_NOT_ENCODABLE" });
   const type = reflect("etcdserverpb.Compare");
   const message = type.encode(type.fromObject({ target: 3, version: 5 })).finish();
-  assert.deepEqual(COMPARE.read(new ProtoReader(message)).operand, bytes(""));
+  assert.deepEqual(COMPARE.decode(message).operand, bytes(""));
 });
 
 test("transactions nested too deep are refused", () => {
-  let request: TxnRequest = { compare: [], success: [], failure: [] };
+  const put = { kind: "put", request: putRequest({ key: bytes("a") }) } as const;
+  let request: TxnRequest = { compare: [], success: [put], failure: [] };
   for (let depth = 1; depth < TXN_DEPTH_MAX; depth++) {
     request = { compare: [], success: [{ kind: "txn", request }], failure: [] };
   }
   assert.equal(decodeCommand(encodeCommand("txn", request)).kind, "txn");
-  const deeper = encodeCommand("txn", {
-    compare: [],
-    success: [{ kind: "txn", request }],
-    failure: [],
-  });
+  const deeper = encodeCommand("txn", nest(request, 1));
   assert.deepEqual(decodeCommand(deeper), {
+    kind: "refused",
+    reason: "malformed-command",
+    message: "Cannot decode TxnRequest.success as messages must be nested at most 33 deep",
+  });
+  const empty = nest({ compare: [], success: [], failure: [] }, TXN_DEPTH_MAX);
+  assert.deepEqual(decodeCommand(encodeCommand("txn", empty)), {
     kind: "refused",
     reason: "malformed-command",
     message: "Cannot decode transaction: nested deeper than 16",
   });
+});
+
+function nest(request: TxnRequest, levels: number): TxnRequest {
+  if (levels === 0) return request;
+  return nest({ compare: [], success: [{ kind: "txn", request }], failure: [] }, levels - 1);
+}
+
+test("decodeCommand() reports an unknown version even if the request does not parse", () => {
+  const command = decodeCommand(pb.Command.encode({ version: 2, put: Uint8Array.of(0xff) }));
+  assert.equal(command.kind === "refused" && command.reason, "unknown-command-version");
+});
+
+test("decodeCommand() copies the keys of a permission out of the log entry", () => {
+  const permission = { type: 1, key: bytes("a"), rangeEnd: bytes("b") };
+  const request = { method: "RoleGrantPermission", request: { name: "r", permission } } as const;
+  const entry = encodeCommand("auth", request);
+  const command = decodeCommand(entry);
+  entry.fill(0);
+  assert.deepEqual(command, { kind: "auth", request });
 });

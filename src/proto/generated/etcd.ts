@@ -7,20 +7,29 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.CountersRequest": {"fields":{}},
   "flaredb.v1.Counter": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"uint64"}}},
   "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
-  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms"}}}},
-  "flaredb.v1.SessionOpenResponse": {"fields":{"session":{"id":1,"type":"string"}}},
-  "flaredb.v1.SessionCloseRequest": {"fields":{"session":{"id":1,"type":"string"}}},
+  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
+  "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
+  "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
   "flaredb.v1.SessionCloseResponse": {"fields":{}},
-  "flaredb.v1.SessionPosition": {"fields":{"session":{"id":1,"type":"string"},"sequence":{"id":2,"type":"uint64"},"acknowledged":{"id":3,"type":"uint64"}}},
-  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.PutRequest"}}},
-  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest"}}},
-  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition"},"request":{"id":2,"type":".etcdserverpb.TxnRequest"}}},
+  "flaredb.v1.SessionPosition": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}},"sequence":{"id":2,"type":"uint64","options":{"overflow":"clamp"}},"acknowledged":{"id":3,"type":"uint64","options":{"overflow":"clamp"}}}},
+  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
   "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"leaseRenewal":{"id":21,"type":".flaredb.kv.LeaseRenewal","options":{"protoName":"lease_renewal"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","leaseRenewal","hash","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
   "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
   "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
   "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
   "flaredb.kv.LeaseRenewal": {"fields":{"ids":{"id":1,"type":"int64","rule":"repeated","options":{"protoName":"IDs","jstype":"JS_STRING","features":{"repeated_field_encoding":"EXPANDED"}}}}},
   "flaredb.kv.HistoryHash": {"fields":{"hash":{"id":1,"type":"uint32"},"revision":{"id":2,"type":"int64"},"compactedRevision":{"id":3,"type":"int64","options":{"protoName":"compacted_revision"}}}},
+  "flaredb.kv.Outcome": {"fields":{"put":{"id":1,"type":".flaredb.kv.PutOutcome"},"deleteRange":{"id":2,"type":".flaredb.kv.DeleteRangeOutcome","options":{"protoName":"delete_range"}},"range":{"id":3,"type":".flaredb.kv.RangeOutcome"},"txn":{"id":4,"type":".flaredb.kv.TxnOutcome"},"none":{"id":5,"type":".flaredb.kv.NoOutcome"},"failure":{"id":6,"type":".flaredb.kv.FailureOutcome"},"done":{"id":7,"type":".flaredb.kv.DoneOutcome"}},"oneofs":{"kind":{"oneof":["put","deleteRange","range","txn","none","failure","done"]}}},
+  "flaredb.kv.PutOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":"int64"}}},
+  "flaredb.kv.DeleteRangeOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":".flaredb.kv.RangeOutcome"},"deleted":{"id":3,"type":"int64"}}},
+  "flaredb.kv.RangeOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"request":{"id":2,"type":".etcdserverpb.RangeRequest","options":{"always":true}},"sequence":{"id":3,"type":"int64"},"base":{"id":4,"type":"int64"}}},
+  "flaredb.kv.TxnOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"outcomes":{"id":2,"type":".flaredb.kv.Outcome","rule":"repeated"},"succeeded":{"id":3,"type":"bool"}}},
+  "flaredb.kv.NoOutcome": {"fields":{}},
+  "flaredb.kv.FailureOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"reason":{"id":2,"type":"string"},"message":{"id":3,"type":"string"}}},
+  "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
   "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"version":{"id":3,"type":".flaredb.kv.Version"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","version","end","lease","alarm","auth"]}}},
   "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"},"purgedSequence":{"id":6,"type":"uint64","options":{"protoName":"purged_sequence"}},"purgedLinks":{"id":7,"type":"int64","options":{"protoName":"purged_links","overflow":"reject"}}}},
   "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"renewedIndex":{"id":3,"type":"uint64","options":{"protoName":"renewed_index"}}}},
@@ -33,118 +42,123 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"sha256":{"id":2,"type":"bytes"}}},
   "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
   "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
-  "authpb.Permission": {"fields":{"permType":{"id":1,"type":".authpb.Permission.Type"},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
+  "authpb.Permission": {"fields":{"type":{"id":1,"type":".authpb.Permission.Type","options":{"protoName":"permType"}},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
   "authpb.Role": {"fields":{"name":{"id":1,"type":"bytes"},"keyPermission":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
   "etcdserverpb.ResponseHeader": {"fields":{"clusterId":{"id":1,"type":"uint64","options":{"protoName":"cluster_id","jstype":"JS_STRING"}},"memberId":{"id":2,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"revision":{"id":3,"type":"int64"},"raftTerm":{"id":4,"type":"uint64","options":{"protoName":"raft_term"}}}},
   "etcdserverpb.RangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"limit":{"id":3,"type":"int64"},"revision":{"id":4,"type":"int64"},"sortOrder":{"id":5,"type":".etcdserverpb.RangeRequest.SortOrder","options":{"protoName":"sort_order"}},"sortTarget":{"id":6,"type":".etcdserverpb.RangeRequest.SortTarget","options":{"protoName":"sort_target"}},"serializable":{"id":7,"type":"bool"},"keysOnly":{"id":8,"type":"bool","options":{"protoName":"keys_only"}},"countOnly":{"id":9,"type":"bool","options":{"protoName":"count_only"}},"minModRevision":{"id":10,"type":"int64","options":{"protoName":"min_mod_revision"}},"maxModRevision":{"id":11,"type":"int64","options":{"protoName":"max_mod_revision"}},"minCreateRevision":{"id":12,"type":"int64","options":{"protoName":"min_create_revision"}},"maxCreateRevision":{"id":13,"type":"int64","options":{"protoName":"max_create_revision"}}},"nested":{"SortOrder":{"values":{"NONE":0,"ASCEND":1,"DESCEND":2}},"SortTarget":{"values":{"KEY":0,"VERSION":1,"CREATE":2,"MOD":3,"VALUE":4}}}},
-  "etcdserverpb.RangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"kvs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"},"more":{"id":3,"type":"bool"},"count":{"id":4,"type":"int64"}}},
+  "etcdserverpb.RangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"kvs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"},"more":{"id":3,"type":"bool"},"count":{"id":4,"type":"int64"}}},
   "etcdserverpb.RangeStreamResponse": {"fields":{"rangeResponse":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"range_response"}}}},
   "etcdserverpb.PutRequest": {"fields":{"key":{"id":1,"type":"bytes"},"value":{"id":2,"type":"bytes"},"lease":{"id":3,"type":"int64","options":{"jstype":"JS_STRING"}},"prevKv":{"id":4,"type":"bool","options":{"protoName":"prev_kv"}},"ignoreValue":{"id":5,"type":"bool","options":{"protoName":"ignore_value"}},"ignoreLease":{"id":6,"type":"bool","options":{"protoName":"ignore_lease"}}}},
-  "etcdserverpb.PutResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"prevKv":{"id":2,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}}},
+  "etcdserverpb.PutResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"prevKv":{"id":2,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}}},
   "etcdserverpb.DeleteRangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"prevKv":{"id":3,"type":"bool","options":{"protoName":"prev_kv"}}}},
-  "etcdserverpb.DeleteRangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"deleted":{"id":2,"type":"int64"},"prevKvs":{"id":3,"type":".mvccpb.KeyValue","rule":"repeated","options":{"protoName":"prev_kvs"}}}},
+  "etcdserverpb.DeleteRangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"deleted":{"id":2,"type":"int64"},"prevKvs":{"id":3,"type":".mvccpb.KeyValue","rule":"repeated","options":{"protoName":"prev_kvs"}}}},
   "etcdserverpb.RequestOp": {"fields":{"requestRange":{"id":1,"type":".etcdserverpb.RangeRequest","options":{"protoName":"request_range"}},"requestPut":{"id":2,"type":".etcdserverpb.PutRequest","options":{"protoName":"request_put"}},"requestDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"request_delete_range"}},"requestTxn":{"id":4,"type":".etcdserverpb.TxnRequest","options":{"protoName":"request_txn"}}},"oneofs":{"request":{"oneof":["requestRange","requestPut","requestDeleteRange","requestTxn"]}}},
   "etcdserverpb.ResponseOp": {"fields":{"responseRange":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"response_range"}},"responsePut":{"id":2,"type":".etcdserverpb.PutResponse","options":{"protoName":"response_put"}},"responseDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeResponse","options":{"protoName":"response_delete_range"}},"responseTxn":{"id":4,"type":".etcdserverpb.TxnResponse","options":{"protoName":"response_txn"}}},"oneofs":{"response":{"oneof":["responseRange","responsePut","responseDeleteRange","responseTxn"]}}},
   "etcdserverpb.Compare": {"fields":{"result":{"id":1,"type":".etcdserverpb.Compare.CompareResult"},"target":{"id":2,"type":".etcdserverpb.Compare.CompareTarget"},"key":{"id":3,"type":"bytes"},"version":{"id":4,"type":"int64"},"createRevision":{"id":5,"type":"int64","options":{"protoName":"create_revision"}},"modRevision":{"id":6,"type":"int64","options":{"protoName":"mod_revision"}},"value":{"id":7,"type":"bytes"},"lease":{"id":8,"type":"int64","options":{"jstype":"JS_STRING"}},"rangeEnd":{"id":64,"type":"bytes","options":{"protoName":"range_end"}}},"oneofs":{"targetUnion":{"oneof":["version","createRevision","modRevision","value","lease"]}},"nested":{"CompareResult":{"values":{"EQUAL":0,"GREATER":1,"LESS":2,"NOT_EQUAL":3}},"CompareTarget":{"values":{"VERSION":0,"CREATE":1,"MOD":2,"VALUE":3,"LEASE":4}}}},
   "etcdserverpb.TxnRequest": {"fields":{"compare":{"id":1,"type":".etcdserverpb.Compare","rule":"repeated"},"success":{"id":2,"type":".etcdserverpb.RequestOp","rule":"repeated"},"failure":{"id":3,"type":".etcdserverpb.RequestOp","rule":"repeated"}}},
-  "etcdserverpb.TxnResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"succeeded":{"id":2,"type":"bool"},"responses":{"id":3,"type":".etcdserverpb.ResponseOp","rule":"repeated"}}},
+  "etcdserverpb.TxnResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"succeeded":{"id":2,"type":"bool"},"responses":{"id":3,"type":".etcdserverpb.ResponseOp","rule":"repeated"}}},
   "etcdserverpb.CompactionRequest": {"fields":{"revision":{"id":1,"type":"int64"},"physical":{"id":2,"type":"bool"}}},
-  "etcdserverpb.CompactionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.CompactionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.WatchRequest": {"fields":{"createRequest":{"id":1,"type":".etcdserverpb.WatchCreateRequest","options":{"protoName":"create_request"}},"cancelRequest":{"id":2,"type":".etcdserverpb.WatchCancelRequest","options":{"protoName":"cancel_request"}},"progressRequest":{"id":3,"type":".etcdserverpb.WatchProgressRequest","options":{"protoName":"progress_request"}}},"oneofs":{"requestUnion":{"oneof":["createRequest","cancelRequest","progressRequest"]}}},
   "etcdserverpb.WatchCreateRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"startRevision":{"id":3,"type":"int64","options":{"protoName":"start_revision"}},"progressNotify":{"id":4,"type":"bool","options":{"protoName":"progress_notify"}},"filters":{"id":5,"type":".etcdserverpb.WatchCreateRequest.FilterType","rule":"repeated"},"prevKv":{"id":6,"type":"bool","options":{"protoName":"prev_kv"}},"watchId":{"id":7,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"fragment":{"id":8,"type":"bool"}},"nested":{"FilterType":{"values":{"NOPUT":0,"NODELETE":1}}}},
   "etcdserverpb.WatchCancelRequest": {"fields":{"watchId":{"id":1,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}}}},
   "etcdserverpb.WatchProgressRequest": {"fields":{}},
-  "etcdserverpb.WatchResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"watchId":{"id":2,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"created":{"id":3,"type":"bool"},"canceled":{"id":4,"type":"bool"},"compactRevision":{"id":5,"type":"int64","options":{"protoName":"compact_revision"}},"cancelReason":{"id":6,"type":"string","options":{"protoName":"cancel_reason"}},"fragment":{"id":7,"type":"bool"},"events":{"id":11,"type":".mvccpb.Event","rule":"repeated"}}},
+  "etcdserverpb.WatchResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"watchId":{"id":2,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"created":{"id":3,"type":"bool"},"canceled":{"id":4,"type":"bool"},"compactRevision":{"id":5,"type":"int64","options":{"protoName":"compact_revision"}},"cancelReason":{"id":6,"type":"string","options":{"protoName":"cancel_reason"}},"fragment":{"id":7,"type":"bool"},"events":{"id":11,"type":".mvccpb.Event","rule":"repeated"}}},
   "etcdserverpb.LeaseGrantRequest": {"fields":{"ttl":{"id":1,"type":"int64","options":{"protoName":"TTL"}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.LeaseGrantResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"error":{"id":4,"type":"string"}}},
+  "etcdserverpb.LeaseGrantResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"error":{"id":4,"type":"string"}}},
   "etcdserverpb.LeaseRevokeRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.LeaseRevokeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.LeaseRevokeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.LeaseKeepAliveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.LeaseKeepAliveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}}}},
+  "etcdserverpb.LeaseKeepAliveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}}}},
   "etcdserverpb.LeaseTimeToLiveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"keys":{"id":2,"type":"bool"}}},
-  "etcdserverpb.LeaseTimeToLiveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"grantedTtl":{"id":4,"type":"int64","options":{"protoName":"grantedTTL"}},"keys":{"id":5,"type":"bytes","rule":"repeated"}}},
+  "etcdserverpb.LeaseTimeToLiveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"grantedTtl":{"id":4,"type":"int64","options":{"protoName":"grantedTTL"}},"keys":{"id":5,"type":"bytes","rule":"repeated"}}},
   "etcdserverpb.LeaseLeasesRequest": {"fields":{}},
   "etcdserverpb.LeaseStatus": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.LeaseLeasesResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"leases":{"id":2,"type":".etcdserverpb.LeaseStatus","rule":"repeated"}}},
+  "etcdserverpb.LeaseLeasesResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leases":{"id":2,"type":".etcdserverpb.LeaseStatus","rule":"repeated"}}},
   "etcdserverpb.Member": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"name":{"id":2,"type":"string"},"peerUrls":{"id":3,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"clientUrls":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"clientURLs"}},"isLearner":{"id":5,"type":"bool"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"votesOnlyAmong":{"id":1002,"type":"string"}}},
   "etcdserverpb.MemberAddRequest": {"fields":{"peerUrls":{"id":1,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"isLearner":{"id":2,"type":"bool"},"replaces":{"id":1001,"type":"uint64","options":{"jstype":"JS_STRING"}}}},
-  "etcdserverpb.MemberAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"member":{"id":2,"type":".etcdserverpb.Member"},"members":{"id":3,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"member":{"id":2,"type":".etcdserverpb.Member","options":{"always":true}},"members":{"id":3,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.MemberRemoveRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.MemberRemoveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberRemoveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.MemberUpdateRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"peerUrls":{"id":2,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}}}},
-  "etcdserverpb.MemberUpdateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberUpdateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.MemberListRequest": {"fields":{"linearizable":{"id":1,"type":"bool"}}},
-  "etcdserverpb.MemberListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.MemberPromoteRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.MemberPromoteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberPromoteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.AlarmType": {"values":{"NONE":0,"NOSPACE":1,"CORRUPT":2}},
-  "etcdserverpb.AlarmRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.AlarmRequest.AlarmAction"},"memberId":{"id":2,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"alarm":{"id":3,"type":".etcdserverpb.AlarmType"}},"nested":{"AlarmAction":{"values":{"GET":0,"ACTIVATE":1,"DEACTIVATE":2}}}},
-  "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"alarm":{"id":2,"type":".etcdserverpb.AlarmType"}}},
-  "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
+  "etcdserverpb.AlarmRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.AlarmRequest.AlarmAction"},"memberId":{"id":2,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":3,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}},"nested":{"AlarmAction":{"values":{"GET":0,"ACTIVATE":1,"DEACTIVATE":2}}}},
+  "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":2,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}}},
+  "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
   "etcdserverpb.StatusRequest": {"fields":{}},
-  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"version":{"id":2,"type":"string"},"dbSize":{"id":3,"type":"int64"},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUse":{"id":9,"type":"int64"},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuota":{"id":12,"type":"int64"},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}}}},
+  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}}}},
   "etcdserverpb.DowngradeInfo": {"fields":{"enabled":{"id":1,"type":"bool"},"targetVersion":{"id":2,"type":"string"}}},
   "etcdserverpb.DefragmentRequest": {"fields":{}},
-  "etcdserverpb.DefragmentResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.DefragmentResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
   "etcdserverpb.HashRequest": {"fields":{}},
-  "etcdserverpb.HashResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"hash":{"id":2,"type":"uint32"}}},
+  "etcdserverpb.HashResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"}}},
   "etcdserverpb.HashKVRequest": {"fields":{"revision":{"id":1,"type":"int64"}}},
-  "etcdserverpb.HashKVResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"hash":{"id":2,"type":"uint32"},"compactRevision":{"id":3,"type":"int64","options":{"protoName":"compact_revision"}},"hashRevision":{"id":4,"type":"int64","options":{"protoName":"hash_revision"}}}},
+  "etcdserverpb.HashKVResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"},"compactRevision":{"id":3,"type":"int64","options":{"protoName":"compact_revision"}},"hashRevision":{"id":4,"type":"int64","options":{"protoName":"hash_revision"}}}},
   "etcdserverpb.SnapshotRequest": {"fields":{}},
-  "etcdserverpb.SnapshotResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"remainingBytes":{"id":2,"type":"uint64","options":{"protoName":"remaining_bytes"}},"blob":{"id":3,"type":"bytes"},"version":{"id":4,"type":"string"}}},
-  "etcdserverpb.MoveLeaderRequest": {"fields":{"targetId":{"id":1,"type":"uint64","options":{"protoName":"targetID","jstype":"JS_STRING"}}}},
-  "etcdserverpb.MoveLeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.SnapshotResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}},"remainingBytes":{"id":2,"type":"uint64","options":{"protoName":"remaining_bytes"}},"blob":{"id":3,"type":"bytes"},"version":{"id":4,"type":"string"}}},
+  "etcdserverpb.MoveLeaderRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"targetID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MoveLeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
   "etcdserverpb.DowngradeRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.DowngradeRequest.DowngradeAction"},"version":{"id":2,"type":"string"}},"nested":{"DowngradeAction":{"values":{"VALIDATE":0,"ENABLE":1,"CANCEL":2}}}},
-  "etcdserverpb.DowngradeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"version":{"id":2,"type":"string"}}},
+  "etcdserverpb.DowngradeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"}}},
   "etcdserverpb.AuthEnableRequest": {"fields":{}},
-  "etcdserverpb.AuthEnableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthEnableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthDisableRequest": {"fields":{}},
-  "etcdserverpb.AuthDisableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthDisableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthStatusRequest": {"fields":{}},
-  "etcdserverpb.AuthStatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"enabled":{"id":2,"type":"bool"},"authRevision":{"id":3,"type":"uint64"}}},
+  "etcdserverpb.AuthStatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"enabled":{"id":2,"type":"bool"},"authRevision":{"id":3,"type":"uint64"}}},
   "etcdserverpb.AuthenticateRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"}}},
-  "etcdserverpb.AuthenticateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"token":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthenticateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"token":{"id":2,"type":"string"}}},
   "etcdserverpb.AuthUserAddRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"options":{"id":3,"type":".authpb.UserAddOptions"},"hashedPassword":{"id":4,"type":"string"}}},
-  "etcdserverpb.AuthUserAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthUserGetRequest": {"fields":{"name":{"id":1,"type":"string"}}},
-  "etcdserverpb.AuthUserGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"roles":{"id":2,"type":"string","rule":"repeated"}}},
   "etcdserverpb.AuthUserListRequest": {"fields":{}},
-  "etcdserverpb.AuthUserListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"users":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"users":{"id":2,"type":"string","rule":"repeated"}}},
   "etcdserverpb.AuthUserDeleteRequest": {"fields":{"name":{"id":1,"type":"string"}}},
-  "etcdserverpb.AuthUserDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthUserChangePasswordRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"hashedPassword":{"id":3,"type":"string"}}},
-  "etcdserverpb.AuthUserChangePasswordResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserChangePasswordResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthUserGrantRoleRequest": {"fields":{"user":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
-  "etcdserverpb.AuthUserGrantRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserGrantRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthUserRevokeRoleRequest": {"fields":{"name":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
-  "etcdserverpb.AuthUserRevokeRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthUserRevokeRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthRoleAddRequest": {"fields":{"name":{"id":1,"type":"string"}}},
-  "etcdserverpb.AuthRoleAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthRoleGetRequest": {"fields":{"role":{"id":1,"type":"string"}}},
-  "etcdserverpb.AuthRoleGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"perm":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
+  "etcdserverpb.AuthRoleGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"permissions":{"id":2,"type":".authpb.Permission","rule":"repeated","options":{"protoName":"perm"}}}},
   "etcdserverpb.AuthRoleListRequest": {"fields":{}},
-  "etcdserverpb.AuthRoleListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthRoleListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"roles":{"id":2,"type":"string","rule":"repeated"}}},
   "etcdserverpb.AuthRoleDeleteRequest": {"fields":{"role":{"id":1,"type":"string"}}},
-  "etcdserverpb.AuthRoleDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
-  "etcdserverpb.AuthRoleGrantPermissionRequest": {"fields":{"name":{"id":1,"type":"string"},"perm":{"id":2,"type":".authpb.Permission"}}},
-  "etcdserverpb.AuthRoleGrantPermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "etcdserverpb.AuthRoleDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthRoleGrantPermissionRequest": {"fields":{"name":{"id":1,"type":"string"},"permission":{"id":2,"type":".authpb.Permission","options":{"protoName":"perm"}}}},
+  "etcdserverpb.AuthRoleGrantPermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "etcdserverpb.AuthRoleRevokePermissionRequest": {"fields":{"role":{"id":1,"type":"string"},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}}},
-  "etcdserverpb.AuthRoleRevokePermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
-  "mvccpb.KeyValue": {"fields":{"key":{"id":1,"type":"bytes"},"createRevision":{"id":2,"type":"int64","options":{"protoName":"create_revision"}},"modRevision":{"id":3,"type":"int64","options":{"protoName":"mod_revision"}},"version":{"id":4,"type":"int64"},"value":{"id":5,"type":"bytes"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}}}},
-  "mvccpb.Event": {"fields":{"type":{"id":1,"type":".mvccpb.Event.EventType"},"kv":{"id":2,"type":".mvccpb.KeyValue"},"prevKv":{"id":3,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}},"nested":{"EventType":{"values":{"PUT":0,"DELETE":1}}}},
+  "etcdserverpb.AuthRoleRevokePermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "mvccpb.KeyValue": {"fields":{"key":{"id":1,"type":"bytes"},"createRevision":{"id":2,"type":"int64","options":{"protoName":"create_revision","overflow":"reject"}},"modRevision":{"id":3,"type":"int64","options":{"protoName":"mod_revision","overflow":"reject"}},"version":{"id":4,"type":"int64","options":{"overflow":"reject"}},"value":{"id":5,"type":"bytes"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "mvccpb.Event": {"fields":{"type":{"id":1,"type":".mvccpb.Event.EventType"},"kv":{"id":2,"type":".mvccpb.KeyValue","options":{"always":true}},"prevKv":{"id":3,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}},"nested":{"EventType":{"values":{"PUT":0,"DELETE":1}}}},
   "v3electionpb.CampaignRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":3,"type":"bytes"}}},
-  "v3electionpb.CampaignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"leader":{"id":2,"type":".v3electionpb.LeaderKey"}}},
-  "v3electionpb.LeaderKey": {"fields":{"name":{"id":1,"type":"bytes"},"key":{"id":2,"type":"bytes"},"rev":{"id":3,"type":"int64"},"lease":{"id":4,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "v3electionpb.CampaignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leader":{"id":2,"type":".v3electionpb.LeaderKey"}}},
+  "v3electionpb.LeaderKey": {"fields":{"name":{"id":1,"type":"bytes"},"key":{"id":2,"type":"bytes"},"revision":{"id":3,"type":"int64","options":{"protoName":"rev"}},"lease":{"id":4,"type":"int64","options":{"jstype":"JS_STRING"}}}},
   "v3electionpb.LeaderRequest": {"fields":{"name":{"id":1,"type":"bytes"}}},
-  "v3electionpb.LeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"kv":{"id":2,"type":".mvccpb.KeyValue"}}},
+  "v3electionpb.LeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"kv":{"id":2,"type":".mvccpb.KeyValue"}}},
   "v3electionpb.ResignRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"}}},
-  "v3electionpb.ResignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "v3electionpb.ResignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "v3electionpb.ProclaimRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"},"value":{"id":2,"type":"bytes"}}},
-  "v3electionpb.ProclaimResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "v3electionpb.ProclaimResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "v3lockpb.LockRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}}}},
-  "v3lockpb.LockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"},"key":{"id":2,"type":"bytes"}}},
+  "v3lockpb.LockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"key":{"id":2,"type":"bytes"}}},
   "v3lockpb.UnlockRequest": {"fields":{"key":{"id":1,"type":"bytes"}}},
-  "v3lockpb.UnlockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader"}}},
+  "v3lockpb.UnlockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "grpc.health.v1.HealthCheckRequest": {"fields":{"service":{"id":1,"type":"string"}}},
+  "grpc.health.v1.HealthCheckResponse": {"fields":{"status":{"id":1,"type":".grpc.health.v1.HealthCheckResponse.ServingStatus"}},"nested":{"ServingStatus":{"values":{"UNKNOWN":0,"SERVING":1,"NOT_SERVING":2,"SERVICE_UNKNOWN":3}}}},
+  "grpc.health.v1.HealthListRequest": {"fields":{}},
+  "grpc.health.v1.HealthListResponse": {"fields":{"statuses":{"id":1,"type":".grpc.health.v1.HealthListEntry","rule":"repeated"}}},
+  "grpc.health.v1.HealthListEntry": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":".grpc.health.v1.HealthCheckResponse"}}},
 }));
 
 /** `flaredb.v1.CountersRequest`. */
@@ -182,7 +196,7 @@ export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ cod
 /** `flaredb.v1.SessionOpenResponse`. */
 export interface SessionOpenResponse {
   /** `flaredb.v1.SessionOpenResponse.session`. */
-  readonly session: string;
+  readonly id: string;
 }
 /** Codec of `flaredb.v1.SessionOpenResponse`. */
 export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenResponse");
@@ -190,7 +204,7 @@ export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ c
 /** `flaredb.v1.SessionCloseRequest`. */
 export interface SessionCloseRequest {
   /** `flaredb.v1.SessionCloseRequest.session`. */
-  readonly session: string;
+  readonly id: string;
 }
 /** Codec of `flaredb.v1.SessionCloseRequest`. */
 export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseRequest");
@@ -204,7 +218,7 @@ export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */
 /** Which write of a session it is. */
 export interface SessionPosition {
   /** `flaredb.v1.SessionPosition.session`. */
-  readonly session: string;
+  readonly id: string;
   /** from 1, above acknowledged */
   readonly sequence: number;
   /** the client waits for no answer to a number up to this one */
@@ -216,9 +230,9 @@ export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(".f
 /** `flaredb.v1.SessionPutRequest`. */
 export interface SessionPutRequest {
   /** `flaredb.v1.SessionPutRequest.position`. */
-  readonly position?: SessionPosition;
+  readonly position: SessionPosition;
   /** `flaredb.v1.SessionPutRequest.request`. */
-  readonly request?: PutRequest;
+  readonly request: PutRequest;
 }
 /** Codec of `flaredb.v1.SessionPutRequest`. */
 export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionPutRequest");
@@ -226,9 +240,9 @@ export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec
 /** `flaredb.v1.SessionDeleteRangeRequest`. */
 export interface SessionDeleteRangeRequest {
   /** `flaredb.v1.SessionDeleteRangeRequest.position`. */
-  readonly position?: SessionPosition;
+  readonly position: SessionPosition;
   /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
-  readonly request?: DeleteRangeRequest;
+  readonly request: DeleteRangeRequest;
 }
 /** Codec of `flaredb.v1.SessionDeleteRangeRequest`. */
 export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionDeleteRangeRequest");
@@ -236,9 +250,9 @@ export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @_
 /** `flaredb.v1.SessionTxnRequest`. */
 export interface SessionTxnRequest {
   /** `flaredb.v1.SessionTxnRequest.position`. */
-  readonly position?: SessionPosition;
+  readonly position: SessionPosition;
   /** `flaredb.v1.SessionTxnRequest.request`. */
-  readonly request?: TxnRequest;
+  readonly request: TxnRequest;
 }
 /** Codec of `flaredb.v1.SessionTxnRequest`. */
 export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionTxnRequest");
@@ -299,6 +313,14 @@ export interface Command {
 /** Codec of `flaredb.kv.Command`. */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
 
+/** The part of a Command that every version can decode. */
+export interface CommandVersion {
+  /** `flaredb.kv.CommandVersion.version`. */
+  readonly version: number;
+}
+/** Codec of `flaredb.kv.CommandVersion`. */
+export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(".flaredb.kv.CommandVersion");
+
 /** On whose behalf a command is applied, as the member found out that was asked. */
 export interface Caller {
   /** `flaredb.kv.Caller.user`. */
@@ -343,17 +365,113 @@ export interface LeaseRenewal {
 /** Codec of `flaredb.kv.LeaseRenewal`. */
 export const LeaseRenewal: Codec<LeaseRenewal> = /* @__PURE__ */ codec(".flaredb.kv.LeaseRenewal");
 
-/** What the leader's history hashes to: every member compares its own. */
+/** Hash of the key history. Each member compares the leader's with its own. */
 export interface HistoryHash {
-  /** `flaredb.kv.HistoryHash.hash`. */
+  /** Unsigned 32-bit hash. */
   readonly hash: number;
-  /** up to which it goes */
+  /** Last revision included. */
   readonly revision: number;
-  /** -1: not compacted */
+  /** -1 for none. Hashes are comparable only if this is equal. */
   readonly compactedRevision: number;
 }
 /** Codec of `flaredb.kv.HistoryHash`. */
 export const HistoryHash: Codec<HistoryHash> = /* @__PURE__ */ codec(".flaredb.kv.HistoryHash");
+
+/** Outcome of a command, or of one operation of a transaction. Unknown kinds are rejected. */
+export interface Outcome {
+  /** `flaredb.kv.Outcome.put`. */
+  readonly put?: PutOutcome;
+  /** `flaredb.kv.Outcome.delete_range`. */
+  readonly deleteRange?: DeleteRangeOutcome;
+  /** `flaredb.kv.Outcome.range`. */
+  readonly range?: RangeOutcome;
+  /** `flaredb.kv.Outcome.txn`. */
+  readonly txn?: TxnOutcome;
+  /** `flaredb.kv.Outcome.none`. */
+  readonly none?: NoOutcome;
+  /** Never inside a transaction. */
+  readonly failure?: FailureOutcome;
+  /** Never inside a transaction. */
+  readonly done?: DoneOutcome;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly kind?: "put" | "deleteRange" | "range" | "txn" | "none" | "failure" | "done";
+}
+/** Codec of `flaredb.kv.Outcome`. */
+export const Outcome: Codec<Outcome> = /* @__PURE__ */ codec(".flaredb.kv.Outcome");
+
+/** Outcome of a put. */
+export interface PutOutcome {
+  /** Store revision after the put. */
+  readonly revision: number;
+  /** Row of `history` with the previous pair; 0 if absent or not requested. */
+  readonly previous: number;
+}
+/** Codec of `flaredb.kv.PutOutcome`. */
+export const PutOutcome: Codec<PutOutcome> = /* @__PURE__ */ codec(".flaredb.kv.PutOutcome");
+
+/** Outcome of a deletion. */
+export interface DeleteRangeOutcome {
+  /** Store revision after the deletion; unchanged if nothing was deleted. */
+  readonly revision: number;
+  /** Read that yields the deleted pairs, if any and if requested. */
+  readonly previous?: RangeOutcome;
+  /** Number of deleted keys. */
+  readonly deleted: number;
+}
+/** Codec of `flaredb.kv.DeleteRangeOutcome`. */
+export const DeleteRangeOutcome: Codec<DeleteRangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DeleteRangeOutcome");
+
+/** A deferred read. */
+export interface RangeOutcome {
+  /** Store revision at the time of the read. */
+  readonly revision: number;
+  /** The range to read. */
+  readonly request: RangeRequest;
+  /** Last row of `history` written before the read. */
+  readonly sequence: number;
+  /** Revision before the command. Compacting a later one invalidates the read. */
+  readonly base: number;
+}
+/** Codec of `flaredb.kv.RangeOutcome`. */
+export const RangeOutcome: Codec<RangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.RangeOutcome");
+
+/** Outcome of a transaction. */
+export interface TxnOutcome {
+  /** `flaredb.kv.TxnOutcome.revision`. */
+  readonly revision: number;
+  /** `flaredb.kv.TxnOutcome.outcomes`. */
+  readonly outcomes: readonly Outcome[];
+  /** `flaredb.kv.TxnOutcome.succeeded`. */
+  readonly succeeded: boolean;
+}
+/** Codec of `flaredb.kv.TxnOutcome`. */
+export const TxnOutcome: Codec<TxnOutcome> = /* @__PURE__ */ codec(".flaredb.kv.TxnOutcome");
+
+/** Outcome of an unknown operation, which has no effect. */
+export interface NoOutcome {
+}
+/** Codec of `flaredb.kv.NoOutcome`. */
+export const NoOutcome: Codec<NoOutcome> = /* @__PURE__ */ codec(".flaredb.kv.NoOutcome");
+
+/** A rejected command. */
+export interface FailureOutcome {
+  /** `flaredb.kv.FailureOutcome.revision`. */
+  readonly revision: number;
+  /** Such as "lease-not-found". */
+  readonly reason: string;
+  /** `flaredb.kv.FailureOutcome.message`. */
+  readonly message: string;
+}
+/** Codec of `flaredb.kv.FailureOutcome`. */
+export const FailureOutcome: Codec<FailureOutcome> = /* @__PURE__ */ codec(".flaredb.kv.FailureOutcome");
+
+/** A successful command without a result. */
+export interface DoneOutcome {
+  /** `flaredb.kv.DoneOutcome.revision`. */
+  readonly revision: number;
+}
+/** Codec of `flaredb.kv.DoneOutcome`. */
+export const DoneOutcome: Codec<DoneOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DoneOutcome");
 
 /** `flaredb.kv.SnapshotRecord`. */
 export interface SnapshotRecord {
@@ -519,13 +637,13 @@ export interface AuthpbUser {
 /** Codec of `authpb.User`. */
 export const AuthpbUser: Codec<AuthpbUser> = /* @__PURE__ */ codec(".authpb.User");
 
-/** `authpb.Permission`. */
+/** Access to a key or a range of keys. */
 export interface Permission {
-  /** `authpb.Permission.permType`. */
-  readonly permType: number;
-  /** `authpb.Permission.key`. */
+  /** 0: read, 1: write, 2: both. */
+  readonly type: number;
+  /** The key, or the first key of the range. Not empty. */
   readonly key: Uint8Array;
-  /** `authpb.Permission.range_end`. */
+  /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
   readonly rangeEnd: Uint8Array;
 }
 /** Codec of `authpb.Permission`. */
@@ -541,61 +659,61 @@ export interface AuthpbRole {
 /** Codec of `authpb.Role`. */
 export const AuthpbRole: Codec<AuthpbRole> = /* @__PURE__ */ codec(".authpb.Role");
 
-/** On every response: who answered, and the store's revision when it did. */
+/** Identity and state of the responding member. */
 export interface ResponseHeader {
-  /** `etcdserverpb.ResponseHeader.cluster_id`. */
+  /** Unsigned 64-bit cluster ID. */
   readonly clusterId: bigint;
-  /** `etcdserverpb.ResponseHeader.member_id`. */
+  /** Unsigned 64-bit member ID. */
   readonly memberId: bigint;
-  /** `etcdserverpb.ResponseHeader.revision`. */
+  /** Store revision. */
   readonly revision: number;
-  /** `etcdserverpb.ResponseHeader.raft_term`. */
+  /** The member's Raft term. */
   readonly raftTerm: number;
 }
 /** Codec of `etcdserverpb.ResponseHeader`. */
 export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(".etcdserverpb.ResponseHeader");
 
-/** `etcdserverpb.RangeRequest`. */
+/** A read of one key or a range of keys. */
 export interface RangeRequest {
-  /** `etcdserverpb.RangeRequest.key`. */
+  /** The key, or the first key of the range. Not empty. */
   readonly key: Uint8Array;
-  /** empty: the key alone; "\0": every key from `key` on */
+  /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
   readonly rangeEnd: Uint8Array;
-  /** 0: none */
+  /** Maximum number of pairs; 0 for no limit. */
   readonly limit: number;
-  /** 0: the newest */
+  /** Revision to read at; 0 for the latest. */
   readonly revision: number;
-  /** `etcdserverpb.RangeRequest.sort_order`. */
+  /** A `SortOrder` value. */
   readonly sortOrder: number;
-  /** `etcdserverpb.RangeRequest.sort_target`. */
+  /** A `SortTarget` value. Ties are in ascending key order. */
   readonly sortTarget: number;
-  /** read this member's state as it is, without a barrier */
+  /** Reads the member's local state, which may be stale. */
   readonly serializable: boolean;
-  /** `etcdserverpb.RangeRequest.keys_only`. */
+  /** Omits the values. */
   readonly keysOnly: boolean;
-  /** `etcdserverpb.RangeRequest.count_only`. */
+  /** Returns the count without pairs. */
   readonly countOnly: boolean;
-  /** `etcdserverpb.RangeRequest.min_mod_revision`. */
+  /** Omits pairs modified before this revision; 0 for no filter. */
   readonly minModRevision: number;
-  /** `etcdserverpb.RangeRequest.max_mod_revision`. */
+  /** Omits pairs modified after this revision; 0 for no filter. */
   readonly maxModRevision: number;
-  /** `etcdserverpb.RangeRequest.min_create_revision`. */
+  /** Omits pairs created before this revision; 0 for no filter. */
   readonly minCreateRevision: number;
-  /** `etcdserverpb.RangeRequest.max_create_revision`. */
+  /** Omits pairs created after this revision; 0 for no filter. */
   readonly maxCreateRevision: number;
 }
 /** Codec of `etcdserverpb.RangeRequest`. */
 export const RangeRequest: Codec<RangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.RangeRequest");
 
-/** `etcdserverpb.RangeResponse`. */
+/** Result of a read. */
 export interface RangeResponse {
-  /** `etcdserverpb.RangeResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.RangeResponse.kvs`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** Matching pairs, by default in ascending key order. */
   readonly kvs: readonly KeyValue[];
-  /** the limit left some out */
+  /** Whether the limit omitted pairs. */
   readonly more: boolean;
-  /** keys in the range, whatever the limit */
+  /** Number of keys in the range, regardless of the limit. */
   readonly count: number;
 }
 /** Codec of `etcdserverpb.RangeResponse`. */
@@ -609,53 +727,53 @@ export interface RangeStreamResponse {
 /** Codec of `etcdserverpb.RangeStreamResponse`. */
 export const RangeStreamResponse: Codec<RangeStreamResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeStreamResponse");
 
-/** `etcdserverpb.PutRequest`. */
+/** A write of one key. */
 export interface PutRequest {
-  /** `etcdserverpb.PutRequest.key`. */
+  /** Not empty. */
   readonly key: Uint8Array;
-  /** `etcdserverpb.PutRequest.value`. */
+  /** May be empty. */
   readonly value: Uint8Array;
-  /** `etcdserverpb.PutRequest.lease`. */
+  /** ID of the lease to attach; 0 for none. */
   readonly lease: bigint;
-  /** `etcdserverpb.PutRequest.prev_kv`. */
+  /** Returns the previous pair. */
   readonly prevKv: boolean;
-  /** `etcdserverpb.PutRequest.ignore_value`. */
+  /** Keeps the current value. The key must exist. */
   readonly ignoreValue: boolean;
-  /** `etcdserverpb.PutRequest.ignore_lease`. */
+  /** Keeps the current lease. The key must exist. */
   readonly ignoreLease: boolean;
 }
 /** Codec of `etcdserverpb.PutRequest`. */
 export const PutRequest: Codec<PutRequest> = /* @__PURE__ */ codec(".etcdserverpb.PutRequest");
 
-/** `etcdserverpb.PutResponse`. */
+/** Result of a put. */
 export interface PutResponse {
-  /** `etcdserverpb.PutResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.PutResponse.prev_kv`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** The previous pair, if it was requested and existed. */
   readonly prevKv?: KeyValue;
 }
 /** Codec of `etcdserverpb.PutResponse`. */
 export const PutResponse: Codec<PutResponse> = /* @__PURE__ */ codec(".etcdserverpb.PutResponse");
 
-/** `etcdserverpb.DeleteRangeRequest`. */
+/** A deletion of one key or a range of keys. */
 export interface DeleteRangeRequest {
-  /** `etcdserverpb.DeleteRangeRequest.key`. */
+  /** The key, or the first key of the range. Not empty. */
   readonly key: Uint8Array;
-  /** `etcdserverpb.DeleteRangeRequest.range_end`. */
+  /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
   readonly rangeEnd: Uint8Array;
-  /** `etcdserverpb.DeleteRangeRequest.prev_kv`. */
+  /** Returns the deleted pairs. */
   readonly prevKv: boolean;
 }
 /** Codec of `etcdserverpb.DeleteRangeRequest`. */
 export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
 
-/** `etcdserverpb.DeleteRangeResponse`. */
+/** Result of a deletion. */
 export interface DeleteRangeResponse {
-  /** `etcdserverpb.DeleteRangeResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.DeleteRangeResponse.deleted`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** Number of deleted keys. */
   readonly deleted: number;
-  /** `etcdserverpb.DeleteRangeResponse.prev_kvs`. */
+  /** The deleted pairs, if requested. */
   readonly prevKvs: readonly KeyValue[];
 }
 /** Codec of `etcdserverpb.DeleteRangeResponse`. */
@@ -734,7 +852,7 @@ export const TxnRequest: Codec<TxnRequest> = /* @__PURE__ */ codec(".etcdserverp
 /** `etcdserverpb.TxnResponse`. */
 export interface TxnResponse {
   /** `etcdserverpb.TxnResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.TxnResponse.succeeded`. */
   readonly succeeded: boolean;
   /** `etcdserverpb.TxnResponse.responses`. */
@@ -756,7 +874,7 @@ export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec
 /** `etcdserverpb.CompactionResponse`. */
 export interface CompactionResponse {
   /** `etcdserverpb.CompactionResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.CompactionResponse`. */
 export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(".etcdserverpb.CompactionResponse");
@@ -814,7 +932,7 @@ export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */
 /** `etcdserverpb.WatchResponse`. */
 export interface WatchResponse {
   /** `etcdserverpb.WatchResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.WatchResponse.watch_id`. */
   readonly watchId: bigint;
   /** `etcdserverpb.WatchResponse.created`. */
@@ -843,15 +961,15 @@ export interface LeaseGrantRequest {
 /** Codec of `etcdserverpb.LeaseGrantRequest`. */
 export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantRequest");
 
-/** `etcdserverpb.LeaseGrantResponse`. */
+/** A granted lease. */
 export interface LeaseGrantResponse {
-  /** `etcdserverpb.LeaseGrantResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.LeaseGrantResponse.ID`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** Signed 64-bit lease ID. */
   readonly id: bigint;
-  /** `etcdserverpb.LeaseGrantResponse.TTL`. */
+  /** Granted TTL in seconds, at least the server's minimum. */
   readonly ttl: number;
-  /** `etcdserverpb.LeaseGrantResponse.error`. */
+  /** Always empty. */
   readonly error: string;
 }
 /** Codec of `etcdserverpb.LeaseGrantResponse`. */
@@ -868,7 +986,7 @@ export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.LeaseRevokeResponse`. */
 export interface LeaseRevokeResponse {
   /** `etcdserverpb.LeaseRevokeResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.LeaseRevokeResponse`. */
 export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeResponse");
@@ -884,7 +1002,7 @@ export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ 
 /** `etcdserverpb.LeaseKeepAliveResponse`. */
 export interface LeaseKeepAliveResponse {
   /** `etcdserverpb.LeaseKeepAliveResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.LeaseKeepAliveResponse.ID`. */
   readonly id: bigint;
   /** `etcdserverpb.LeaseKeepAliveResponse.TTL`. */
@@ -903,17 +1021,17 @@ export interface LeaseTimeToLiveRequest {
 /** Codec of `etcdserverpb.LeaseTimeToLiveRequest`. */
 export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveRequest");
 
-/** `etcdserverpb.LeaseTimeToLiveResponse`. */
+/** State of a lease. */
 export interface LeaseTimeToLiveResponse {
-  /** `etcdserverpb.LeaseTimeToLiveResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.LeaseTimeToLiveResponse.ID`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** The requested lease ID. */
   readonly id: bigint;
-  /** `etcdserverpb.LeaseTimeToLiveResponse.TTL`. */
+  /** Remaining whole seconds; -1 if expired or revoked. */
   readonly ttl: number;
-  /** `etcdserverpb.LeaseTimeToLiveResponse.grantedTTL`. */
+  /** Granted TTL in seconds; 0 if expired or revoked. */
   readonly grantedTtl: number;
-  /** `etcdserverpb.LeaseTimeToLiveResponse.keys`. */
+  /** Attached keys in ascending order, if requested. */
   readonly keys: readonly Uint8Array[];
 }
 /** Codec of `etcdserverpb.LeaseTimeToLiveResponse`. */
@@ -936,28 +1054,28 @@ export const LeaseStatus: Codec<LeaseStatus> = /* @__PURE__ */ codec(".etcdserve
 /** `etcdserverpb.LeaseLeasesResponse`. */
 export interface LeaseLeasesResponse {
   /** `etcdserverpb.LeaseLeasesResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.LeaseLeasesResponse.leases`. */
   readonly leases: readonly LeaseStatus[];
 }
 /** Codec of `etcdserverpb.LeaseLeasesResponse`. */
 export const LeaseLeasesResponse: Codec<LeaseLeasesResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesResponse");
 
-/** `etcdserverpb.Member`. */
+/** A cluster member. */
 export interface Member {
-  /** `etcdserverpb.Member.ID`. */
+  /** Unsigned 64-bit member ID. */
   readonly id: bigint;
-  /** empty: the member has not started yet */
+  /** Empty until the member has started. */
   readonly name: string;
-  /** `etcdserverpb.Member.peerURLs`. */
+  /** URLs for peer traffic. */
   readonly peerUrls: readonly string[];
-  /** `etcdserverpb.Member.clientURLs`. */
+  /** URLs for client traffic. */
   readonly clientUrls: readonly string[];
-  /** `etcdserverpb.Member.isLearner`. */
+  /** Whether the member is a non-voting learner. */
   readonly isLearner: boolean;
-  /** Of FlareDB: the id of its node in options, logs and data; 0: unknown. */
+  /** FlareDB extension: node ID used in options and logs; 0 from etcd. */
   readonly nodeId: number;
-  /** Of FlareDB, while a member takes the place of another: "old" or "new" voters; "": it votes among both. */
+  /** FlareDB extension: "old" or "new" if it votes in one half of a joint configuration, else empty. */
   readonly votesOnlyAmong: string;
 }
 /** Codec of `etcdserverpb.Member`. */
@@ -975,13 +1093,13 @@ export interface MemberAddRequest {
 /** Codec of `etcdserverpb.MemberAddRequest`. */
 export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddRequest");
 
-/** `etcdserverpb.MemberAddResponse`. */
+/** Result of adding a member. */
 export interface MemberAddResponse {
-  /** `etcdserverpb.MemberAddResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.MemberAddResponse.member`. */
-  readonly member?: Member;
-  /** `etcdserverpb.MemberAddResponse.members`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** The new member with its assigned ID. */
+  readonly member: Member;
+  /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
 /** Codec of `etcdserverpb.MemberAddResponse`. */
@@ -998,7 +1116,7 @@ export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ c
 /** `etcdserverpb.MemberRemoveResponse`. */
 export interface MemberRemoveResponse {
   /** `etcdserverpb.MemberRemoveResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.MemberRemoveResponse.members`. */
   readonly members: readonly Member[];
 }
@@ -1018,7 +1136,7 @@ export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ c
 /** `etcdserverpb.MemberUpdateResponse`. */
 export interface MemberUpdateResponse {
   /** `etcdserverpb.MemberUpdateResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.MemberUpdateResponse.members`. */
   readonly members: readonly Member[];
 }
@@ -1033,11 +1151,11 @@ export interface MemberListRequest {
 /** Codec of `etcdserverpb.MemberListRequest`. */
 export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberListRequest");
 
-/** `etcdserverpb.MemberListResponse`. */
+/** Cluster membership. */
 export interface MemberListResponse {
-  /** `etcdserverpb.MemberListResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.MemberListResponse.members`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
 /** Codec of `etcdserverpb.MemberListResponse`. */
@@ -1054,7 +1172,7 @@ export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */
 /** `etcdserverpb.MemberPromoteResponse`. */
 export interface MemberPromoteResponse {
   /** `etcdserverpb.MemberPromoteResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.MemberPromoteResponse.members`. */
   readonly members: readonly Member[];
 }
@@ -1068,26 +1186,26 @@ export interface AlarmRequest {
   /** `etcdserverpb.AlarmRequest.memberID`. */
   readonly memberId: bigint;
   /** `etcdserverpb.AlarmRequest.alarm`. */
-  readonly alarm: number;
+  readonly type: number;
 }
 /** Codec of `etcdserverpb.AlarmRequest`. */
 export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(".etcdserverpb.AlarmRequest");
 
-/** `etcdserverpb.AlarmMember`. */
+/** An active alarm. */
 export interface AlarmMember {
-  /** `etcdserverpb.AlarmMember.memberID`. */
+  /** ID of the affected member. */
   readonly memberId: bigint;
-  /** `etcdserverpb.AlarmMember.alarm`. */
-  readonly alarm: number;
+  /** An `AlarmType` value other than none. */
+  readonly type: number;
 }
 /** Codec of `etcdserverpb.AlarmMember`. */
 export const AlarmMember: Codec<AlarmMember> = /* @__PURE__ */ codec(".etcdserverpb.AlarmMember");
 
-/** `etcdserverpb.AlarmResponse`. */
+/** Result of listing, raising or clearing alarms. */
 export interface AlarmResponse {
-  /** `etcdserverpb.AlarmResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.AlarmResponse.alarms`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** The alarms listed, raised or cleared. */
   readonly alarms: readonly AlarmMember[];
 }
 /** Codec of `etcdserverpb.AlarmResponse`. */
@@ -1099,37 +1217,37 @@ export interface StatusRequest {
 /** Codec of `etcdserverpb.StatusRequest`. */
 export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.StatusRequest");
 
-/** `etcdserverpb.StatusResponse`. */
+/** Status of one member. */
 export interface StatusResponse {
-  /** `etcdserverpb.StatusResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.StatusResponse.version`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** API and server version. */
   readonly version: string;
-  /** bytes */
-  readonly dbSize: number;
-  /** member id; 0: none known */
+  /** Size of the store on disk, in bytes. */
+  readonly dbSizeBytes: number;
+  /** Member ID of the leader; 0 if unknown. */
   readonly leader: bigint;
-  /** `etcdserverpb.StatusResponse.raftIndex`. */
+  /** Commit index. */
   readonly raftIndex: number;
-  /** `etcdserverpb.StatusResponse.raftTerm`. */
+  /** Current term. */
   readonly raftTerm: number;
-  /** `etcdserverpb.StatusResponse.raftAppliedIndex`. */
+  /** Last index applied to the store. */
   readonly raftAppliedIndex: number;
-  /** `etcdserverpb.StatusResponse.errors`. */
+  /** Human-readable problems and alarms. */
   readonly errors: readonly string[];
-  /** bytes */
-  readonly dbSizeInUse: number;
-  /** `etcdserverpb.StatusResponse.isLearner`. */
+  /** Bytes of the store that are in use. */
+  readonly dbSizeInUseBytes: number;
+  /** Whether the member is a non-voting learner. */
   readonly isLearner: boolean;
-  /** `etcdserverpb.StatusResponse.storageVersion`. */
+  /** Equivalent etcd storage version. */
   readonly storageVersion: string;
-  /** `etcdserverpb.StatusResponse.dbSizeQuota`. */
-  readonly dbSizeQuota: number;
-  /** `etcdserverpb.StatusResponse.downgradeInfo`. */
+  /** Storage quota in bytes; 0 for none. */
+  readonly dbSizeQuotaBytes: number;
+  /** State of a cluster downgrade. */
   readonly downgradeInfo?: DowngradeInfo;
-  /** Of FlareDB: the ids of this member's node and of the leader's; 0: unknown. */
+  /** FlareDB extension: node ID used in options and logs; 0 from etcd. */
   readonly nodeId: number;
-  /** `etcdserverpb.StatusResponse.leaderNodeID`. */
+  /** FlareDB extension: node ID of the leader; 0 if unknown. */
   readonly leaderNodeId: number;
 }
 /** Codec of `etcdserverpb.StatusResponse`. */
@@ -1168,7 +1286,7 @@ export const HashRequest: Codec<HashRequest> = /* @__PURE__ */ codec(".etcdserve
 /** `etcdserverpb.HashResponse`. */
 export interface HashResponse {
   /** `etcdserverpb.HashResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.HashResponse.hash`. */
   readonly hash: number;
 }
@@ -1183,15 +1301,15 @@ export interface HashKVRequest {
 /** Codec of `etcdserverpb.HashKVRequest`. */
 export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashKVRequest");
 
-/** `etcdserverpb.HashKVResponse`. */
+/** Hash of the key history. */
 export interface HashKVResponse {
-  /** `etcdserverpb.HashKVResponse.header`. */
-  readonly header?: ResponseHeader;
-  /** `etcdserverpb.HashKVResponse.hash`. */
+  /** Responding member and store revision. */
+  readonly header: ResponseHeader;
+  /** Unsigned 32-bit hash of all versions up to the hash revision. */
   readonly hash: number;
-  /** `etcdserverpb.HashKVResponse.compact_revision`. */
+  /** -1 for none. Hashes are comparable only if this is equal. */
   readonly compactRevision: number;
-  /** `etcdserverpb.HashKVResponse.hash_revision`. */
+  /** The requested revision, or the latest. */
   readonly hashRevision: number;
 }
 /** Codec of `etcdserverpb.HashKVResponse`. */
@@ -1220,7 +1338,7 @@ export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec("
 /** `etcdserverpb.MoveLeaderRequest`. */
 export interface MoveLeaderRequest {
   /** `etcdserverpb.MoveLeaderRequest.targetID`. */
-  readonly targetId: bigint;
+  readonly id: bigint;
 }
 /** Codec of `etcdserverpb.MoveLeaderRequest`. */
 export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderRequest");
@@ -1246,7 +1364,7 @@ export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec("
 /** `etcdserverpb.DowngradeResponse`. */
 export interface DowngradeResponse {
   /** `etcdserverpb.DowngradeResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.DowngradeResponse.version`. */
   readonly version: string;
 }
@@ -1262,7 +1380,7 @@ export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec
 /** `etcdserverpb.AuthEnableResponse`. */
 export interface AuthEnableResponse {
   /** `etcdserverpb.AuthEnableResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthEnableResponse`. */
 export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableResponse");
@@ -1276,7 +1394,7 @@ export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.AuthDisableResponse`. */
 export interface AuthDisableResponse {
   /** `etcdserverpb.AuthDisableResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthDisableResponse`. */
 export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableResponse");
@@ -1290,7 +1408,7 @@ export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec
 /** `etcdserverpb.AuthStatusResponse`. */
 export interface AuthStatusResponse {
   /** `etcdserverpb.AuthStatusResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthStatusResponse.enabled`. */
   readonly enabled: boolean;
   /** `etcdserverpb.AuthStatusResponse.authRevision`. */
@@ -1312,7 +1430,7 @@ export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ c
 /** `etcdserverpb.AuthenticateResponse`. */
 export interface AuthenticateResponse {
   /** `etcdserverpb.AuthenticateResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthenticateResponse.token`. */
   readonly token: string;
 }
@@ -1336,7 +1454,7 @@ export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.AuthUserAddResponse`. */
 export interface AuthUserAddResponse {
   /** `etcdserverpb.AuthUserAddResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthUserAddResponse`. */
 export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddResponse");
@@ -1352,7 +1470,7 @@ export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.AuthUserGetResponse`. */
 export interface AuthUserGetResponse {
   /** `etcdserverpb.AuthUserGetResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthUserGetResponse.roles`. */
   readonly roles: readonly string[];
 }
@@ -1368,7 +1486,7 @@ export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ c
 /** `etcdserverpb.AuthUserListResponse`. */
 export interface AuthUserListResponse {
   /** `etcdserverpb.AuthUserListResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthUserListResponse.users`. */
   readonly users: readonly string[];
 }
@@ -1386,7 +1504,7 @@ export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ 
 /** `etcdserverpb.AuthUserDeleteResponse`. */
 export interface AuthUserDeleteResponse {
   /** `etcdserverpb.AuthUserDeleteResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthUserDeleteResponse`. */
 export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteResponse");
@@ -1406,7 +1524,7 @@ export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest>
 /** `etcdserverpb.AuthUserChangePasswordResponse`. */
 export interface AuthUserChangePasswordResponse {
   /** `etcdserverpb.AuthUserChangePasswordResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthUserChangePasswordResponse`. */
 export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
@@ -1424,7 +1542,7 @@ export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__P
 /** `etcdserverpb.AuthUserGrantRoleResponse`. */
 export interface AuthUserGrantRoleResponse {
   /** `etcdserverpb.AuthUserGrantRoleResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthUserGrantRoleResponse`. */
 export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleResponse");
@@ -1442,7 +1560,7 @@ export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @_
 /** `etcdserverpb.AuthUserRevokeRoleResponse`. */
 export interface AuthUserRevokeRoleResponse {
   /** `etcdserverpb.AuthUserRevokeRoleResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthUserRevokeRoleResponse`. */
 export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleResponse");
@@ -1458,7 +1576,7 @@ export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.AuthRoleAddResponse`. */
 export interface AuthRoleAddResponse {
   /** `etcdserverpb.AuthRoleAddResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthRoleAddResponse`. */
 export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddResponse");
@@ -1474,9 +1592,9 @@ export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ cod
 /** `etcdserverpb.AuthRoleGetResponse`. */
 export interface AuthRoleGetResponse {
   /** `etcdserverpb.AuthRoleGetResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthRoleGetResponse.perm`. */
-  readonly perm: readonly Permission[];
+  readonly permissions: readonly Permission[];
 }
 /** Codec of `etcdserverpb.AuthRoleGetResponse`. */
 export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetResponse");
@@ -1490,7 +1608,7 @@ export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ c
 /** `etcdserverpb.AuthRoleListResponse`. */
 export interface AuthRoleListResponse {
   /** `etcdserverpb.AuthRoleListResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `etcdserverpb.AuthRoleListResponse.roles`. */
   readonly roles: readonly string[];
 }
@@ -1508,7 +1626,7 @@ export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ 
 /** `etcdserverpb.AuthRoleDeleteResponse`. */
 export interface AuthRoleDeleteResponse {
   /** `etcdserverpb.AuthRoleDeleteResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthRoleDeleteResponse`. */
 export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteResponse");
@@ -1518,7 +1636,7 @@ export interface AuthRoleGrantPermissionRequest {
   /** `etcdserverpb.AuthRoleGrantPermissionRequest.name`. */
   readonly name: string;
   /** `etcdserverpb.AuthRoleGrantPermissionRequest.perm`. */
-  readonly perm?: Permission;
+  readonly permission?: Permission;
 }
 /** Codec of `etcdserverpb.AuthRoleGrantPermissionRequest`. */
 export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
@@ -1526,7 +1644,7 @@ export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionReques
 /** `etcdserverpb.AuthRoleGrantPermissionResponse`. */
 export interface AuthRoleGrantPermissionResponse {
   /** `etcdserverpb.AuthRoleGrantPermissionResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthRoleGrantPermissionResponse`. */
 export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
@@ -1546,24 +1664,24 @@ export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequ
 /** `etcdserverpb.AuthRoleRevokePermissionResponse`. */
 export interface AuthRoleRevokePermissionResponse {
   /** `etcdserverpb.AuthRoleRevokePermissionResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `etcdserverpb.AuthRoleRevokePermissionResponse`. */
 export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
 
 /** One version of a key. */
 export interface KeyValue {
-  /** `mvccpb.KeyValue.key`. */
+  /** At least 1 byte. */
   readonly key: Uint8Array;
-  /** when the key was last created */
+  /** Revision at which the key was last created. */
   readonly createRevision: number;
-  /** when this version was written */
+  /** Revision that wrote this version. */
   readonly modRevision: number;
-  /** 1 at creation, one more with each put */
+  /** 1 at creation, incremented by each put. */
   readonly version: number;
-  /** `mvccpb.KeyValue.value`. */
+  /** Empty if only keys were requested. */
   readonly value: Uint8Array;
-  /** 0: none */
+  /** ID of the attached lease; 0 for none. */
   readonly lease: bigint;
 }
 /** Codec of `mvccpb.KeyValue`. */
@@ -1574,7 +1692,7 @@ export interface Event {
   /** `mvccpb.Event.type`. */
   readonly type: number;
   /** `mvccpb.Event.kv`. */
-  readonly kv?: KeyValue;
+  readonly kv: KeyValue;
   /** `mvccpb.Event.prev_kv`. */
   readonly prevKv?: KeyValue;
 }
@@ -1596,7 +1714,7 @@ export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(".v
 /** `v3electionpb.CampaignResponse`. */
 export interface CampaignResponse {
   /** `v3electionpb.CampaignResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** `v3electionpb.CampaignResponse.leader`. */
   readonly leader?: LeaderKey;
 }
@@ -1610,7 +1728,7 @@ export interface LeaderKey {
   /** `v3electionpb.LeaderKey.key`. */
   readonly key: Uint8Array;
   /** at which the key was created */
-  readonly rev: number;
+  readonly revision: number;
   /** `v3electionpb.LeaderKey.lease`. */
   readonly lease: bigint;
 }
@@ -1628,7 +1746,7 @@ export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3ele
 /** `v3electionpb.LeaderResponse`. */
 export interface LeaderResponse {
   /** `v3electionpb.LeaderResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** the leader's key, with what it has proclaimed */
   readonly kv?: KeyValue;
 }
@@ -1646,7 +1764,7 @@ export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(".v3ele
 /** `v3electionpb.ResignResponse`. */
 export interface ResignResponse {
   /** `v3electionpb.ResignResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `v3electionpb.ResignResponse`. */
 export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(".v3electionpb.ResignResponse");
@@ -1664,7 +1782,7 @@ export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(".v
 /** `v3electionpb.ProclaimResponse`. */
 export interface ProclaimResponse {
   /** `v3electionpb.ProclaimResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `v3electionpb.ProclaimResponse`. */
 export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(".v3electionpb.ProclaimResponse");
@@ -1682,7 +1800,7 @@ export const LockRequest: Codec<LockRequest> = /* @__PURE__ */ codec(".v3lockpb.
 /** `v3lockpb.LockResponse`. */
 export interface LockResponse {
   /** `v3lockpb.LockResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
   /** exists for as long as the lock is held */
   readonly key: Uint8Array;
 }
@@ -1700,10 +1818,50 @@ export const UnlockRequest: Codec<UnlockRequest> = /* @__PURE__ */ codec(".v3loc
 /** `v3lockpb.UnlockResponse`. */
 export interface UnlockResponse {
   /** `v3lockpb.UnlockResponse.header`. */
-  readonly header?: ResponseHeader;
+  readonly header: ResponseHeader;
 }
 /** Codec of `v3lockpb.UnlockResponse`. */
 export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
+
+/** `grpc.health.v1.HealthCheckRequest`. */
+export interface HealthCheckRequest {
+  /** Empty for the whole server. */
+  readonly service: string;
+}
+/** Codec of `grpc.health.v1.HealthCheckRequest`. */
+export const HealthCheckRequest: Codec<HealthCheckRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckRequest");
+
+/** `grpc.health.v1.HealthCheckResponse`. */
+export interface HealthCheckResponse {
+  /** `grpc.health.v1.HealthCheckResponse.status`. */
+  readonly status: number;
+}
+/** Codec of `grpc.health.v1.HealthCheckResponse`. */
+export const HealthCheckResponse: Codec<HealthCheckResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckResponse");
+
+/** `grpc.health.v1.HealthListRequest`. */
+export interface HealthListRequest {
+}
+/** Codec of `grpc.health.v1.HealthListRequest`. */
+export const HealthListRequest: Codec<HealthListRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListRequest");
+
+/** `grpc.health.v1.HealthListResponse`. */
+export interface HealthListResponse {
+  /** Wire-compatible with the standard's map. */
+  readonly statuses: readonly HealthListEntry[];
+}
+/** Codec of `grpc.health.v1.HealthListResponse`. */
+export const HealthListResponse: Codec<HealthListResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListResponse");
+
+/** `grpc.health.v1.HealthListEntry`. */
+export interface HealthListEntry {
+  /** `grpc.health.v1.HealthListEntry.key`. */
+  readonly key: string;
+  /** `grpc.health.v1.HealthListEntry.value`. */
+  readonly value?: HealthCheckResponse;
+}
+/** Codec of `grpc.health.v1.HealthListEntry`. */
+export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListEntry");
 
 /** Methods of `flaredb.v1.Diagnostics`. */
 export const DiagnosticsService: {
@@ -1865,6 +2023,17 @@ export const LockService: {
   Unlock: { path: "/v3lockpb.Lock/Unlock", request: UnlockRequest, response: UnlockResponse, requestStream: false, responseStream: false },
 };
 
+/** Methods of `grpc.health.v1.Health`. */
+export const HealthService: {
+  readonly Check: Method<HealthCheckRequest, HealthCheckResponse>;
+  readonly List: Method<HealthListRequest, HealthListResponse>;
+  readonly Watch: Method<HealthCheckRequest, HealthCheckResponse>;
+} = {
+  Check: { path: "/grpc.health.v1.Health/Check", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: false },
+  List: { path: "/grpc.health.v1.Health/List", request: HealthListRequest, response: HealthListResponse, requestStream: false, responseStream: false },
+  Watch: { path: "/grpc.health.v1.Health/Watch", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: true },
+};
+
 /** Method tables by full service name. */
 export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {
   "flaredb.v1.Diagnostics": DiagnosticsService,
@@ -1877,4 +2046,5 @@ export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<ob
   "etcdserverpb.Auth": AuthService,
   "v3electionpb.Election": ElectionService,
   "v3lockpb.Lock": LockService,
+  "grpc.health.v1.Health": HealthService,
 };
