@@ -1,5 +1,6 @@
 /**
- * What messages between members cost to encode and to decode, beside protobufjs with the same schema.
+ * Cost of encoding and decoding peer messages. The baseline is protobufjs without the limits,
+ * range checks and conversions of `src/proto` and `src/wire`.
  *
  * @module
  */
@@ -47,7 +48,7 @@ export async function benchCodec(): Promise<Comparison[]> {
     ] as const;
     for (const [name, own, other] of works) {
       const what = `codec: ${name} an append of ${count}`;
-      measured.push(await compare(what, repeat(own), "protobufjs", repeat(other)));
+      measured.push(await compare(what, repeat(own), "plain protobufjs", repeat(other)));
     }
   }
   return measured;

@@ -13,10 +13,15 @@ import { PROJECT_ROOT } from "../project_files.ts";
 
 /** Exceptions to the default mapping, by full field name. `name` renames the property. */
 const FIELD_RULES: Readonly<
-  Record<string, { name?: string } & Partial<Pick<FieldRule, "overflow" | "always">>>
+  Record<string, { name?: string } & Partial<Pick<FieldRule, "overflow" | "always" | "lazy">>>
 > = {
   "eraftpb.Entry.entry_type": { name: "type" },
   "eraftpb.Member.id": { name: "peerId" },
+  "eraftpb.Snapshot.metadata": { always: true },
+  "eraftpb.SnapshotMetadata.conf_state": { always: true },
+  "flaredb.raft.v1.Frame.messages": { lazy: true },
+  "flaredb.raft.v1.RegionMessage.message": { lazy: true },
+  "flaredb.raft.v1.SessionCommand.session": { always: true },
   "eraftpb.Message.msg_type": { name: "type" },
   "eraftpb.Message.priority": { overflow: "reject" },
   "flaredb.kv.SnapshotHeader.purged_links": { overflow: "reject" },
@@ -116,17 +121,19 @@ function bundleSource(all: Definition[]): string {
     const json = one instanceof protobuf.Type ? descriptor(one) : one.toJSON();
     return `  "${fullName(one)}": ${JSON.stringify(json)},`;
   });
+  const messages = all.filter((one) => one instanceof protobuf.Type).flatMap(messageSource);
+  const lazy = messages.some((line) => line.includes("Lazy<")) ? "type Lazy, " : "";
   return [
     "// Generated from proto/ by `deno task generate`. Do not edit.",
-    "// deno-lint-ignore-file no-empty-interface",
+    "// deno-lint-ignore-file",
     "",
-    'import { bundle, type Codec, type Method } from "../codec.ts";',
+    `import { bundle, type Codec, ${lazy}type Method } from "../codec.ts";`,
     "",
     "const codec = /* @__PURE__ */ bundle(() => ({",
     ...descriptors,
     "}));",
     "",
-    ...all.filter((one) => one instanceof protobuf.Type).flatMap(messageSource),
+    ...messages,
     ...services.flatMap(serviceSource),
     "/** Method tables by full service name. */",
     "export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {",
@@ -185,10 +192,11 @@ function propertySource(field: protobuf.Field): string {
   const { resolvedType } = field;
   const isMessage = resolvedType instanceof protobuf.Type;
   const scalar = fieldRule(field).bigint ? "bigint" : SCALARS[resolvedType ? "int32" : field.type];
-  const type = isMessage ? typeName(resolvedType) : scalar;
+  let type = isMessage ? typeName(resolvedType) : scalar;
   if (type === undefined || field.map || (field.repeated && /^(bool|uint32)$/.test(field.type))) {
     throw new Error(`Unsupported type of ${fullName(field)}: add it to src/proto/writer.ts first`);
   }
+  if (FIELD_RULES[fullName(field)]?.lazy) type = `Lazy<${type}>`;
   if (field.repeated) return `  readonly ${propertyName(field)}: readonly ${type}[];`;
   const optional = field.partOf !== null || (isMessage && !ruleOf(field).always);
   return `  readonly ${propertyName(field)}${optional ? "?" : ""}: ${type};`;

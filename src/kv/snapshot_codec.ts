@@ -12,26 +12,10 @@ import type { SnapshotChunks } from "../node/state_machine.ts";
 import { RaftError } from "../raft/mod.ts";
 import { joinBytes } from "../base/join_bytes.ts";
 import { reasonOf } from "./database.ts";
-import {
-  bytesView,
-  decode,
-  encode,
-  integer,
-  LENGTH_DELIMITED,
-  message,
-  type MessageCodec,
-  type MessageIn,
-  nested,
-  ProtoWriter,
-  signedId,
-  string,
-  unsignedId,
-  VARINT,
-  WireError,
-} from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/etcd.ts";
+import { WireError } from "../proto/mod.ts";
 import { KvSnapshotError } from "./errors.ts";
-import { type Alarm, NO_BYTES } from "./types.ts";
-import type { HistoryRow } from "./version_rows.ts";
+import { NO_BYTES } from "./types.ts";
 
 /** The version of the stream this build writes, and the newest it reads. */
 export const SNAPSHOT_VERSION = 1;
@@ -43,47 +27,8 @@ const MAGIC = new TextEncoder().encode("flarekv\n");
 export const SNAPSHOT_CHUNK_BYTES = 64 * 1024;
 const LENGTH_BYTES = 4;
 
-const HEADER = message({
-  version: integer(1),
-  lastApplied: integer(2),
-  revision: integer(3),
-  compactedRevision: integer(4),
-  sequence: integer(5),
-  purgedSequence: integer(6),
-  purgedLinks: integer(7),
-});
-
-const HISTORY_ROW: MessageCodec<HistoryRow> = message({
-  sequence: integer(1),
-  key: bytesView(2),
-  revision: integer(3),
-  createRevision: integer(4),
-  version: integer(5),
-  lease: signedId(6),
-  value: bytesView(7),
-  previous: integer(8),
-  jump: integer(9),
-  ordinal: integer(10),
-});
-
-const NAMED_RECORD = message({ key: string(1), value: bytesView(2) });
-const LEASE = message({ id: signedId(1), ttl: integer(2), renewedIndex: integer(3) });
-const ALARM: MessageCodec<Alarm> = message({ memberId: unsignedId(1), type: integer(2) });
-const END = message({ count: integer(1), sha256: bytesView(2) });
-
-/** A record is one of these. */
-const RECORD = message({
-  header: nested(1, HEADER),
-  nodeState: nested(2, NAMED_RECORD),
-  version: nested(3, HISTORY_ROW),
-  end: nested(4, END),
-  lease: nested(5, LEASE),
-  alarm: nested(6, ALARM),
-  auth: nested(7, NAMED_RECORD),
-});
-
-/** What a snapshot consists of: one of the fields is set. */
-export type SnapshotRecord = Partial<Omit<MessageIn<typeof RECORD>, "end">>;
+/** A snapshot record. Exactly one field is set. */
+export type SnapshotRecord = Omit<pb.SnapshotRecord, "end" | "record">;
 
 /**
  * Encodes records into chunks of 64 KiB, the last one shorter; a record may lie in several.
@@ -94,23 +39,25 @@ export function* encodeSnapshot(
   records: Iterable<SnapshotRecord>,
   spare: Uint8Array[] = [],
 ): Generator<Uint8Array> {
-  const writer = new ProtoWriter();
+  let scratch = new Uint8Array(SNAPSHOT_CHUNK_BYTES);
+  const allocate = (length: number): Uint8Array => {
+    if (length > scratch.length) scratch = new Uint8Array(length);
+    return scratch.subarray(0, length);
+  };
   const output = new SnapshotOutput(spare);
   output.fill(MAGIC, 0);
   let count = 0;
   for (const record of records) {
-    writeRecord(writer, record);
-    const encoded = writer.view();
+    const encoded = pb.SnapshotRecord.encode(record, allocate);
     for (const part of [lengthOf(encoded), encoded]) {
       for (let at = 0; at < part.length;) {
         at += output.fill(part, at);
         if (output.isFull) yield output.take();
       }
     }
-    writer.reset();
     count++;
   }
-  const end = encode(RECORD, { ...NOTHING, end: { count, sha256: output.digest() } });
+  const end = pb.SnapshotRecord.encode({ end: { records: count, sha256: output.digest() } });
   yield joinBytes([output.take(), lengthOf(end), end]);
 }
 
@@ -163,28 +110,6 @@ function lengthOf(record: Uint8Array): Uint8Array {
   return bytes;
 }
 
-const NOTHING = decode(RECORD, NO_BYTES);
-
-function writeRecord(writer: ProtoWriter, record: SnapshotRecord): void {
-  if (record.version === undefined) return RECORD.write(writer, { ...NOTHING, ...record });
-  writeVersion(writer, record.version);
-  writer.message(3 << 3 | LENGTH_DELIMITED, 0);
-}
-
-/** The same as `HISTORY_ROW.write`, in less time: nearly all records are of this kind. */
-function writeVersion(writer: ProtoWriter, row: HistoryRow): void {
-  writer.number(10 << 3 | VARINT, row.ordinal);
-  writer.number(9 << 3 | VARINT, row.jump);
-  writer.number(8 << 3 | VARINT, row.previous);
-  writer.bytes(7 << 3 | LENGTH_DELIMITED, row.value);
-  writer.bigint(6 << 3 | VARINT, row.lease);
-  writer.number(5 << 3 | VARINT, row.version);
-  writer.number(4 << 3 | VARINT, row.createRevision);
-  writer.number(3 << 3 | VARINT, row.revision);
-  writer.bytes(2 << 3 | LENGTH_DELIMITED, row.key);
-  writer.number(1 << 3 | VARINT, row.sequence);
-}
-
 /**
  * Decodes a stream and checks it whole; what a record holds of it is gone when the next is asked for: a consumer that changes anything for good must do so only
  * once the iteration has ended without an error.
@@ -202,7 +127,7 @@ export async function* decodeSnapshot(
     for (let count = 0;; count++) {
       const length = new Uint8Array(await input.take(LENGTH_BYTES));
       const record = await input.take(recordLength(length));
-      const decoded = decode(RECORD, record);
+      const decoded = pb.SnapshotRecord.decode(record);
       if (decoded.end !== undefined) {
         checkEnd(decoded.end, count, input.hash.digest());
         await input.expectEnd();
@@ -231,9 +156,9 @@ function checkHeader({ header }: SnapshotRecord, isFirst: boolean): void {
   );
 }
 
-function checkEnd(end: MessageIn<typeof END>, count: number, sha256: Uint8Array): void {
-  if (end.count !== count) {
-    throw new KvSnapshotError(`Cannot restore: expected ${end.count} records, found ${count}`);
+function checkEnd(end: pb.SnapshotEnd, count: number, sha256: Uint8Array): void {
+  if (end.records !== count) {
+    throw new KvSnapshotError(`Cannot restore: expected ${end.records} records, found ${count}`);
   }
   if (!equalBytes(end.sha256, sha256)) {
     throw new KvSnapshotError("Cannot restore: the checksum of the snapshot does not match");

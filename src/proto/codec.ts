@@ -12,7 +12,11 @@ import { MessageWriter, write } from "./writer.ts";
 /** Input of `encode`: any field may be omitted, and a sub-message may be already encoded. */
 export type Init<Message> = { readonly [Name in keyof Message]?: InitValue<Message[Name]> };
 
-type InitValue<Value> = Value extends Uint8Array ? Value
+/** A sub-message that `decode` leaves encoded. `lazy` exists only in the type. */
+export type Lazy<Message> = Uint8Array & { readonly lazy: Message };
+
+type InitValue<Value> = Value extends { readonly lazy: infer Message } ? Init<Message> | Uint8Array
+  : Value extends Uint8Array ? Value
   : Value extends readonly (infer Element)[] ? readonly InitValue<Element>[]
   : Value extends object ? Init<Value> | Uint8Array
   : Value;
@@ -44,13 +48,13 @@ export class Codec<Message> {
   }
 
   /**
-   * Encodes the own properties of `message`. The result is never overwritten, but a small one
-   * shares its `ArrayBuffer` with other results.
+   * Encodes the own properties of `message`. The result shares no memory with anything else.
    *
+   * @param allocate Provides the result instead, given its length in bytes.
    * @throws WireError if an integer is out of range.
    */
-  encode(message: Init<Message>): Uint8Array {
-    return write(this.#compile().encode, message);
+  encode(message: Init<Message>, allocate?: (length: number) => Uint8Array): Uint8Array {
+    return write(this.#compile().encode, message, allocate);
   }
 
   /**
@@ -140,10 +144,17 @@ function compile(type: protobuf.Type): Compiled {
   };
   // Cached before the field types are compiled, because messages can be recursive.
   compiledTypes.set(type, compiled);
-  for (const { resolvedType } of type.fieldsArray) {
-    types.push(resolvedType instanceof protobuf.Type ? compile(resolvedType) : resolvedType);
+  for (const field of type.fieldsArray) {
+    const { resolvedType } = field;
+    const nested = resolvedType instanceof protobuf.Type ? compile(resolvedType) : resolvedType;
+    types.push(fieldRule(field).lazy ? { ...nested, decode: readEncoded } : nested);
   }
   return compiled;
+}
+
+function readEncoded(reader: CheckedReader, length: number): Uint8Array {
+  reader.skip(length);
+  return reader.raw(reader.pos - length, reader.pos);
 }
 
 /** Safe to share: protobufjs replaces an empty list before it appends. */

@@ -19,6 +19,8 @@ export interface FieldRule {
   readonly overflow: "clamp" | "reject";
   /** Whether an absent sub-message decodes as one with default values. */
   readonly always: boolean;
+  /** Whether a sub-message is left encoded, for the caller to decode separately. */
+  readonly lazy: boolean;
 }
 
 /** Returns the TypeScript mapping of a field. */
@@ -29,6 +31,7 @@ export function fieldRule(field: protobuf.Field): FieldRule {
     bigint: options.jstype === "JS_STRING",
     overflow: options.overflow ?? (field.type === "int64" ? "clamp" : "reject"),
     always: options.always === true,
+    lazy: options.lazy === true,
   };
 }
 
@@ -58,7 +61,7 @@ export type FieldTable = readonly (FieldInfo | undefined)[];
 export function fieldTable(type: protobuf.Type): FieldTable {
   const table: FieldInfo[] = [];
   for (const field of type.fieldsArray) {
-    const { protoName, bigint, overflow, always } = fieldRule(field);
+    const { protoName, bigint, overflow, always, lazy } = fieldRule(field);
     const delimited = field.resolvedType instanceof protobuf.Type || field.type === "bytes" ||
       field.type === "string";
     table[field.id] = {
@@ -66,6 +69,7 @@ export function fieldTable(type: protobuf.Type): FieldTable {
       bigint,
       overflow,
       always,
+      lazy,
       name: field.name,
       path: `${type.name}.${field.name}`,
       wireType: delimited ? LENGTH_DELIMITED : field.type === "double" ? FIXED64 : VARINT,

@@ -37,6 +37,12 @@ export interface DecodeOptions {
    * @default false
    */
   readonly strict?: boolean;
+  /**
+   * Whether an unknown field is rejected instead of skipped.
+   *
+   * @default false
+   */
+  readonly rejectUnknown?: boolean;
 }
 
 /** A message without its static type. */
@@ -53,6 +59,7 @@ const Reader: new (bytes: Uint8Array) => Omit<protobuf.Reader, keyof Overridden>
 
 interface Overridden {
   tag(): number;
+  skip(length?: number): unknown;
   raw(start: number, end: number): Uint8Array;
   uint32(): number;
   int32(): number;
@@ -112,7 +119,10 @@ export class CheckedReader extends Reader {
     if (wireType === START_GROUP || tag >>> 3 === 0) {
       throw this.#error("WIRE_MALFORMED", `its tag is invalid in proto3: found ${tag}`);
     }
-    if (field === undefined) return tag;
+    if (field === undefined) {
+      if (!this.#options.rejectUnknown) return tag;
+      throw this.#error("WIRE_MALFORMED", `its number is unknown: found ${tag >>> 3}`);
+    }
     if (wireType === field.wireType) {
       if (field.repeated) this.#count(field, 1);
       else if (field.oneof !== undefined) {
@@ -145,7 +155,7 @@ export class CheckedReader extends Reader {
 
   /** Keeps the low 32 bits, as proto3 specifies for enums. */
   override int32(): number {
-    return super.uint32() | 0;
+    return this.#varint() | 0;
   }
 
   override uint64(): number | bigint {
@@ -156,15 +166,26 @@ export class CheckedReader extends Reader {
     return this.#integer(true);
   }
 
+  override skip(length?: number): this {
+    if (length === undefined) this.#varint();
+    else super.skip(length);
+    return this;
+  }
+
+  /** Reads a varint of at most 64 bits and returns the low 32. */
+  #varint(): number {
+    const start = this.pos;
+    const low = super.uint32();
+    if (this.pos - start < VARINT_BYTES_MAX || this.buf[this.pos - 1]! <= 1) return low;
+    throw this.#error("WIRE_MALFORMED", "an integer must have at most 64 bits");
+  }
+
   #integer(signed: boolean): number | bigint {
     const field = this.#field!;
     const start = this.pos;
     // Four bytes hold 28 bits, which covers most values without allocating a `Long`.
-    const small = super.uint32();
+    const small = this.#varint();
     if (this.pos - start <= 4) return field.bigint ? BigInt(small) : small;
-    if (this.pos - start === VARINT_BYTES_MAX && this.buf[this.pos - 1]! > 1) {
-      throw this.#error("WIRE_MALFORMED", "an integer must have at most 64 bits");
-    }
     this.pos = start;
     const long = super.int64() as protobuf.Long;
     const high = signed ? long.high : long.high >>> 0;

@@ -17,17 +17,24 @@ const SCRATCH_BYTES_MAX = 2 << 20;
 /** Shared by all codecs: encoding is synchronous. */
 let output = new protobuf.Writer();
 
-/** Runs an encoder and returns a copy of its output. */
-export function write<T>(encode: (message: T) => unknown, message: T): Uint8Array {
+/** Runs an encoder and returns its output, in memory from `allocate` if that is given. */
+export function write<T>(
+  encode: (message: T) => unknown,
+  message: T,
+  allocate?: (length: number) => Uint8Array,
+): Uint8Array {
   try {
     encode(message);
+    if (allocate !== undefined) return output.finishInto(allocate(output.pos));
+    // A large buffer is handed over. Small results avoid protobufjs's pool, where a long-lived
+    // one would retain a whole slab.
+    return output.pos > SCRATCH_BYTES_MAX ? output.finish(true) : output.buf.slice(0, output.pos);
   } catch (error) {
     output = new protobuf.Writer();
     throw error;
+  } finally {
+    output = output.buf.length > SCRATCH_BYTES_MAX ? new protobuf.Writer() : output.reset();
   }
-  const bytes = output.finish();
-  output = output.buf.length > SCRATCH_BYTES_MAX ? new protobuf.Writer() : output.reset();
-  return bytes;
 }
 
 /** Writer for one message type. protobufjs encoders call `writer.uint32(tag).<type>(value)`. */
@@ -132,8 +139,8 @@ class FieldWriter {
   }
 
   #long(value: Integer, signed: boolean): protobuf.Long | number {
-    if (typeof value !== "bigint") {
-      if (Number.isSafeInteger(value) && (signed || value >= 0)) return value;
+    if (typeof value !== "bigint" || !this.#field.bigint) {
+      if (Number.isSafeInteger(value) && (signed || value >= 0)) return value as number;
       throw this.#outOfRange(signed ? "-(2^53-1) to 2^53-1" : "0 to 2^53-1", value);
     }
     if (value !== (signed ? BigInt.asIntN(64, value) : BigInt.asUintN(64, value))) {

@@ -12,6 +12,7 @@ import {
   type SessionLimits,
   type SessionOperation,
 } from "../node/mod.ts";
+import { SessionEntry } from "../proto/generated/raft.ts";
 import type { RaftLogEntry } from "../raft/mod.ts";
 import type { Coverage } from "./coverage.ts";
 import { KeptResults } from "./kept_results.ts";
@@ -39,8 +40,7 @@ interface KnownSession {
 
 /** Where the context of a session's entry says how much time has passed, and what it is. */
 const OPERATION_BYTE = 27;
-const CLOCK_OPERATION = 5;
-const TWO_TO_32 = 2 ** 32;
+const SESSION_ENVELOPE = 128;
 const APPLIED: SessionFate = { type: "applied" };
 const DONE: SessionFate = { type: "done" };
 
@@ -164,7 +164,6 @@ export class SessionTruth {
 
 /** How much time an entry says has passed; 0 when it is not about time. */
 function elapsedOf(context: Uint8Array | undefined): number {
-  if (context === undefined || context[OPERATION_BYTE] !== CLOCK_OPERATION) return 0;
-  const bytes = new DataView(context.buffer, context.byteOffset + OPERATION_BYTE + 1);
-  return bytes.getUint32(0, true) + bytes.getUint16(4, true) * TWO_TO_32;
+  if (context?.[0] !== SESSION_ENVELOPE) return 0;
+  return SessionEntry.decode(context.subarray(OPERATION_BYTE)).elapsedMs ?? 0;
 }

@@ -5,8 +5,9 @@
  * @module
  */
 
-import { bytesView, decode, encode, message, nested, WireError } from "../base/protobuf/mod.ts";
-import { HELLO, type Hello } from "./handshake.ts";
+import * as pb from "../proto/generated/raft.ts";
+import { WireError } from "../proto/mod.ts";
+import { checkNames, FEATURES_MAX, type Hello } from "./handshake.ts";
 
 /** Most bytes of the body of a request or a response: 64 KiB. */
 export const ASK_BYTES_MAX: number = 64 * 1024;
@@ -19,29 +20,28 @@ export interface AskRequest {
   readonly body: Uint8Array;
 }
 
-const ASK_REQUEST = message({ hello: nested(1, HELLO), body: bytesView(2) });
-const ASK_RESPONSE = message({ body: bytesView(1) });
+const ASK_REQUEST = pb.AskRequest.with({ elementsMax: FEATURES_MAX });
 
 /** Encodes a request. @throws WireError when the hello cannot be encoded, or the body is too large */
 export function encodeAskRequest({ hello, body }: AskRequest): Uint8Array {
-  return encode(ASK_REQUEST, { hello, body: checkLength(body) });
+  return ASK_REQUEST.encode({ hello: checkNames(hello), body: checkLength(body) });
 }
 
 /** Decodes a request; the body is a view of `bytes`. @throws WireError when it cannot be read */
 export function decodeAskRequest(bytes: Uint8Array): AskRequest {
-  const { hello, body } = decode(ASK_REQUEST, bytes);
-  if (hello !== undefined) return { hello, body: checkLength(body) };
+  const { hello, body } = ASK_REQUEST.decode(bytes);
+  if (hello !== undefined) return { hello: checkNames(hello), body: checkLength(body) };
   throw new WireError("WIRE_MALFORMED", "Cannot decode a request that does not say who asks");
 }
 
 /** Encodes a response. @throws WireError when it is too large */
 export function encodeAskResponse(body: Uint8Array): Uint8Array {
-  return encode(ASK_RESPONSE, { body: checkLength(body) });
+  return pb.AskResponse.encode({ body: checkLength(body) });
 }
 
 /** Decodes a response: a view of `bytes`. @throws WireError when it cannot be read */
 export function decodeAskResponse(bytes: Uint8Array): Uint8Array {
-  return checkLength(decode(ASK_RESPONSE, bytes).body);
+  return checkLength(pb.AskResponse.decode(bytes).body);
 }
 
 function checkLength(body: Uint8Array): Uint8Array {

@@ -11,15 +11,10 @@
  * @module
  */
 
-import {
-  LENGTH_DELIMITED,
-  ProtoReader,
-  ProtoWriter,
-  VARINT,
-  WireError,
-} from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/raft.ts";
+import { WireError } from "../proto/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { messageWireSize, readMessage, writeMessage } from "./message.ts";
+import { decodeMessage, messageToProto } from "./message.ts";
 import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
 
 /** A message and the region it belongs to. */
@@ -45,11 +40,8 @@ export const VIEW_SHARE = 8;
 /** Below this size a message, a heartbeat or an acknowledgement, holds nothing that is kept for long. */
 const COPY_BYTES_MIN = 64;
 
-const TAG_HELLO = 1 << 3 | LENGTH_DELIMITED;
-const TAG_MESSAGE = 2 << 3 | LENGTH_DELIMITED;
-const TAG_REGION_ID = 1 << 3 | VARINT;
-const TAG_REGION_MESSAGE = 2 << 3 | LENGTH_DELIMITED;
-const FIELD_LAST = 2;
+const FRAME = pb.Frame.with({ strict: true, elementsMax: MESSAGES_PER_FRAME_MAX });
+const REGION_MESSAGE = pb.RegionMessage.with({ strict: true });
 
 /** What a frame held. */
 export interface DecodedFrame {
@@ -73,42 +65,28 @@ export interface FrameLimits {
  */
 export function frameItemSize(regionId: number, messageBytes: number): number {
   if (regionId === 0) throw regionZero("encode");
-  return lengthFieldSize(uintFieldSize(TAG_REGION_ID, regionId) + lengthFieldSize(messageBytes));
+  return lengthFieldSize(
+    uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes),
+  );
 }
 
 /**
  * Encodes a frame of messages.
  *
- * @param bytesOfFrame what {@linkcode frameItemSize} measured of them together. Default: it is measured.
  * @param allocate makes the buffer of the frame.
  * @throws WireError when one of them cannot be encoded, or there are more than
  * {@linkcode MESSAGES_PER_FRAME_MAX}.
  */
 export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
   items: readonly RegionMessage[],
-  bytesOfFrame: number = frameSize(items),
-  allocate: (length: number) => Bytes = (length) => new Uint8Array(length) as Bytes,
+  allocate?: (length: number) => Bytes,
 ): Bytes {
-  if (items.length > MESSAGES_PER_FRAME_MAX) throw tooManyMessages("encode", items.length);
-  const writer = new ProtoWriter(allocate(bytesOfFrame));
-  for (let at = items.length - 1; at >= 0; at--) {
-    const { regionId, message } = items[at]!;
+  if (items.length > MESSAGES_PER_FRAME_MAX) throw tooManyMessages(items.length);
+  const messages = items.map(({ regionId, message }) => {
     if (regionId === 0) throw regionZero("encode");
-    const end = writer.written;
-    writeMessage(writer, message);
-    writer.message(TAG_REGION_MESSAGE, end);
-    writer.uint(TAG_REGION_ID, regionId);
-    writer.message(TAG_MESSAGE, end);
-  }
-  return writer.view() as Bytes;
-}
-
-function frameSize(items: readonly RegionMessage[]): number {
-  let size = 0;
-  for (const { regionId, message } of items) {
-    size += frameItemSize(regionId, messageWireSize(message));
-  }
-  return size;
+    return { regionId, message: messageToProto(message) };
+  });
+  return FRAME.encode({ messages }, allocate) as Bytes;
 }
 
 /**
@@ -122,53 +100,28 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
   const messageBytesMax = limits.messageBytesMax ?? Infinity;
   const messages: RegionMessage[] = [];
   const refused: WireError[] = [];
-  const reader = new ProtoReader(bytes);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag !== TAG_MESSAGE) {
-      if (tag === TAG_HELLO) throw unexpectedHello();
-      reader.skip(tag, FIELD_LAST);
-      continue;
-    }
-    if (messages.length + refused.length >= MESSAGES_PER_FRAME_MAX) {
-      throw tooManyMessages("decode", MESSAGES_PER_FRAME_MAX + 1);
-    }
-    const end = reader.lengthEnd();
-    const length = end - reader.position;
+  const frame = FRAME.decode(bytes);
+  if (frame.hello !== undefined) throw unexpectedHello();
+  for (const item of frame.messages) {
+    const copy = item.length >= COPY_BYTES_MIN && item.length < item.buffer.byteLength / VIEW_SHARE;
     try {
-      // The buffer of a small array is made when it is first asked for: not for messages this short.
-      if (length >= COPY_BYTES_MIN && length < bytes.buffer.byteLength / VIEW_SHARE) {
-        const copy = new Uint8Array(bytes.subarray(reader.position, end));
-        messages.push(readRegionMessage(new ProtoReader(copy), messageBytesMax));
-      } else {
-        reader.end = end;
-        messages.push(readRegionMessage(reader, messageBytesMax));
-      }
+      messages.push(decodeRegionMessage(copy ? item.slice() : item, messageBytesMax));
     } catch (error) {
       if (!(error instanceof WireError) || refused.length >= REFUSED_PER_FRAME_MAX) throw error;
       refused.push(error);
     }
-    reader.position = end;
-    reader.end = bytes.length;
   }
   return { messages, refused };
 }
 
-function readRegionMessage(reader: ProtoReader, messageBytesMax: number): RegionMessage {
-  let regionId = 0;
-  let message: Message | undefined;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === TAG_REGION_ID) regionId = reader.uint();
-    else if (tag === TAG_REGION_MESSAGE) {
-      const outerEnd = reader.end;
-      reader.end = reader.lengthEnd();
-      checkMessageBytes(reader.end - reader.position, messageBytesMax);
-      message = readMessage(reader);
-      reader.end = outerEnd;
-    } else reader.skip(tag, FIELD_LAST);
-  }
+function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
+  const { regionId, message } = REGION_MESSAGE.decode(bytes);
   if (regionId === 0) throw regionZero("decode");
-  if (message !== undefined) return { regionId, message };
-  throw new WireError("WIRE_MALFORMED", "Cannot decode what a frame has for a region: no message");
+  if (message === undefined) {
+    throw new WireError("WIRE_MALFORMED", "Cannot decode a RegionMessage without a message");
+  }
+  checkMessageBytes(message.length, messageBytesMax);
+  return { regionId, message: decodeMessage(message) };
 }
 
 function checkMessageBytes(length: number, messageBytesMax: number): void {
@@ -187,8 +140,8 @@ function unexpectedHello(): WireError {
   return new WireError("WIRE_MALFORMED", text);
 }
 
-function tooManyMessages(action: string, count: number): WireError {
-  const text = `Cannot ${action} a frame of more than ${MESSAGES_PER_FRAME_MAX} messages: ` +
+function tooManyMessages(count: number): WireError {
+  const text = `Cannot encode a frame of more than ${MESSAGES_PER_FRAME_MAX} messages: ` +
     `found ${count}`;
   return new WireError("WIRE_LIMIT", text);
 }

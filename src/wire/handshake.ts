@@ -5,18 +5,8 @@
  * @module
  */
 
-import {
-  decode,
-  encode,
-  message,
-  type MessageCodec,
-  nested,
-  repeatedBytes,
-  string,
-  strings,
-  uint,
-  WireError,
-} from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/raft.ts";
+import { WireError } from "../proto/mod.ts";
 
 /** Most bytes of a cluster id or of a feature's name, as UTF-8: 128. */
 export const NAME_BYTES_MAX = 128;
@@ -62,38 +52,8 @@ export interface Reply {
   readonly receivedBytes: number;
 }
 
-const HELLO_FIELDS: MessageCodec<Hello> = message({
-  protocolVersion: uint(1),
-  clusterId: string(2),
-  fromNode: uint(3),
-  toNode: uint(4),
-  features: strings(5),
-  identity: string(6),
-});
-
-/** `Hello`, with its limits. */
-export const HELLO: MessageCodec<Hello> = {
-  read: (reader) => checkNames(HELLO_FIELDS.read(reader)),
-  write: (writer, hello) => HELLO_FIELDS.write(writer, checkNames(hello)),
-};
-
-const OPENING = message({ hello: nested(1, HELLO), messages: repeatedBytes(2) });
-
-const WELCOME_FIELDS: MessageCodec<Welcome> = message({
-  protocolVersion: uint(1),
-  node: uint(2),
-  features: strings(3),
-  messageBytesMax: uint(4),
-  windowBytes: uint(5),
-});
-
-/** `Welcome`, with its limits. */
-export const WELCOME: MessageCodec<Welcome> = {
-  read: (reader) => checkNames(WELCOME_FIELDS.read(reader)),
-  write: (writer, welcome) => WELCOME_FIELDS.write(writer, checkNames(welcome)),
-};
-
-const REPLY: MessageCodec<Reply> = message({ welcome: nested(1, WELCOME), receivedBytes: uint(2) });
+const OPENING = pb.Frame.with({ elementsMax: FEATURES_MAX });
+const REPLY = pb.Reply.with({ elementsMax: FEATURES_MAX });
 
 /**
  * Encodes the first frame of a stream.
@@ -101,7 +61,7 @@ const REPLY: MessageCodec<Reply> = message({ welcome: nested(1, WELCOME), receiv
  * @throws WireError when a number or a name is out of its range.
  */
 export function encodeHello(hello: Hello): Uint8Array {
-  return encode(OPENING, { hello, messages: [] });
+  return OPENING.encode({ hello: checkNames(hello) });
 }
 
 /**
@@ -110,8 +70,8 @@ export function encodeHello(hello: Hello): Uint8Array {
  * @throws WireError when it is no hello, or holds messages too.
  */
 export function decodeHello(bytes: Uint8Array): Hello {
-  const { hello, messages } = decode(OPENING, bytes);
-  if (hello !== undefined && messages.length === 0) return hello;
+  const { hello, messages } = OPENING.decode(bytes);
+  if (hello !== undefined && messages.length === 0) return checkNames(hello);
   const text = "Cannot decode the first frame of a stream as it must be a hello, and that alone";
   throw new WireError("WIRE_MALFORMED", text);
 }
@@ -122,7 +82,8 @@ export function decodeHello(bytes: Uint8Array): Hello {
  * @throws WireError when a number or a name is out of its range.
  */
 export function encodeReply(reply: Partial<Reply>): Uint8Array {
-  return encode(REPLY, { welcome: undefined, receivedBytes: 0, ...reply });
+  if (reply.welcome !== undefined) checkNames(reply.welcome);
+  return REPLY.encode(reply);
 }
 
 /**
@@ -131,10 +92,12 @@ export function encodeReply(reply: Partial<Reply>): Uint8Array {
  * @throws WireError when it cannot be read.
  */
 export function decodeReply(bytes: Uint8Array): Reply {
-  return decode(REPLY, bytes);
+  const { welcome, receivedBytes } = REPLY.decode(bytes);
+  return { welcome: welcome && checkNames(welcome), receivedBytes };
 }
 
-function checkNames<
+/** Returns a hello or a welcome after checking the number and length of its names. */
+export function checkNames<
   Names extends { features: readonly string[]; clusterId?: string; identity?: string },
 >(names: Names): Names {
   const { features, clusterId = "", identity = "" } = names;

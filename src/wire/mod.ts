@@ -24,7 +24,7 @@
  * @module
  */
 
-export { WireError, type WireErrorCode } from "../base/protobuf/mod.ts";
+export { WireError, type WireErrorCode } from "../proto/mod.ts";
 export {
   decodeMessage,
   encodeMessage,

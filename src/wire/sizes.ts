@@ -1,10 +1,10 @@
 /**
- * How many bytes fields take: a message is measured when it is queued, and written when it leaves.
+ * Encoded field sizes, so that a message can be measured when it is queued without encoding it.
  *
  * @module
  */
 
-import { outOfRange } from "../base/protobuf/mod.ts";
+import { WireError } from "../proto/mod.ts";
 
 /** Bytes that `value`, a safe integer >= 0, takes as a varint: 1 to 8. */
 export function varintSize(value: number): number {
@@ -23,9 +23,9 @@ export function varintSize(value: number): number {
  *
  * @throws WireError `WIRE_INTEGER_RANGE`
  */
-export function uintFieldSize(tag: number, value: number): number {
+export function uintFieldSize(field: string, value: number): number {
   if (value === 0) return 0;
-  if (!Number.isSafeInteger(value) || value < 0) throw outOfRange(tag, "from 0 to 2^53-1", value);
+  if (!Number.isSafeInteger(value) || value < 0) throw outOfRange(field, "0 to 2^53-1", value);
   return 1 + varintSize(value);
 }
 
@@ -37,4 +37,10 @@ export function lengthFieldSize(length: number): number {
 /** Bytes of a bytes field with a tag of one byte; 0 when it is absent or empty. */
 export function bytesFieldSize(bytes: Uint8Array | undefined): number {
   return bytes === undefined || bytes.length === 0 ? 0 : lengthFieldSize(bytes.length);
+}
+
+/** Creates the error for an integer that its field cannot hold. */
+export function outOfRange(field: string, range: string, value: number): WireError {
+  const text = `Cannot encode ${field} as it must be an integer from ${range}: found ${value}`;
+  return new WireError("WIRE_INTEGER_RANGE", text);
 }

@@ -6,22 +6,11 @@
  * @module
  */
 
-import {
-  bytesView,
-  decode,
-  encode,
-  flag,
-  message,
-  type MessageCodec,
-  type MessageIn,
-  nested,
-  repeatedBytes,
-  uint,
-  WireError,
-} from "../base/protobuf/mod.ts";
+import * as pb from "../proto/generated/raft.ts";
+import { WireError } from "../proto/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { HELLO, WELCOME } from "./handshake.ts";
-import { MESSAGE } from "./message.ts";
+import { FEATURES_MAX } from "./handshake.ts";
+import { messageFromProto, messageToProto } from "./message.ts";
 
 /** Bytes of a transfer's id: 16. */
 export const TRANSFER_ID_BYTES = 16;
@@ -78,32 +67,8 @@ export interface SnapshotReply {
 /** Most bytes of an abort's reason; a longer one is cut. */
 const REASON_BYTES_MAX = 512;
 
-const BEGIN = message({ transferId: bytesView(1), regionId: uint(2), message: nested(3, MESSAGE) });
-
-const CHUNK: MessageCodec<SnapshotChunk> = message({
-  offset: uint(1),
-  data: bytesView(2),
-  crc32: uint(3),
-});
-
-const END: MessageCodec<SnapshotEnd> = message({ totalBytes: uint(1), sha256: bytesView(2) });
-
-const FRAME = message({
-  hello: nested(1, HELLO),
-  begin: nested(2, BEGIN),
-  chunk: nested(3, CHUNK),
-  end: nested(4, END),
-  // A list tells no reason from an empty one.
-  reasons: repeatedBytes(5),
-});
-
-const NOTHING = {
-  hello: undefined,
-  begin: undefined,
-  chunk: undefined,
-  end: undefined,
-  reasons: [],
-};
+const FRAME = pb.SnapshotFrame.with({ strict: true });
+const REPLY = pb.SnapshotReply.with({ elementsMax: FEATURES_MAX });
 
 /**
  * Encodes a frame.
@@ -111,9 +76,15 @@ const NOTHING = {
  * @throws WireError when a number is out of its range or the message cannot travel.
  */
 export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
-  if (frame.kind !== "abort") return encode(FRAME, { ...NOTHING, ...frame });
-  const reason = new TextEncoder().encode(frame.reason).subarray(0, REASON_BYTES_MAX);
-  return encode(FRAME, { ...NOTHING, reasons: [reason] });
+  if (frame.kind === "begin") {
+    return FRAME.encode({
+      begin: { ...frame.begin, message: messageToProto(frame.begin.message) },
+    });
+  }
+  if (frame.kind !== "abort") return FRAME.encode(frame);
+  // Truncates at a character boundary.
+  const { read } = new TextEncoder().encodeInto(frame.reason, new Uint8Array(REASON_BYTES_MAX));
+  return FRAME.encode({ abort: frame.reason.slice(0, read) });
 }
 
 /**
@@ -122,19 +93,20 @@ export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
  * @throws WireError when it cannot be read, or is not exactly one of the four.
  */
 export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame {
-  const { hello, begin, chunk, end, reasons } = decode(FRAME, bytes);
-  const parts = [hello, begin, chunk, end, ...reasons].filter((part) => part !== undefined);
+  const { hello, begin, chunk, end, abort } = FRAME.decode(bytes);
+  const parts = [hello, begin, chunk, end, abort].filter((part) => part !== undefined);
   if (parts.length === 1) {
     if (chunk !== undefined) return { kind: "chunk", chunk };
     if (begin !== undefined) return { kind: "begin", begin: checkBegin(begin) };
-    // What is no UTF-8, such as a character that was cut, becomes a replacement character.
-    if (reasons.length > 0) return { kind: "abort", reason: new TextDecoder().decode(reasons[0]) };
+    if (abort !== undefined) return { kind: "abort", reason: abort };
     if (end?.sha256.length === SHA256_BYTES) return { kind: "end", end };
   }
   throw malformed("it must be a beginning, a chunk, an end with its checksum, or a reason");
 }
 
-function checkBegin({ transferId, regionId, message }: MessageIn<typeof BEGIN>): SnapshotBegin {
+function checkBegin(begin: pb.SnapshotBegin): SnapshotBegin {
+  const { transferId, regionId } = begin;
+  const message = begin.message && messageFromProto(begin.message);
   if (transferId.length !== TRANSFER_ID_BYTES) {
     throw malformed(`the id of a transfer must have ${TRANSFER_ID_BYTES} bytes`);
   }
@@ -145,16 +117,14 @@ function checkBegin({ transferId, regionId, message }: MessageIn<typeof BEGIN>):
   return { transferId, regionId, message };
 }
 
-const REPLY = message({ welcome: nested(1, WELCOME), storedBytes: uint(2), done: flag(3) });
-
 /** Encodes a receiver's response. @throws WireError when `storedBytes` is no integer from 0 to 2^53-1 */
 export function encodeSnapshotReply(reply: SnapshotReply): Uint8Array {
-  return encode(REPLY, { welcome: undefined, ...reply });
+  return REPLY.encode(reply);
 }
 
 /** Decodes a receiver's response that follows its welcome. @throws WireError when it cannot be read */
 export function decodeSnapshotReply(bytes: Uint8Array): SnapshotReply {
-  const { storedBytes, done } = decode(REPLY, bytes);
+  const { storedBytes, done } = REPLY.decode(bytes);
   return { storedBytes, done };
 }
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { encode, message, uint } from "../../src/base/protobuf/mod.ts";
+import * as pb from "../../src/proto/generated/raft.ts";
 import { createEntry } from "../../src/raft/mod.ts";
 import {
   decodeSessionEntry,
@@ -367,7 +367,10 @@ test("the sessions of a region keep results up to their bytes", () => {
 
 test("an operation of a later version stops the replica instead of being skipped", () => {
   const bytes = encodeSessionEntry({ kind: "clock", elapsedMs: 1 });
-  assert.throws(() => decodeSessionEntry(9, bytes.slice(0, 3)), { code: "ENVELOPE" });
+  const withUnknownField = Uint8Array.of(...bytes, 15 << 3, 1);
+  for (const input of [bytes.slice(0, 0), bytes.slice(0, -1), withUnknownField]) {
+    assert.throws(() => decodeSessionEntry(9, input), { code: "ENVELOPE" });
+  }
   bytes[0] = 77;
   assert.throws(() => decodeSessionEntry(9, bytes), { code: "ENVELOPE" });
 });
@@ -375,7 +378,7 @@ test("an operation of a later version stops the replica instead of being skipped
 test("sessions that were kept by a later version stop the replica", () => {
   const sessionRows = new Map([[
     "session/5",
-    encode(message({ version: uint(1) }), { version: 2 }),
+    pb.SessionRecord.encode({ version: 2 }),
   ]]);
   assert.throws(() => new SessionTable(sessionRows, new SessionCounters()), { code: "ENVELOPE" });
 });

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import protobuf from "protobufjs/minimal.js";
 import { createConfState, createEntry, createMessage } from "../../src/raft/mod.ts";
-import type { Message } from "../../src/raft/mod.ts";
+import * as pb from "../../src/proto/generated/raft.ts";
+import type { Message, Snapshot } from "../../src/raft/mod.ts";
 import {
   decodeFrame,
   decodeHello,
@@ -15,14 +16,19 @@ import {
   REFUSED_PER_FRAME_MAX,
   WireError,
 } from "../../src/wire/mod.ts";
-import { decode, encode } from "../../src/base/protobuf/mod.ts";
-import { readEntry, writeEntry } from "../../src/wire/entry.ts";
-import { SNAPSHOT } from "../../src/wire/snapshot.ts";
 import { encodeBySchema, LOCAL_KINDS, message, record, schema } from "./support.ts";
 
 const { Writer } = protobuf;
 
-const decodeEntry = (bytes: Uint8Array) => decode({ read: readEntry, write: writeEntry }, bytes);
+/** Decodes `bytes` as a field of an append. */
+function decodeField(number: number, bytes: Uint8Array): Message {
+  const append = Writer.create().uint32(8).uint32(3);
+  return decodeMessage(append.uint32(number << 3 | 2).bytes(bytes).finish());
+}
+
+const decodeEntry = (bytes: Uint8Array) => decodeField(7, bytes).entries[0];
+const decodeSnapshot = (bytes: Uint8Array) => decodeField(9, bytes).snapshot!;
+const encodeSnapshot = (snapshot: Snapshot) => pb.Snapshot.encode(snapshot);
 
 function refuses(run: () => unknown, code: string, text?: RegExp): void {
   assert.throws(run, (error) => {
@@ -75,7 +81,7 @@ test("what exists in memory only is not encoded", () => {
   );
 });
 
-test("an integer beyond 2^53-1 is refused with the field's number, and 2^53-1 is not", () => {
+test("an integer beyond 2^53-1 is refused with the field's name, and 2^53-1 is not", () => {
   const fields: [number, keyof Message][] = [
     [2, "to"],
     [3, "from"],
@@ -95,7 +101,7 @@ test("an integer beyond 2^53-1 is refused with the field's number, and 2^53-1 is
     refuses(
       () => decodeMessage(withField(number, "9007199254740992")),
       "WIRE_INTEGER_RANGE",
-      new RegExp(`field ${number} .*found 9007199254740992$`),
+      new RegExp(`Message.${number === 14 ? "deprecatedPriority" : key} .*found 9007199254740992$`),
     );
   }
   refuses(
@@ -125,7 +131,7 @@ test("an integer beyond 2^53-1 is refused wherever it is embedded", () => {
   refuses(() => decodeEntry(entry), "WIRE_INTEGER_RANGE");
   for (const metadata of [{ term: beyond }, { confState: { votersOutgoing: [1, beyond] } }]) {
     const snapshot = encodeBySchemaUnchecked("eraftpb.Snapshot", { metadata });
-    refuses(() => decode(SNAPSHOT, snapshot), "WIRE_INTEGER_RANGE");
+    refuses(() => decodeSnapshot(snapshot), "WIRE_INTEGER_RANGE");
   }
 });
 
@@ -143,7 +149,7 @@ test("a number that is no integer from 0 to 2^53-1 is not encoded", () => {
   }
   const confState = { ...createConfState(), learners: [1.5] };
   refuses(
-    () => encode(SNAPSHOT, { metadata: { index: 1, term: 1, confState }, data: new Uint8Array(0) }),
+    () => encodeSnapshot({ metadata: { index: 1, term: 1, confState }, data: new Uint8Array(0) }),
     "WIRE_INTEGER_RANGE",
   );
   refuses(
@@ -173,7 +179,7 @@ test("bytes that end anywhere in the middle are refused or a shorter message, ne
 test("a length that reaches beyond its message is refused, even inside a larger buffer", () => {
   const inner = Uint8Array.of(0x22, 5, 1, 2, 3);
   const outer = Uint8Array.of(0x08, 3, 0x3a, inner.length, ...inner, 0x40, 1, 0x40, 1);
-  refuses(() => decodeMessage(outer), "WIRE_TRUNCATED", /length is 5, 3 bytes/);
+  refuses(() => decodeMessage(outer), "WIRE_TRUNCATED", /Entry.data .* 6 \+ 5 > 9/);
   const endless = Uint8Array.of(0x08, 3, 0x3a, 2, 0x10, 0x80, 0x01);
   refuses(() => decodeMessage(endless), "WIRE_TRUNCATED");
 });
@@ -215,7 +221,7 @@ test("ids are read packed and one by one", () => {
   const confState = [0x08, 1, 0x08, 0xac, 0x02, 0x0a, 2, 4, 5];
   const metadata = [0x0a, confState.length, ...confState];
   const snapshot = Uint8Array.of(0x12, metadata.length, ...metadata);
-  assert.deepEqual(decode(SNAPSHOT, snapshot).metadata.confState.voters, [1, 300, 4, 5]);
+  assert.deepEqual(decodeSnapshot(snapshot).metadata.confState.voters, [1, 300, 4, 5]);
 });
 
 test("a refused message leaves the rest of its frame alone", () => {
@@ -345,7 +351,7 @@ function survives(bytes: Uint8Array): void {
   const decoders: [(bytes: Uint8Array) => unknown, ((value: never) => Uint8Array)?][] = [
     [decodeMessage, encodeMessage],
     [decodeEntry],
-    [(bytes) => decode(SNAPSHOT, bytes), (value) => encode(SNAPSHOT, value)],
+    [decodeSnapshot, encodeSnapshot],
     [(bytes) => decodeFrame(bytes).messages, encodeFrame],
     [decodeHello],
     [decodeReply],

@@ -212,20 +212,20 @@ export const NODE_MUTANTS: readonly Rule[] = [
   ...rulesOf("wire/message.ts", [
     [
       "loses the commit index on the way",
-      "commit = reader.uint();",
-      "commit = reader.uint() & 15;",
+      "commit: message.commit,\n    vote: 0,",
+      "commit: message.commit & 15,\n    vote: 0,",
     ],
     [
       "takes a refusal for an acknowledgement",
-      "reject = reader.bool();",
-      "reject = reader.bool() && index < 5;",
+      "(snapshot),\n    reject: message.reject,",
+      "(snapshot),\n    reject: message.reject && message.index < 5,",
     ],
   ]),
   ...rulesOf("wire/entry.ts", [
     [
       "loses the contexts of entries",
-      "context = reader.bytes();",
-      "context = reader.bytes().subarray(0, 0);",
+      "context: context.length === 0 ? undefined : context,",
+      "context: undefined,",
     ],
   ]),
   ...rulesOf("node/region.ts", [

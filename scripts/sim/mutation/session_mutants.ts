@@ -134,8 +134,8 @@ export const SESSION_MUTANTS: readonly Rule[] = [
   ...rulesOf("node/sessions/rows.ts", [
     [
       "a session is forgotten in a snapshot",
-      "const parts = [...rows].flatMap(",
-      "const parts = [...rows].slice(1).flatMap(",
+      "rows: [...rows].map(",
+      "rows: [...rows].slice(1).map(",
     ],
   ]),
   ...rulesOf("sim/replicated_state.ts", [

@@ -1,15 +1,6 @@
 /**
- * What a caller asks of client sessions (Raft thesis §6.3), how a session is named, and the bytes that an
- * entry says it with. They stand behind the proposal id in its context (`envelope.ts`); integers are
- * little-endian:
- *
- * | operation (byte 0) | bytes | fields |
- * |---|---|---|
- * | 1 open | 1-18 | nonce (6), timeout in milliseconds (6), owner (6) |
- * | 2 command | 1-31 | session: index (7), nonce (6), owner (6); sequence (6), acknowledged (6) |
- * | 3 keep alive | 1-19 | session: index (7), nonce (6), owner (6) |
- * | 4 close | 1-19 | session: index (7), nonce (6), owner (6) |
- * | 5 clock | 1-6 | milliseconds that have passed (6) |
+ * Client session operations (Raft thesis §6.3) and session IDs. An operation is encoded as a
+ * `SessionEntry` (`proto/session_state.proto`) after the proposal ID in an entry's context.
  *
  * Only a command has bytes for the state machine. The leader alone proposes what the clock says; its
  * entry answers nobody and carries a proposal id of zeros.
@@ -17,9 +8,11 @@
  * @module
  */
 
+import * as pb from "../../proto/generated/raft.ts";
+import type { WireError } from "../../proto/mod.ts";
 import { checkInteger, ConfigError } from "../../raft/mod.ts";
 import { EnvelopeError } from "../errors.ts";
-import { EPOCH_BOUND, read48, read56, write48, write56 } from "../integers.ts";
+import { EPOCH_BOUND } from "../integers.ts";
 import { SESSION_TIMEOUT_MS_DEFAULT, SESSION_TIMEOUT_MS_MAX } from "./limits.ts";
 
 /** What a node that can apply these entries names in its `Hello` and `Welcome`. */
@@ -136,83 +129,52 @@ export function checkSessionTimeout(timeoutMs: number = SESSION_TIMEOUT_MS_DEFAU
   return timeoutMs;
 }
 
-const OPEN = 1;
-const COMMAND = 2;
-const KEEP_ALIVE = 3;
-const CLOSE = 4;
-const CLOCK = 5;
-const KEY_BYTES = 19;
+const ENTRY = pb.SessionEntry.with({ strict: true, rejectUnknown: true });
 
-/** Encodes what an entry does to the sessions. */
+/** Encodes the session operation of an entry. */
 export function encodeSessionEntry(entry: SessionEntry): Uint8Array {
   switch (entry.kind) {
     case "open":
-      return encode(OPEN, undefined, [entry.nonce, entry.timeoutMs, entry.owner]);
+      return ENTRY.encode({ open: entry });
     case "command":
-      return encode(COMMAND, entry.session, [entry.sequence, entry.acknowledged]);
+      return ENTRY.encode({ command: entry });
     case "keep-alive":
-      return encode(KEEP_ALIVE, entry.session, []);
+      return ENTRY.encode({ keepAlive: entry.session });
     case "close":
-      return encode(CLOSE, entry.session, []);
+      return ENTRY.encode({ close: entry.session });
     case "clock":
-      return encode(CLOCK, undefined, [entry.elapsedMs]);
+      return ENTRY.encode({ elapsedMs: entry.elapsedMs });
   }
 }
 
 /**
- * What an entry does to the sessions.
+ * Decodes the session operation of the entry at `index`.
  *
- * @throws EnvelopeError when it is nothing that this version knows: the entry must not be applied.
+ * @throws EnvelopeError if the operation is malformed or unknown. The entry must not be applied.
  */
 export function decodeSessionEntry(index: number, bytes: Uint8Array): SessionEntry {
-  const entry = decode(bytes);
-  if (entry !== undefined) return entry;
-  throw new EnvelopeError(
-    `entry ${index} has an envelope of sessions with operation ${bytes[0]} and ${bytes.length} ` +
-      "bytes, which this version cannot apply: upgrade this node",
+  let entry: pb.SessionEntry;
+  try {
+    entry = ENTRY.decode(bytes);
+  } catch (error) {
+    throw unsupported(index, (error as WireError).message);
+  }
+  const { open, command, keepAlive, close, elapsedMs } = entry;
+  if (command) return { kind: "command", ...command, session: keyFromProto(command.session) };
+  if (open) return { kind: "open", ...open };
+  if (keepAlive) return { kind: "keep-alive", session: keyFromProto(keepAlive) };
+  if (close) return { kind: "close", session: keyFromProto(close) };
+  if (elapsedMs !== undefined) return { kind: "clock", elapsedMs };
+  throw unsupported(index, "it is empty");
+}
+
+function keyFromProto(key: pb.SessionKey): SessionKey {
+  return key.owner === 0 ? { index: key.index, nonce: key.nonce } : key;
+}
+
+function unsupported(index: number, reason: string): EnvelopeError {
+  return new EnvelopeError(
+    `entry ${index} has a session operation that this version cannot apply (${reason}): ` +
+      "upgrade this node",
   );
-}
-
-function encode(kind: number, key: SessionKey | undefined, numbers: readonly number[]): Uint8Array {
-  let at = key === undefined ? 1 : 1 + KEY_BYTES;
-  const bytes = new Uint8Array(at + 6 * numbers.length);
-  bytes[0] = kind;
-  if (key !== undefined) {
-    write56(bytes, 1, key.index);
-    write48(bytes, 8, key.nonce);
-    write48(bytes, 14, key.owner ?? 0);
-  }
-  for (const number of numbers) {
-    write48(bytes, at, number);
-    at += 6;
-  }
-  return bytes;
-}
-
-function decode(bytes: Uint8Array): SessionEntry | undefined {
-  const { length } = bytes;
-  const session = (): SessionKey => {
-    const [index, nonce, owner] = [read56(bytes, 1), read48(bytes, 8), read48(bytes, 14)];
-    return owner === 0 ? { index, nonce } : { index, nonce, owner };
-  };
-  switch (bytes[0]) {
-    case OPEN: {
-      if (length !== 19) return undefined;
-      const [nonce, timeoutMs, owner] = [read48(bytes, 1), read48(bytes, 7), read48(bytes, 13)];
-      return { kind: "open", nonce, timeoutMs, owner };
-    }
-    case COMMAND: {
-      if (length !== 32) return undefined;
-      const [sequence, acknowledged] = [read48(bytes, 20), read48(bytes, 26)];
-      return { kind: "command", session: session(), sequence, acknowledged };
-    }
-    case KEEP_ALIVE:
-      return length === 20 ? { kind: "keep-alive", session: session() } : undefined;
-    case CLOSE:
-      return length === 20 ? { kind: "close", session: session() } : undefined;
-    case CLOCK:
-      return length === 7 ? { kind: "clock", elapsedMs: read48(bytes, 1) } : undefined;
-    default:
-      return undefined;
-  }
 }

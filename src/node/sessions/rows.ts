@@ -1,27 +1,21 @@
 /**
- * What client sessions keep in a state machine in memory, as the beginning of its snapshots: the length of
- * all that follows (4 bytes, little-endian), then each key and each value after its length (4 bytes).
+ * Session state at the start of an in-memory state machine's snapshot: a length (4 bytes,
+ * little-endian), then `SessionRows` (`proto/session_state.proto`).
  *
  * @module
  */
 
-const LENGTH_BYTES = 4;
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+import * as pb from "../../proto/generated/raft.ts";
 
-/** Encodes the rows. */
+const LENGTH_BYTES = 4;
+const ROWS = pb.SessionRows.with({ strict: true, rejectUnknown: true, copyBytes: true });
+
+/** Encodes the rows with their length prefix. */
 export function encodeRows(rows: ReadonlyMap<string, Uint8Array>): Uint8Array {
-  const parts = [...rows].flatMap(([key, value]) => [encoder.encode(key), value]);
-  const length = parts.reduce((sum, part) => sum + LENGTH_BYTES + part.length, 0);
-  const bytes = new Uint8Array(LENGTH_BYTES + length);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(0, length, true);
-  let position = LENGTH_BYTES;
-  for (const part of parts) {
-    view.setUint32(position, part.length, true);
-    bytes.set(part, position + LENGTH_BYTES);
-    position += LENGTH_BYTES + part.length;
-  }
+  const encoded = ROWS.encode({ rows: [...rows].map(([key, value]) => ({ key, value })) });
+  const bytes = new Uint8Array(LENGTH_BYTES + encoded.length);
+  new DataView(bytes.buffer).setUint32(0, encoded.length, true);
+  bytes.set(encoded, LENGTH_BYTES);
   return bytes;
 }
 
@@ -49,18 +43,6 @@ export async function takeRows(
     if (rest.length > 0) yield rest;
     yield* { [Symbol.asyncIterator]: () => iterator };
   }
-  return { rows: decodeRows(head.slice(0, end)), state: state() };
-}
-
-function decodeRows(bytes: Uint8Array): Map<string, Uint8Array> {
-  const view = new DataView(bytes.buffer);
-  const parts: Uint8Array[] = [];
-  for (let position = LENGTH_BYTES; position < bytes.length;) {
-    const start = position + LENGTH_BYTES;
-    position = start + view.getUint32(position, true);
-    parts.push(bytes.subarray(start, position));
-  }
-  const rows = new Map<string, Uint8Array>();
-  for (let at = 0; at < parts.length; at += 2) rows.set(decoder.decode(parts[at]), parts[at + 1]);
-  return rows;
+  const { rows } = ROWS.decode(head.subarray(LENGTH_BYTES, end));
+  return { rows: new Map(rows.map(({ key, value }) => [key, value])), state: state() };
 }

@@ -5,16 +5,7 @@
  * @module
  */
 
-import {
-  bytes,
-  decode,
-  encode,
-  flag,
-  message,
-  NO_BYTES,
-  repeated,
-  uint,
-} from "../../base/protobuf/mod.ts";
+import * as pb from "../../proto/generated/raft.ts";
 import { EnvelopeError } from "../errors.ts";
 import type { SessionLimits } from "./limits.ts";
 
@@ -51,28 +42,14 @@ export interface Session {
 /** The version of the record that this build writes, and the only one that it reads. */
 const VERSION = 1;
 
-const RECORD = message({
-  version: uint(1),
-  nonce: uint(2),
-  timeoutMs: uint(3),
-  owner: uint(4),
-  usedIndex: uint(5),
-  usedMs: uint(6),
-  acknowledged: uint(7),
-  results: repeated(
-    8,
-    // Without `isKept` the result was too large.
-    message({ sequence: uint(1), index: uint(2), term: uint(3), isKept: flag(4), bytes: bytes(5) }),
-  ),
-});
+const RECORD = pb.SessionRecord.with({ copyBytes: true });
 
 /** Encodes a session: equal ones as equal bytes. */
 export function encodeSession(session: Session): Uint8Array {
   const results = [...session.results].sort(([a], [b]) => a - b).map(([sequence, result]) => {
-    const { bytes } = result;
-    return { ...result, sequence, isKept: bytes !== undefined, bytes: bytes ?? NO_BYTES };
+    return { ...result, sequence, isKept: result.bytes !== undefined };
   });
-  return encode(RECORD, { ...session, version: VERSION, results });
+  return RECORD.encode({ ...session, version: VERSION, results });
 }
 
 /**
@@ -82,7 +59,7 @@ export function encodeSession(session: Session): Uint8Array {
  * @throws EnvelopeError when the bytes are of a version that this one cannot read.
  */
 export function decodeSession(index: number, record: Uint8Array): Session {
-  const { version, results, ...session } = decode(RECORD, record);
+  const { version, results, ...session } = RECORD.decode(record);
   if (version !== VERSION) {
     throw new EnvelopeError(
       `session ${index} is kept as ${record.length} bytes of version ${version}, which this ` +

@@ -1,5 +1,5 @@
 // Generated from proto/ by `deno task generate`. Do not edit.
-// deno-lint-ignore-file no-empty-interface
+// deno-lint-ignore-file
 
 import { bundle, type Codec, type Method } from "../codec.ts";
 

@@ -1,15 +1,15 @@
 // Generated from proto/ by `deno task generate`. Do not edit.
-// deno-lint-ignore-file no-empty-interface
+// deno-lint-ignore-file
 
-import { bundle, type Codec, type Method } from "../codec.ts";
+import { bundle, type Codec, type Lazy, type Method } from "../codec.ts";
 
 const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
-  "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state"}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
+  "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
   "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"}}},
   "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"}}},
-  "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata"}}},
+  "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
   "eraftpb.Message": {"fields":{"type":{"id":1,"type":".eraftpb.MessageType","options":{"protoName":"msg_type"}},"to":{"id":2,"type":"uint64"},"from":{"id":3,"type":"uint64"},"term":{"id":4,"type":"uint64"},"logTerm":{"id":5,"type":"uint64","options":{"protoName":"log_term"}},"index":{"id":6,"type":"uint64"},"entries":{"id":7,"type":".eraftpb.Entry","rule":"repeated"},"commit":{"id":8,"type":"uint64"},"snapshot":{"id":9,"type":".eraftpb.Snapshot"},"reject":{"id":10,"type":"bool"},"rejectHint":{"id":11,"type":"uint64","options":{"protoName":"reject_hint"}},"context":{"id":12,"type":"bytes"},"requestSnapshot":{"id":13,"type":"uint64","options":{"protoName":"request_snapshot"}},"deprecatedPriority":{"id":14,"type":"uint64","options":{"protoName":"deprecated_priority"}},"commitTerm":{"id":15,"type":"uint64","options":{"protoName":"commit_term"}},"priority":{"id":16,"type":"int64","options":{"overflow":"reject"}}}},
   "eraftpb.HardState": {"fields":{"term":{"id":1,"type":"uint64"},"vote":{"id":2,"type":"uint64"},"commit":{"id":3,"type":"uint64"}}},
@@ -42,16 +42,24 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.DashboardHistogram": {"fields":{"bounds":{"id":1,"type":"double","rule":"repeated"},"counts":{"id":2,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"}}},
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"}}},
-  "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated"}}},
+  "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
   "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}}}},
   "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}}}},
-  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message"}}},
-  "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}}},
+  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}}}},
+  "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
   "flaredb.raft.v1.SnapshotBegin": {"fields":{"transferId":{"id":1,"type":"bytes","options":{"protoName":"transfer_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":3,"type":".eraftpb.Message"}}},
   "flaredb.raft.v1.SnapshotChunk": {"fields":{"offset":{"id":1,"type":"uint64"},"data":{"id":2,"type":"bytes"},"crc32":{"id":3,"type":"uint32"}}},
   "flaredb.raft.v1.SnapshotEnd": {"fields":{"totalBytes":{"id":1,"type":"uint64","options":{"protoName":"total_bytes"}},"sha256":{"id":2,"type":"bytes"}}},
   "flaredb.raft.v1.SnapshotReply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"storedBytes":{"id":2,"type":"uint64","options":{"protoName":"stored_bytes"}},"done":{"id":3,"type":"bool"}}},
+  "flaredb.raft.v1.SessionEntry": {"fields":{"open":{"id":1,"type":".flaredb.raft.v1.SessionOpen"},"command":{"id":2,"type":".flaredb.raft.v1.SessionCommand"},"keepAlive":{"id":3,"type":".flaredb.raft.v1.SessionKey","options":{"protoName":"keep_alive"}},"close":{"id":4,"type":".flaredb.raft.v1.SessionKey"},"elapsedMs":{"id":5,"type":"uint64","options":{"protoName":"elapsed_ms"}}},"oneofs":{"operation":{"oneof":["open","command","keepAlive","close","elapsedMs"]}}},
+  "flaredb.raft.v1.SessionKey": {"fields":{"index":{"id":1,"type":"uint64"},"nonce":{"id":2,"type":"uint64"},"owner":{"id":3,"type":"uint64"}}},
+  "flaredb.raft.v1.SessionOpen": {"fields":{"nonce":{"id":1,"type":"uint64"},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"owner":{"id":3,"type":"uint64"}}},
+  "flaredb.raft.v1.SessionCommand": {"fields":{"session":{"id":1,"type":".flaredb.raft.v1.SessionKey","options":{"always":true}},"sequence":{"id":2,"type":"uint64"},"acknowledged":{"id":3,"type":"uint64"}}},
+  "flaredb.raft.v1.SessionRecord": {"fields":{"version":{"id":1,"type":"uint32"},"nonce":{"id":2,"type":"uint64"},"timeoutMs":{"id":3,"type":"uint64","options":{"protoName":"timeout_ms"}},"owner":{"id":4,"type":"uint64"},"usedIndex":{"id":5,"type":"uint64","options":{"protoName":"used_index"}},"usedMs":{"id":6,"type":"uint64","options":{"protoName":"used_ms"}},"acknowledged":{"id":7,"type":"uint64"},"results":{"id":8,"type":".flaredb.raft.v1.SessionResult","rule":"repeated"}}},
+  "flaredb.raft.v1.SessionResult": {"fields":{"sequence":{"id":1,"type":"uint64"},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"isKept":{"id":4,"type":"bool","options":{"protoName":"is_kept"}},"bytes":{"id":5,"type":"bytes"}}},
+  "flaredb.raft.v1.SessionRows": {"fields":{"rows":{"id":1,"type":".flaredb.raft.v1.SessionRow","rule":"repeated"}}},
+  "flaredb.raft.v1.SessionRow": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
 }));
 
 /** One entry of the replicated log. */
@@ -75,7 +83,7 @@ export const Entry: Codec<Entry> = /* @__PURE__ */ codec(".eraftpb.Entry");
 /** What a snapshot stands for. */
 export interface SnapshotMetadata {
   /** the configuration as of the entry */
-  readonly confState?: ConfState;
+  readonly confState: ConfState;
   /** the last entry the snapshot includes */
   readonly index: number;
   /** the term of that entry */
@@ -119,7 +127,7 @@ export interface Snapshot {
   /** `eraftpb.Snapshot.data`. */
   readonly data: Uint8Array;
   /** `eraftpb.Snapshot.metadata`. */
-  readonly metadata?: SnapshotMetadata;
+  readonly metadata: SnapshotMetadata;
 }
 /** Codec of `eraftpb.Snapshot`. */
 export const Snapshot: Codec<Snapshot> = /* @__PURE__ */ codec(".eraftpb.Snapshot");
@@ -533,7 +541,7 @@ export interface Frame {
   /** `flaredb.raft.v1.Frame.hello`. */
   readonly hello?: Hello;
   /** In the order in which they were sent. At most 65,536. */
-  readonly messages: readonly RegionMessage[];
+  readonly messages: readonly Lazy<RegionMessage>[];
 }
 /** Codec of `flaredb.raft.v1.Frame`. */
 export const Frame: Codec<Frame> = /* @__PURE__ */ codec(".flaredb.raft.v1.Frame");
@@ -587,7 +595,7 @@ export interface RegionMessage {
   /** From 1. */
   readonly regionId: number;
   /** `flaredb.raft.v1.RegionMessage.message`. */
-  readonly message?: Message;
+  readonly message?: Lazy<Message>;
 }
 /** Codec of `flaredb.raft.v1.RegionMessage`. */
 export const RegionMessage: Codec<RegionMessage> = /* @__PURE__ */ codec(".flaredb.raft.v1.RegionMessage");
@@ -603,7 +611,9 @@ export interface SnapshotFrame {
   /** `flaredb.raft.v1.SnapshotFrame.end`. */
   readonly end?: SnapshotEnd;
   /** The sender gives the transfer up: why, in at most 512 bytes. */
-  readonly abort: string;
+  readonly abort?: string;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly _abort?: "abort";
 }
 /** Codec of `flaredb.raft.v1.SnapshotFrame`. */
 export const SnapshotFrame: Codec<SnapshotFrame> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotFrame");
@@ -653,6 +663,116 @@ export interface SnapshotReply {
 }
 /** Codec of `flaredb.raft.v1.SnapshotReply`. */
 export const SnapshotReply: Codec<SnapshotReply> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotReply");
+
+/** A session operation. Follows the proposal ID in an entry context of version 128. A replica stops at an unknown field instead of skipping it, because its state could diverge. */
+export interface SessionEntry {
+  /** `flaredb.raft.v1.SessionEntry.open`. */
+  readonly open?: SessionOpen;
+  /** `flaredb.raft.v1.SessionEntry.command`. */
+  readonly command?: SessionCommand;
+  /** `flaredb.raft.v1.SessionEntry.keep_alive`. */
+  readonly keepAlive?: SessionKey;
+  /** `flaredb.raft.v1.SessionEntry.close`. */
+  readonly close?: SessionKey;
+  /** Advances the session clock. Proposed by the leader only. */
+  readonly elapsedMs?: number;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly operation?: "open" | "command" | "keepAlive" | "close" | "elapsedMs";
+}
+/** Codec of `flaredb.raft.v1.SessionEntry`. */
+export const SessionEntry: Codec<SessionEntry> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionEntry");
+
+/** `flaredb.raft.v1.SessionKey`. */
+export interface SessionKey {
+  /** Log index of the entry that opened the session. */
+  readonly index: number;
+  /** `flaredb.raft.v1.SessionKey.nonce`. */
+  readonly nonce: number;
+  /** 0 skips the owner check. */
+  readonly owner: number;
+}
+/** Codec of `flaredb.raft.v1.SessionKey`. */
+export const SessionKey: Codec<SessionKey> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionKey");
+
+/** `flaredb.raft.v1.SessionOpen`. */
+export interface SessionOpen {
+  /** `flaredb.raft.v1.SessionOpen.nonce`. */
+  readonly nonce: number;
+  /** `flaredb.raft.v1.SessionOpen.timeout_ms`. */
+  readonly timeoutMs: number;
+  /** `flaredb.raft.v1.SessionOpen.owner`. */
+  readonly owner: number;
+}
+/** Codec of `flaredb.raft.v1.SessionOpen`. */
+export const SessionOpen: Codec<SessionOpen> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionOpen");
+
+/** `flaredb.raft.v1.SessionCommand`. */
+export interface SessionCommand {
+  /** `flaredb.raft.v1.SessionCommand.session`. */
+  readonly session: SessionKey;
+  /** `flaredb.raft.v1.SessionCommand.sequence`. */
+  readonly sequence: number;
+  /** Results up to this sequence number may be discarded. */
+  readonly acknowledged: number;
+}
+/** Codec of `flaredb.raft.v1.SessionCommand`. */
+export const SessionCommand: Codec<SessionCommand> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionCommand");
+
+/** A session, stored in the state machine under the key `session/<index>`. */
+export interface SessionRecord {
+  /** Always 1. */
+  readonly version: number;
+  /** `flaredb.raft.v1.SessionRecord.nonce`. */
+  readonly nonce: number;
+  /** `flaredb.raft.v1.SessionRecord.timeout_ms`. */
+  readonly timeoutMs: number;
+  /** `flaredb.raft.v1.SessionRecord.owner`. */
+  readonly owner: number;
+  /** Log index of the last use. */
+  readonly usedIndex: number;
+  /** Session clock at the last use. */
+  readonly usedMs: number;
+  /** `flaredb.raft.v1.SessionRecord.acknowledged`. */
+  readonly acknowledged: number;
+  /** Unacknowledged results, ordered by sequence number. */
+  readonly results: readonly SessionResult[];
+}
+/** Codec of `flaredb.raft.v1.SessionRecord`. */
+export const SessionRecord: Codec<SessionRecord> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRecord");
+
+/** `flaredb.raft.v1.SessionResult`. */
+export interface SessionResult {
+  /** `flaredb.raft.v1.SessionResult.sequence`. */
+  readonly sequence: number;
+  /** `flaredb.raft.v1.SessionResult.index`. */
+  readonly index: number;
+  /** `flaredb.raft.v1.SessionResult.term`. */
+  readonly term: number;
+  /** False if the result was too large to store. */
+  readonly isKept: boolean;
+  /** `flaredb.raft.v1.SessionResult.bytes`. */
+  readonly bytes: Uint8Array;
+}
+/** Codec of `flaredb.raft.v1.SessionResult`. */
+export const SessionResult: Codec<SessionResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionResult");
+
+/** Session state at the start of a snapshot of an in-memory state machine. */
+export interface SessionRows {
+  /** `flaredb.raft.v1.SessionRows.rows`. */
+  readonly rows: readonly SessionRow[];
+}
+/** Codec of `flaredb.raft.v1.SessionRows`. */
+export const SessionRows: Codec<SessionRows> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRows");
+
+/** `flaredb.raft.v1.SessionRow`. */
+export interface SessionRow {
+  /** `flaredb.raft.v1.SessionRow.key`. */
+  readonly key: string;
+  /** `flaredb.raft.v1.SessionRow.value`. */
+  readonly value: Uint8Array;
+}
+/** Codec of `flaredb.raft.v1.SessionRow`. */
+export const SessionRow: Codec<SessionRow> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRow");
 
 /** Methods of `flaredb.raft.v1.RaftService`. */
 export const RaftService: {

@@ -225,7 +225,7 @@ export class OutgoingLink {
     const { counters, log } = this.context;
     let bytes: Buffer;
     try {
-      bytes = encodeFrame(frame.items, frame.bytes, Buffer.allocUnsafe);
+      bytes = encodeFrame(frame.items, Buffer.allocUnsafe);
     } catch (error) {
       counters.droppedUnencodable += frame.items.length;
       this.context.reportUnsent(this.nodeId, frame.items);
