@@ -38,7 +38,7 @@ interface KnownSession {
   readonly applied: Map<number, number>;
 }
 
-/** Where the context of a session's entry says how much time has passed, and what it is. */
+/** Offset of the session operation in an entry's context. */
 const OPERATION_BYTE = 27;
 const SESSION_ENVELOPE = 128;
 const APPLIED: SessionFate = { type: "applied" };

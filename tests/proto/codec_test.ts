@@ -43,8 +43,16 @@ const SAMPLE = bundle(() => ({
 }))<Sample>("test.Sample");
 
 const DEFAULTS: Sample = {
-  count: 0, revision: 0, signedId: 0n, unsignedId: 0n, small: 0, data: NO_BYTES, text: "",
-  children: [], kinds: [], weights: [],
+  count: 0,
+  revision: 0,
+  signedId: 0n,
+  unsignedId: 0n,
+  small: 0,
+  data: NO_BYTES,
+  text: "",
+  children: [],
+  kinds: [],
+  weights: [],
 };
 const LIMIT = { code: "WIRE_LIMIT" };
 const RANGE = { code: "WIRE_INTEGER_RANGE" };
@@ -153,20 +161,25 @@ test("depth and element count are limited by default", () => {
 test("wrong wire types and unknown fields are skipped unless an option rejects them", () => {
   for (const [number, options] of [[6, { strict: true }], [99, { rejectUnknown: true }]] as const) {
     assert.deepEqual(SAMPLE.decode(varintField(number, 1n)), DEFAULTS);
-    assert.throws(() => SAMPLE.decode(varintField(number, 1n), options), { code: "WIRE_MALFORMED" });
+    assert.throws(() => SAMPLE.decode(varintField(number, 1n), options), {
+      code: "WIRE_MALFORMED",
+    });
   }
 });
 
 test("corrupted input throws WireError or decodes to a message that round-trips", () => {
   const child = { signedId: -1n, text: "é", kinds: [1, 300], weights: [1], right: 3 };
   const valid = SAMPLE.encode({ count: 2 ** 40, children: [child], left: child });
-  fc.assert(fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
-    let message: Sample;
-    try {
-      message = SAMPLE.decode(valid.with(at, byte));
-    } catch (error) {
-      return assert.ok(error instanceof WireError);
-    }
-    assert.deepEqual(SAMPLE.decode(SAMPLE.encode(message)), message);
-  }), { numRuns: 1000 });
+  fc.assert(
+    fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
+      let message: Sample;
+      try {
+        message = SAMPLE.decode(valid.with(at, byte));
+      } catch (error) {
+        return assert.ok(error instanceof WireError);
+      }
+      assert.deepEqual(SAMPLE.decode(SAMPLE.encode(message)), message);
+    }),
+    { numRuns: 1000 },
+  );
 });
