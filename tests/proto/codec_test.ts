@@ -167,10 +167,10 @@ test("wrong wire types and unknown fields are skipped unless an option rejects t
   }
 });
 
-test("corrupted input throws WireError or decodes to a message that round-trips", () => {
+test("corrupted input throws WireError or decodes to a message that round-trips", async () => {
   const child = { signedId: -1n, text: "é", kinds: [1, 300], weights: [1], right: 3 };
   const valid = SAMPLE.encode({ count: 2 ** 40, children: [child], left: child });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
       let message: Sample;
       try {

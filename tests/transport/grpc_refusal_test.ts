@@ -148,7 +148,7 @@ test("a message of unknown type or with an integer beyond 2^53-1 is refused alon
     assert.deepEqual(refusals(transport), { refusedUnknownType: 5, refusedIntegerRange: 10 });
     assert.equal(logger.warnings.length, 2);
     assert.match(logger.warnings[0]!, /node 9 .* type 99/);
-    assert.match(logger.warnings[1]!, /node 9 .* field 4 .* found 9007199254740992/);
+    assert.match(logger.warnings[1]!, /node 9 .* Message.term .* found 9007199254740992/);
     assert.equal(client.status, undefined, "the stream goes on");
     client.close();
   }));
@@ -174,7 +174,7 @@ test("a frame that cannot be read ends its stream, and the node goes on", () =>
       client.send(join(encodeFrame([heartbeat(1)]), Uint8Array.of(0x12, 200, 1, 0)));
       const { code, details } = await client.ended();
       assert.equal(code, grpc.status.INVALID_ARGUMENT);
-      assert.match(details, /length is 200, 1 bytes are left/);
+      assert.match(details, /Frame.messages .* 19 \+ 200 > 20/);
       client.close();
     }
     assert.deepEqual(refusals(transport), { refusedMalformed: 3 });
