@@ -6,7 +6,6 @@
  */
 
 import { Buffer } from "node:buffer";
-import { setImmediate } from "node:timers/promises";
 import {
   CallRefusal,
   GrpcStatus,
@@ -18,9 +17,9 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../grpc/mod.ts";
-import { ProtoReader, ProtoWriter } from "../base/protobuf/mod.ts";
-import { METHODS } from "./descriptors.ts";
-import { JsonError, JsonText, parseValue, parseValues, toJson, writeJson } from "./json_codec.ts";
+import type { Codec } from "../proto/mod.ts";
+import { API_METHODS } from "./api_methods.ts";
+import { fromJson, JsonError, toJson } from "./json_codec.ts";
 
 /** The methods by their paths, below `/v3/`. */
 export const ROUTES: Readonly<Record<string, string>> = {
@@ -150,14 +149,16 @@ export class JsonGateway {
     const name = ROUTES[request.url.pathname.replace(/^\/v3(beta)?\//, "")];
     if (name === undefined) throw refusal(GrpcStatus.NOT_FOUND, "Not Found");
     if (request.method !== "POST") throw refusal(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
-    const [requestType, responseType] = METHODS[name]!.split(", ") as [string, string];
-    const messages = readMessages(requestType, request.body);
-    const method = this.#methods.get(`/${name}`)!;
+    const api = API_METHODS.get(`/${name}`)!;
+    const { buffer, byteOffset, length } = request.body;
+    const body = Buffer.from(buffer, byteOffset, length).toString();
+    const messages = fromJson(api.request, body, api.requestStream);
+    const method = this.#methods.get(api.path)!;
     if (method.kind === "unary") {
-      return jsonResponse(await callOnce(method, messages[0]!, request, responseType));
+      return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
     }
-    const responses = responsesOf(method, messages, request, responseType.replace("stream ", ""));
-    if (!responseType.startsWith("stream ")) {
+    const responses = responsesOf(method, messages, request, api.response);
+    if (!api.responseStream) {
       return jsonResponse((await responses.next()).value ?? "{}");
     }
     try {
@@ -190,44 +191,29 @@ function jsonResponse(body: HttpResponse["body"], status = 200): HttpResponse {
   return { status, headers, body };
 }
 
-/** The messages of a request: one, or any number for a method that takes a stream. */
-function readMessages(type: string, body: Uint8Array): Uint8Array[] {
-  const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString();
-  const writer = new ProtoWriter();
-  const encode = (name: string, value: unknown): Uint8Array => {
-    writeJson(writer, name, value);
-    return writer.finish();
-  };
-  if (!type.startsWith("stream ")) return [encode(type, text === "" ? {} : parseValue(text))];
-  return parseValues(text).map((value) => encode(type.slice("stream ".length), value));
-}
-
 type Encoded = Uint8Array | readonly Uint8Array[];
 
 /** A response as JSON. Its bytes may change after the call. */
 async function textOf(
-  type: string,
+  codec: Codec<object>,
   encoded: Encoded,
   hold: (bytes: number) => void = () => {},
 ): Promise<string> {
-  const bytes = encoded instanceof Uint8Array ? encoded.slice() : Buffer.concat(encoded);
+  const bytes = Buffer.concat(encoded instanceof Uint8Array ? [encoded] : encoded);
   hold(bytes.length);
-  const json = new JsonText();
-  const writing = toJson(type, new ProtoReader(bytes), json);
-  while (writing.next().done !== true) await setImmediate();
-  return json.text;
+  return await toJson(codec, bytes);
 }
 
 function callOnce(
   method: UnaryMethod<unknown, unknown>,
   message: Uint8Array,
   request: HttpRequest,
-  type: string,
+  codec: Codec<object>,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     method.handle(method.decode(message), request, (error, response) => {
       if (error !== null) reject(new CallRefusal(error));
-      else resolve(textOf(type, method.encode(response), (bytes) => request.hold(bytes)));
+      else resolve(textOf(codec, method.encode(response), (bytes) => request.hold(bytes)));
     });
   });
 }
@@ -243,7 +229,7 @@ async function* responsesOf(
   method: StreamMethod<unknown, unknown>,
   messages: readonly Uint8Array[],
   request: HttpRequest,
-  type: string,
+  codec: Codec<object>,
 ): AsyncGenerator<string> {
   const { deadline, peer, metadata, certificate, whenRoom } = request;
   const signal = signalOf(request);
@@ -275,7 +261,7 @@ async function* responsesOf(
   method.handle(call).then(() => end(), end);
   while (!isOver || waiting.length > 0) {
     for (; waiting.length > 0; waiting.shift()!.taken()) {
-      yield await textOf(type, waiting[0].encoded);
+      yield await textOf(codec, waiting[0].encoded);
     }
     if (!isOver) await new Promise<void>((resolve) => wake = resolve);
   }

@@ -11,7 +11,7 @@ import type { Metric, MetricValue, Registry } from "prom-client";
 import type { Histogram } from "../base/histogram.ts";
 import { GRPC_STATUS_NAMES, GrpcStatus, type ServerCounts } from "../grpc/mod.ts";
 import type { Counters } from "./messages.ts";
-import { METHODS } from "./descriptors.ts";
+import { API_METHODS } from "./api_methods.ts";
 import type { EtcdHandlers } from "./handlers.ts";
 import { formatMemberId, memberIdOf } from "./member_id.ts";
 import { type CheckedServerOptions, type DurationName, STORAGE_VERSION } from "./server_options.ts";
@@ -180,11 +180,9 @@ const CODES = GRPC_STATUS_NAMES.map((name) =>
 );
 
 function callType(path: string): string {
-  const [request, response] = (METHODS[path.slice(1)] ?? ", ").split(", ") as [string, string];
-  const streams = [request, response].map((type) => type.startsWith("stream "));
-  if (!streams.includes(true)) return "unary";
-  if (!streams.includes(false)) return "bidi_stream";
-  return streams[0] ? "client_stream" : "server_stream";
+  const method = API_METHODS.get(path);
+  if (method?.requestStream) return method.responseStream ? "bidi_stream" : "client_stream";
+  return method?.responseStream ? "server_stream" : "unary";
 }
 
 /** What etcd counts, with its help, and our counters of it. */

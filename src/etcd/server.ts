@@ -27,7 +27,7 @@ import {
 import { withTxnLimit } from "./validation.ts";
 import { snapshotMethod } from "./snapshot_stream.ts";
 import { addSessionMethods } from "./session_handlers.ts";
-import { METHODS as DESCRIPTORS } from "./descriptors.ts";
+import { API_METHODS } from "./api_methods.ts";
 import { addStateMethods } from "./state_methods.ts";
 
 /** Serves the etcd v3 API of one member. */
@@ -97,7 +97,7 @@ function allMethods(
   lessor: Lessor,
 ): Methods {
   const methods = servedMethods(handlers, options, lessor);
-  for (const path of Object.keys(DESCRIPTORS).map((name) => `/${name}`)) {
+  for (const path of API_METHODS.keys()) {
     if (!methods.has(path)) methods.set(path, unimplementedMethod(path));
   }
   for (const [path, method] of HEALTH_METHODS) methods.set(path, method);

@@ -1,7 +1,7 @@
 /** Users, roles and permissions: the answers of etcd 3.7.4, and every way around them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { METHODS } from "../../src/etcd/descriptors.ts";
+import { API_METHODS } from "../../src/etcd/api_methods.ts";
 import { EtcdClient, type EtcdError, memberIdOf } from "../../src/etcd/mod.ts";
 import { encodeCommand, MEMBER, putRequest, withCaller } from "../../src/kv/mod.ts";
 import { AttachedKeys } from "../../src/kv/attached_keys.ts";
@@ -51,7 +51,7 @@ test("no method is served to nobody, and those of the whole cluster to root alon
     const [nobody, u] = [as(""), as("u")];
     const isOpen = new Set(["Auth/AuthStatus", "Auth/Authenticate"]);
     const ofRoot = /^(Cluster\/Member(?!List)|Maintenance\/(?!Status|Alarm)|Auth\/|KV\/Compact)/;
-    for (const method of Object.keys(METHODS).map((name) => name.replace(/^\w+\./, ""))) {
+    for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\./, ""))) {
       if (isOpen.has(method) || /^(Lock|Election|Watch)/.test(method)) continue;
       assert.deepEqual(await refusalOf(nobody, method), NOBODY, method);
       if (ofRoot.test(method)) assert.deepEqual(await refusalOf(u, method), DENIED, method);

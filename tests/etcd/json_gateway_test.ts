@@ -6,10 +6,11 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
-import { MESSAGES, METHODS } from "../../src/etcd/descriptors.ts";
-import { JsonText, parseValue, toJson, writeJson } from "../../src/etcd/json_codec.ts";
+import { API_METHODS } from "../../src/etcd/api_methods.ts";
+import { fromJson, JSON_DEPTH_MAX, JSON_VALUES_MAX, toJson } from "../../src/etcd/json_codec.ts";
 import { ROUTES } from "../../src/etcd/json_gateway.ts";
-import { ProtoReader, ProtoWriter } from "../../src/base/protobuf/mod.ts";
+import * as pb from "../../src/proto/generated/etcd.ts";
+import { Codec } from "../../src/proto/mod.ts";
 import { until } from "../process/support.ts";
 import { withServer } from "./support.ts";
 import { withUsers } from "./users.ts";
@@ -23,8 +24,8 @@ const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
 test("every method has its path, but the one that has none in etcd", () => {
   const routed = new Set(Object.values(ROUTES));
-  const others = Object.keys(METHODS).filter((name) => !routed.has(name));
-  assert.deepEqual(others, ["etcdserverpb.KV/RangeStream"]);
+  const others = [...API_METHODS.keys()].filter((path) => !routed.has(path.slice(1)));
+  assert.deepEqual(others, ["/etcdserverpb.KV/RangeStream"]);
 });
 
 test("requests are answered as etcd answers them", () =>
@@ -186,21 +187,43 @@ function jsonOf(type: protobuf.Type, depth: number): fc.Arbitrary<Record<string,
 }
 
 test("JSON becomes the bytes of its message, and those of a response the same JSON", async () => {
-  for (const name of Object.keys(MESSAGES)) {
-    const type = root.lookupType(name);
+  const codecs = (Object.values(pb) as unknown[]).filter((one) => one instanceof Codec)
+    .filter(({ type }) => root.lookup(type.fullName) !== null);
+  assert.ok(codecs.length > 100);
+  for (const codec of codecs) {
+    const type = root.lookupType(codec.type.fullName);
     await fc.assert(
-      fc.property(jsonOf(type, 2), (json) => {
-        const writer = new ProtoWriter();
-        writeJson(writer, name, parseValue(JSON.stringify(json)));
-        const bytes = writer.finish();
+      fc.property(jsonOf(type, 2), async (json) => {
+        const [bytes] = fromJson(codec, JSON.stringify(json), false);
         const options = { longs: String, enums: String, bytes: String };
         assert.deepEqual(type.toObject(type.decode(bytes), options), json);
-        if (name.endsWith("Request")) return;
-        const text = new JsonText();
-        for (const _ of toJson(name, new ProtoReader(bytes), text));
-        assert.deepEqual(JSON.parse(text.text), json);
+        if (type.name.endsWith("Request")) return;
+        assert.deepEqual(JSON.parse(await toJson(codec, bytes)), json);
       }),
       { numRuns: 20 },
     );
+  }
+});
+
+test("integers are exact, quoted or not, and have at most 20 digits", () => {
+  const codec = pb.MemberRemoveRequest;
+  const read = (id: string) => codec.decode(fromJson(codec, `{"ID":${id}}`, false)[0]).id;
+  const largest = 2n ** 64n - 1n;
+  assert.deepEqual([`${largest}`, `"${largest}"`, '"1.5e3"'].map(read), [largest, largest, 1500n]);
+  for (const id of [`${largest + 1n}`, "-1", "1".repeat(21), `"${"1".padStart(21, "0")}"`]) {
+    assert.throws(() => read(id), /invalid value for uint64 field ID/, id);
+  }
+});
+
+test("values and nesting are limited, in unknown fields too", () => {
+  for (const isStream of [false, true]) {
+    const read = (value: string) => fromJson(pb.RangeRequest, `{"unknown":${value}}`, isStream);
+    const list = (length: number) => JSON.stringify(new Array(length).fill(0));
+    const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+    assert.equal(read(list(JSON_VALUES_MAX - 1)).length, 1);
+    assert.throws(() => read(list(JSON_VALUES_MAX)), /more than 250000 values/);
+    assert.equal(read(nested(JSON_DEPTH_MAX - 1)).length, 1);
+    assert.throws(() => read(nested(JSON_DEPTH_MAX)), /more than 150 levels/);
+    assert.equal(read(JSON.stringify(`"${nested(JSON_DEPTH_MAX)}\\`)).length, 1);
   }
 });
