@@ -5,6 +5,9 @@ import { test, type TestContext, type TestOptions } from "node:test";
 
 type Body = (context: TestContext) => void | Promise<void>;
 
+/** Whether this run includes the full tier. Guards hooks that only slow tests need. */
+export const FULL_TIER: boolean = process.env.FLAREDB_TEST_TIER !== "fast";
+
 /**
  * Defines a slow test. `deno task test` omits it unless `--full` is given; a runtime's own test
  * command runs it.
@@ -12,4 +15,4 @@ type Body = (context: TestContext) => void | Promise<void>;
 export const fullTest: {
   (name: string, body: Body): void;
   (name: string, options: TestOptions, body: Body): void;
-} = process.env.FLAREDB_TEST_TIER === "fast" ? () => {} : test;
+} = FULL_TIER ? test : () => {};

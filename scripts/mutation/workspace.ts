@@ -23,9 +23,7 @@ import type { Rule } from "./rule.ts";
 
 /** What the tests need. */
 const COPIED = [
-  "src/raft",
-  "src/wire",
-  "src/storage",
+  "src",
   "proto",
   "scripts/conformance",
   "scripts/options.ts",

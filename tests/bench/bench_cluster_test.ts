@@ -15,11 +15,12 @@ import { ClientWork } from "../../scripts/bench_cluster/workload.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { currentRuntime } from "../../scripts/package/runtimes.ts";
 import * as pb from "../../src/proto/generated/etcd.ts";
+import { fullTest } from "../tiers.ts";
 
 const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
 const LONG = { timeout: 300_000 };
 
-test(
+fullTest(
   "64 clients share proposals, transactions, frames and rounds, and every value is right",
   LONG,
   async () => {

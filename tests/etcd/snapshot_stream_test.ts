@@ -11,6 +11,7 @@ import { SnapshotPace } from "../../src/etcd/snapshot_pace.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { until } from "../process/support.ts";
 import { LoopbackProxy } from "../transport/loopback_proxy.ts";
+import { fullTest } from "../tiers.ts";
 import { withServer } from "./support.ts";
 import { withReference } from "./truth.ts";
 
@@ -102,18 +103,21 @@ test("a client that takes nothing of a snapshot any more is given up, and the st
   }, { snapshotStallMs: 500, logger });
 });
 
-test("a client that takes a snapshot slowly and steadily gets all of it", () =>
-  withServer(async ({ client, address }) => {
-    await fill(client, 128);
-    await withCall(address, async (call) => {
-      const startMs = performance.now();
-      const backup = await readAll(call, 15);
-      assert.ok(performance.now() - startMs > 1500, "it took longer than a client may stall");
-      assert.ok(backup.length > 128 * VALUE_BYTES);
-      const sum = createHash("sha256").update(backup.subarray(0, -32)).digest();
-      assert.deepEqual(backup.subarray(-32), sum);
-    });
-  }, { snapshotStallMs: 1500 }));
+fullTest(
+  "a client that takes a snapshot slowly and steadily gets all of it",
+  () =>
+    withServer(async ({ client, address }) => {
+      await fill(client, 128);
+      await withCall(address, async (call) => {
+        const startMs = performance.now();
+        const backup = await readAll(call, 15);
+        assert.ok(performance.now() - startMs > 1500, "it took longer than a client may stall");
+        assert.ok(backup.length > 128 * VALUE_BYTES);
+        const sum = createHash("sha256").update(backup.subarray(0, -32)).digest();
+        assert.deepEqual(backup.subarray(-32), sum);
+      });
+    }, { snapshotStallMs: 1500 }),
+);
 
 test("how long a client may stall must be a positive integer that a timer can wait", () => {
   for (const snapshotStallMs of [0, -1, 1.5, Number.NaN, 2 ** 31]) {
@@ -127,28 +131,31 @@ test("how long a client may stall must be a positive integer that a timer can wa
   );
 });
 
-test("two clients read snapshots at a time; a third is told to wait, until one has ended", () =>
-  withServer(async ({ client, address }) => {
-    await fill(client, 128);
-    await withCall(address, (first) =>
-      withCall(address, async (second) => {
-        // Each has a part of it, and waits for its client.
-        for (const call of [first, second]) {
-          await new Promise((resolve) => call.once("data", resolve));
-        }
-        for (const call of [first, second]) call.pause();
-        const third = () => withCall(address, (call) => readAll(call));
-        await assert.rejects(third(), {
-          code: grpc.status.RESOURCE_EXHAUSTED,
-          details: "2 snapshots are read by clients already: try again later",
-        });
-        first.on("error", () => {});
-        first.cancel();
-        await until("room for another", () => third().then(() => true, () => false));
-        second.on("error", () => {});
-        second.cancel();
-      }));
-  }));
+fullTest(
+  "two clients read snapshots at a time; a third is told to wait, until one has ended",
+  () =>
+    withServer(async ({ client, address }) => {
+      await fill(client, 128);
+      await withCall(address, (first) =>
+        withCall(address, async (second) => {
+          // Each has a part of it, and waits for its client.
+          for (const call of [first, second]) {
+            await new Promise((resolve) => call.once("data", resolve));
+          }
+          for (const call of [first, second]) call.pause();
+          const third = () => withCall(address, (call) => readAll(call));
+          await assert.rejects(third(), {
+            code: grpc.status.RESOURCE_EXHAUSTED,
+            details: "2 snapshots are read by clients already: try again later",
+          });
+          first.on("error", () => {});
+          first.cancel();
+          await until("room for another", () => third().then(() => true, () => false));
+          second.on("error", () => {});
+          second.cancel();
+        }));
+    }),
+);
 
 test("a client is given up that is slow over a minute, or for whom the log has grown too much", () => {
   const megabytes = (count: number) => count * 2 ** 20;

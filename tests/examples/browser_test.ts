@@ -3,17 +3,17 @@
  * is stopped and restarted, another is cut off with a command that is lost, and all agree in the end.
  */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { servePage } from "../../examples/browser/serve.ts";
 import { documentAt, IN_CHROMIUM } from "../chromium.ts";
 import { until } from "../process/support.ts";
+import { fullTest } from "../tiers.ts";
 
 function resultIn(html: string) {
   const [, attribute] = /data-result="([^"]*)"/.exec(html)!;
   return JSON.parse(attribute.replaceAll("&quot;", '"'));
 }
 
-test(
+fullTest(
   "three cores in a page elect, replicate, lose members and agree again",
   IN_CHROMIUM,
   async () => {

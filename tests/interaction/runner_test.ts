@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { main } from "../../scripts/conformance/main.ts";
+import { fullTest } from "../tiers.ts";
 
 const INTERACTION = `# A lone voter commits what it proposes.
 add-nodes 1 voters=(1) index=3
@@ -93,27 +94,30 @@ test("traces of all kinds pass, whatever their files are called", () =>
   }));
 
 for (const [kind, content] of Object.entries({ INTERACTION, CHANGER, QUORUM })) {
-  test(`changing any one character of an expectation fails and shows the line: ${kind}`, () =>
-    inFolder(async (folder) => {
-      const file = join(folder, "any-name");
-      const lines = content.split("\n");
-      let expectation = false;
-      for (const [position, line] of lines.entries()) {
-        if (line === "") expectation = false;
-        for (let column = 0; expectation && column < line.length; column++) {
-          const changed = line.slice(0, column) + (line[column] === "~" ? "-" : "~") +
-            line.slice(column + 1);
-          await writeFile(file, lines.with(position, changed).join("\n"));
-          const { status, printed } = await run(file);
-          assert.equal(status, 1);
-          assert.ok(printed.includes(`${file}:${position + 1}: the first difference`), printed);
-          assert.ok(printed.includes(`${changed}\n`), printed);
-          assert.ok(printed.includes(`${line}\n`), printed);
-          assert.ok(printed.endsWith("0 passed, 1 failed"), printed);
+  fullTest(
+    `changing any one character of an expectation fails and shows the line: ${kind}`,
+    () =>
+      inFolder(async (folder) => {
+        const file = join(folder, "any-name");
+        const lines = content.split("\n");
+        let expectation = false;
+        for (const [position, line] of lines.entries()) {
+          if (line === "") expectation = false;
+          for (let column = 0; expectation && column < line.length; column++) {
+            const changed = line.slice(0, column) + (line[column] === "~" ? "-" : "~") +
+              line.slice(column + 1);
+            await writeFile(file, lines.with(position, changed).join("\n"));
+            const { status, printed } = await run(file);
+            assert.equal(status, 1);
+            assert.ok(printed.includes(`${file}:${position + 1}: the first difference`), printed);
+            assert.ok(printed.includes(`${changed}\n`), printed);
+            assert.ok(printed.includes(`${line}\n`), printed);
+            assert.ok(printed.endsWith("0 passed, 1 failed"), printed);
+          }
+          if (line === "----") expectation = true;
         }
-        if (line === "----") expectation = true;
-      }
-    }));
+      }),
+  );
 }
 
 test("a line too many, a line too few and a space at the end fail", () =>

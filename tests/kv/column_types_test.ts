@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { AlarmAction, AlarmType, encodeCommand, KvStore, verifyStore } from "../../src/kv/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { applyAll, bytes, put, remove, withDirectory } from "./support.ts";
 
 const PAGE_BYTES = 4096;
@@ -34,44 +34,47 @@ function columnTypes(file: Uint8Array): number[] {
   return found;
 }
 
-test("whatever type a column is turned into, opening and verification say that it is damaged", () =>
-  withDirectory((directory) => {
-    const store = KvStore.open({ directory });
-    applyAll(store, encodeCommand("lease-grant", { id: 7n, ttl: 60 }));
-    put(store, "a", "some value", { lease: 7n });
-    put(store, "b", "1");
-    remove(store, "b");
-    const alarm = encodeCommand("alarm", {
-      action: AlarmAction.activate,
-      memberId: 1n,
-      type: AlarmType.corrupt,
-    });
-    applyAll(store, alarm);
-    const lastApplied = store.lastApplied() + 1;
-    store.apply({
-      commands: [],
-      lastApplied,
-      sessionChanges: () => [["session/1", bytes("state")]],
-    });
-    store.close();
-    const path = join(directory, "kv.db");
-    const whole = readFileSync(path);
-    const columns = columnTypes(whole);
-    assert.ok(columns.length > 60, `${columns.length} columns`);
-    for (const at of columns) {
-      for (const type of SERIAL_TYPES.filter((type) => type !== whole[at])) {
-        const damaged = Uint8Array.from(whole);
-        damaged[at] = type;
-        writeFileSync(path, damaged);
-        const problems: string[] = [];
-        verifyStore(path, (problem) => problems.push(problem));
-        const where = `byte ${at}, ${whole[at]} as ${type}`;
-        if (problems.length === 0) {
-          // The same integer, as it may also be written.
-          KvStore.open({ directory }).close();
-        } else {
-          assert.throws(() => KvStore.open({ directory }), { code: "KV_CORRUPT" }, where);
+fullTest(
+  "whatever type a column is turned into, opening and verification say that it is damaged",
+  () =>
+    withDirectory((directory) => {
+      const store = KvStore.open({ directory });
+      applyAll(store, encodeCommand("lease-grant", { id: 7n, ttl: 60 }));
+      put(store, "a", "some value", { lease: 7n });
+      put(store, "b", "1");
+      remove(store, "b");
+      const alarm = encodeCommand("alarm", {
+        action: AlarmAction.activate,
+        memberId: 1n,
+        type: AlarmType.corrupt,
+      });
+      applyAll(store, alarm);
+      const lastApplied = store.lastApplied() + 1;
+      store.apply({
+        commands: [],
+        lastApplied,
+        sessionChanges: () => [["session/1", bytes("state")]],
+      });
+      store.close();
+      const path = join(directory, "kv.db");
+      const whole = readFileSync(path);
+      const columns = columnTypes(whole);
+      assert.ok(columns.length > 60, `${columns.length} columns`);
+      for (const at of columns) {
+        for (const type of SERIAL_TYPES.filter((type) => type !== whole[at])) {
+          const damaged = Uint8Array.from(whole);
+          damaged[at] = type;
+          writeFileSync(path, damaged);
+          const problems: string[] = [];
+          verifyStore(path, (problem) => problems.push(problem));
+          const where = `byte ${at}, ${whole[at]} as ${type}`;
+          if (problems.length === 0) {
+            // The same integer, as it may also be written.
+            KvStore.open({ directory }).close();
+          } else {
+            assert.throws(() => KvStore.open({ directory }), { code: "KV_CORRUPT" }, where);
+          }
         }
       }
-    }
-  }));
+    }),
+);

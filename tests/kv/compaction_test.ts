@@ -15,6 +15,7 @@ import {
   rangeRequest,
   verifyStore,
 } from "../../src/kv/mod.ts";
+import { fullTest } from "../tiers.ts";
 import {
   applyAll,
   bytes,
@@ -195,7 +196,7 @@ const steps = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom("wait" as const, "reopen" as const, "move" as const) },
 );
 
-test("whatever is compacted when, all revisions from there on read as before", () =>
+fullTest("whatever is compacted when, all revisions from there on read as before", () =>
   fc.assert(
     fc.property(fc.array(steps, { minLength: 10, maxLength: 60 }), (sequence) =>
       withDirectory(async (root) => {

@@ -22,6 +22,7 @@ import {
 } from "../../src/kv/mod.ts";
 import { COMPARED_KEYS_MAX } from "../../src/kv/executor.ts";
 import { RESULT_CODEC } from "../../src/kv/result_codec.ts";
+import { fullTest } from "../tiers.ts";
 import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "./support.ts";
 
 const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
@@ -87,27 +88,30 @@ for (const [name, request] of Object.entries(REQUESTS)) {
     }));
 }
 
-test("ranges of many pages agree with a plain model, at every revision", () =>
-  withStore((store) => {
-    const model = new Model();
-    for (let number = 0; number < 900; number++) {
-      const key = bytes(nameOf((number * 7) % 600));
-      const request = putRequest({ key, value: bytes(String(number % 10)) });
-      model.put(request);
-      applyAll(store, encodeCommand("put", request));
-    }
-    for (const revision of [0, 300, 601]) {
-      for (const limit of [0, 1, 256, 257]) {
-        for (const sortTarget of Object.values(SortTarget)) {
-          for (const sortOrder of Object.values(SortOrder)) {
-            const order = { sortTarget, sortOrder, minModRevision: limit % 2 };
-            const request = rangeRequest({ ...everything, revision, limit, ...order });
-            assert.deepEqual(store.as(MEMBER).range(request), model.range(request));
+fullTest(
+  "ranges of many pages agree with a plain model, at every revision",
+  () =>
+    withStore((store) => {
+      const model = new Model();
+      for (let number = 0; number < 900; number++) {
+        const key = bytes(nameOf((number * 7) % 600));
+        const request = putRequest({ key, value: bytes(String(number % 10)) });
+        model.put(request);
+        applyAll(store, encodeCommand("put", request));
+      }
+      for (const revision of [0, 300, 601]) {
+        for (const limit of [0, 1, 256, 257]) {
+          for (const sortTarget of Object.values(SortTarget)) {
+            for (const sortOrder of Object.values(SortOrder)) {
+              const order = { sortTarget, sortOrder, minModRevision: limit % 2 };
+              const request = rangeRequest({ ...everything, revision, limit, ...order });
+              assert.deepEqual(store.as(MEMBER).range(request), model.range(request));
+            }
           }
         }
       }
-    }
-  }));
+    }),
+);
 
 test("parts of a range stay small where long values follow many short ones", () =>
   withStore((store) => {

@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { test } from "node:test";
 import { KvStore, MEMBER, rangeRequest } from "../../src/kv/mod.ts";
 import type { SnapshotChunks } from "../../src/node/mod.ts";
+import { fullTest } from "../tiers.ts";
 import {
   applyAll,
   bytes,
@@ -120,34 +121,37 @@ test("reads during a restore see the old state", () =>
     })
   ));
 
-test("a damaged or cut snapshot is refused wherever the damage is, and the old state remains", () =>
-  withStore((source) =>
-    withStore(async (target) => {
-      for (let i = 0; i < 5; i++) put(source, `key${i}`, "value");
-      put(target, "old", "1");
-      const whole = Buffer.concat(await collect(source.snapshot()));
-      const index = source.lastApplied();
-      for (let i = 0; i < whole.length; i++) {
-        const damaged = Buffer.from(whole);
-        damaged[i] = damaged[i]! ^ 0x41;
-        await assert.rejects(
-          target.restore(streamOf([damaged]), index),
-          { code: "KV_SNAPSHOT" },
-          `byte ${i}`,
-        );
-      }
-      for (let length = 0; length < whole.length; length += 3) {
-        const cut = streamOf([whole.subarray(0, length)]);
-        await assert.rejects(target.restore(cut, index), { code: "KV_SNAPSHOT" });
-      }
-      const longer = streamOf([whole, Uint8Array.of(0)]);
-      await assert.rejects(target.restore(longer, index), { code: "KV_SNAPSHOT" });
-      assert.deepEqual(target.as(MEMBER).range(everything).pairs.map((pair) => text(pair.key)), [
-        "old",
-      ]);
-      put(target, "still", "writable");
-    })
-  ));
+fullTest(
+  "a damaged or cut snapshot is refused wherever the damage is, and the old state remains",
+  () =>
+    withStore((source) =>
+      withStore(async (target) => {
+        for (let i = 0; i < 5; i++) put(source, `key${i}`, "value");
+        put(target, "old", "1");
+        const whole = Buffer.concat(await collect(source.snapshot()));
+        const index = source.lastApplied();
+        for (let i = 0; i < whole.length; i++) {
+          const damaged = Buffer.from(whole);
+          damaged[i] = damaged[i]! ^ 0x41;
+          await assert.rejects(
+            target.restore(streamOf([damaged]), index),
+            { code: "KV_SNAPSHOT" },
+            `byte ${i}`,
+          );
+        }
+        for (let length = 0; length < whole.length; length += 3) {
+          const cut = streamOf([whole.subarray(0, length)]);
+          await assert.rejects(target.restore(cut, index), { code: "KV_SNAPSHOT" });
+        }
+        const longer = streamOf([whole, Uint8Array.of(0)]);
+        await assert.rejects(target.restore(longer, index), { code: "KV_SNAPSHOT" });
+        assert.deepEqual(target.as(MEMBER).range(everything).pairs.map((pair) => text(pair.key)), [
+          "old",
+        ]);
+        put(target, "still", "writable");
+      })
+    ),
+);
 
 test("a snapshot of another index than announced is refused", () =>
   withStore((source) =>
@@ -201,24 +205,27 @@ test("a snapshot being read holds the durable index back, as its checkpoint is i
     assert.equal(store.durableIndex(), store.lastApplied());
   }));
 
-test("the write-ahead log that a long snapshot leaves shrinks to 64 MiB with the next writes", () =>
-  withStore(async (store) => {
-    const logBytes = (): number => statSync(`${store.path}-wal`).size;
-    const kept = 64 * 1024 * 1024;
-    const value = "v".repeat(1024 * 1024);
-    put(store, "first", "1");
-    const chunks = store.snapshot()[Symbol.asyncIterator]();
-    await chunks.next();
-    for (let at = 0; at < 70; at++) put(store, `key-${at}`, value);
-    store.flush();
-    assert.ok(logBytes() > kept, `${logBytes()}`);
-    await chunks.return!();
-    store.flush();
-    assert.equal(store.durableIndex(), store.lastApplied());
-    put(store, "next", "1");
-    store.flush();
-    assert.ok(logBytes() <= kept, `${logBytes()}`);
-  }));
+fullTest(
+  "the write-ahead log that a long snapshot leaves shrinks to 64 MiB with the next writes",
+  () =>
+    withStore(async (store) => {
+      const logBytes = (): number => statSync(`${store.path}-wal`).size;
+      const kept = 64 * 1024 * 1024;
+      const value = "v".repeat(1024 * 1024);
+      put(store, "first", "1");
+      const chunks = store.snapshot()[Symbol.asyncIterator]();
+      await chunks.next();
+      for (let at = 0; at < 70; at++) put(store, `key-${at}`, value);
+      store.flush();
+      assert.ok(logBytes() > kept, `${logBytes()}`);
+      await chunks.return!();
+      store.flush();
+      assert.equal(store.durableIndex(), store.lastApplied());
+      put(store, "next", "1");
+      store.flush();
+      assert.ok(logBytes() <= kept, `${logBytes()}`);
+    }),
+);
 
 test("closing the store ends a snapshot with an error", () =>
   withDirectory(async (directory) => {
@@ -246,20 +253,23 @@ function reused(chunks: Uint8Array[]): SnapshotChunks & { recycled: number } {
   };
 }
 
-test("a restore needs no chunk any more that it has given back, wherever records are cut", () =>
-  withStore((source) =>
-    withStore(async (target) => {
-      fill(source, 40);
-      const whole = await collect(source.snapshot());
-      for (let size = 1; size < 40; size++) {
-        const chunks = recut(whole, size).map((chunk) => new Uint8Array(chunk));
-        const stream = reused(chunks);
-        await target.restore(stream, source.lastApplied());
-        assert.equal(stream.recycled, chunks.length);
-        expectSame(target, source);
-      }
-    })
-  ));
+fullTest(
+  "a restore needs no chunk any more that it has given back, wherever records are cut",
+  () =>
+    withStore((source) =>
+      withStore(async (target) => {
+        fill(source, 40);
+        const whole = await collect(source.snapshot());
+        for (let size = 1; size < 40; size++) {
+          const chunks = recut(whole, size).map((chunk) => new Uint8Array(chunk));
+          const stream = reused(chunks);
+          await target.restore(stream, source.lastApplied());
+          assert.equal(stream.recycled, chunks.length);
+          expectSame(target, source);
+        }
+      })
+    ),
+);
 
 test("a snapshot whose chunks are given back is the same, and fills them again", () =>
   withStore(async (source) => {

@@ -3,26 +3,23 @@
  * that TypeScript of others compiles against it.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
 import { builtFiles, cachedBuild } from "../../scripts/package/cached_build.ts";
 import { compileConsumer, linkPackage, writeConsumer } from "../../scripts/package/consumer.ts";
 import { builtFile, projectManifest } from "../../scripts/package/manifest.ts";
 import { moduleGraph } from "../../scripts/package/module_graph.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
+import { withDirectory } from "../storage/temporary_directory.ts";
+import { fullTest } from "../tiers.ts";
 
 const LONG = { timeout: 300_000 };
-
-const temporary = mkdtempSync(join(tmpdir(), "flaredb-package-"));
-after(() => rmSync(temporary, { recursive: true, force: true }));
 
 let folder = "";
 let files: string[] = [];
 const read = (path: string): string => readFileSync(join(folder, path), "utf8");
 
-test("the package builds, with documents, the command and every exported module", LONG, () => {
+fullTest("the package builds, with documents, the command and every exported module", LONG, () => {
   folder = cachedBuild();
   files = builtFiles(folder);
   const { exports, bin } = projectManifest();
@@ -36,45 +33,54 @@ test("the package builds, with documents, the command and every exported module"
   assert.deepEqual(expected.filter((path) => !existsSync(join(folder, path))), []);
 });
 
-test("the built manifest exports what the sources' manifest does, and the command is executable", () => {
-  const built = JSON.parse(read("package.json"));
-  const { exports, bin, version, dependencies } = projectManifest();
-  const subpaths = [...Object.keys(exports), "./package.json"];
-  assert.deepEqual(Object.keys(built.exports), subpaths);
-  assert.equal(built.version, version);
-  assert.deepEqual(built.dependencies, dependencies);
-  assert.deepEqual(Object.keys(built.bin), Object.keys(bin));
-  for (const path of Object.values(built.bin) as string[]) {
-    assert.match(read(path), /^#!\/usr\/bin\/env node\n/);
-    assert.equal(statSync(join(folder, path)).mode & 0o111, 0o111);
-  }
-});
+fullTest(
+  "the built manifest exports what the sources' manifest does, and the command is executable",
+  () => {
+    const built = JSON.parse(read("package.json"));
+    const { exports, bin, version, dependencies } = projectManifest();
+    const subpaths = [...Object.keys(exports), "./package.json"];
+    assert.deepEqual(Object.keys(built.exports), subpaths);
+    assert.equal(built.version, version);
+    assert.deepEqual(built.dependencies, dependencies);
+    assert.deepEqual(Object.keys(built.bin), Object.keys(bin));
+    for (const path of Object.values(built.bin) as string[]) {
+      assert.match(read(path), /^#!\/usr\/bin\/env node\n/);
+      assert.equal(statSync(join(folder, path)).mode & 0o111, 0o111);
+    }
+  },
+);
 
-test("the consensus core pulls in nothing, and neither it nor its neighbours gRPC or SQLite", () => {
-  const core = moduleGraph(folder, "src/raft/mod.js");
-  assert.deepEqual(core.external, []);
-  assert.deepEqual(core.files.filter((path) => !path.startsWith("src/raft/")), []);
-  for (const room of ["wire", "storage", "transport", "node", "sim"]) {
-    const { external } = moduleGraph(folder, `src/${room}/mod.js`);
-    assert.ok(!external.includes("node:sqlite"), `${room} pulls in SQLite`);
-    assert.ok(!external.some((one) => one.startsWith("@grpc/")), `${room} pulls in gRPC`);
-  }
-});
+fullTest(
+  "the consensus core pulls in nothing, and neither it nor its neighbours gRPC or SQLite",
+  () => {
+    const core = moduleGraph(folder, "src/raft/mod.js");
+    assert.deepEqual(core.external, []);
+    assert.deepEqual(core.files.filter((path) => !path.startsWith("src/raft/")), []);
+    for (const room of ["wire", "storage", "transport", "node", "sim"]) {
+      const { external } = moduleGraph(folder, `src/${room}/mod.js`);
+      assert.ok(!external.includes("node:sqlite"), `${room} pulls in SQLite`);
+      assert.ok(!external.some((one) => one.startsWith("@grpc/")), `${room} pulls in gRPC`);
+    }
+  },
+);
 
-test("a command that only asks a cluster loads nothing of a node, and nothing of others", () => {
-  for (const command of ["get", "put", "del", "status", "member", "load"]) {
-    const file = files.find((path) => path.startsWith(`src/cli/${command}-`));
-    const graph = moduleGraph(folder, file!);
-    assert.deepEqual(graph.external.filter((one) => !one.startsWith("node:")), [
-      "@commander-js/extra-typings",
-    ], command);
-    assert.ok(!graph.external.includes("node:sqlite"), command);
-    const bytes = graph.files.reduce((sum, path) => sum + read(path).length, 0);
-    assert.ok(bytes < 150_000, `${command} loads ${bytes} bytes`);
-  }
-});
+fullTest(
+  "a command that only asks a cluster loads nothing of a node, and nothing of others",
+  () => {
+    for (const command of ["get", "put", "del", "status", "member", "load"]) {
+      const file = files.find((path) => path.startsWith(`src/cli/${command}-`));
+      const graph = moduleGraph(folder, file!);
+      assert.deepEqual(graph.external.filter((one) => !one.startsWith("node:")), [
+        "@commander-js/extra-typings",
+      ], command);
+      assert.ok(!graph.external.includes("node:sqlite"), command);
+      const bytes = graph.files.reduce((sum, path) => sum + read(path).length, 0);
+      assert.ok(bytes < 150_000, `${command} loads ${bytes} bytes`);
+    }
+  },
+);
 
-test("a module pulls in nothing that the package does not bring", () => {
+fullTest("a module pulls in nothing that the package does not bring", () => {
   const { exports, bin, dependencies, peerDependencies } = projectManifest();
   const packages = Object.keys({ ...dependencies, ...peerDependencies });
   const known = (one: string) =>
@@ -85,7 +91,7 @@ test("a module pulls in nothing that the package does not bring", () => {
   }
 });
 
-test("files found by their URL, such as workers, are JavaScript that lies there", () => {
+fullTest("files found by their URL, such as workers, are JavaScript that lies there", () => {
   for (const path of files.filter((one) => one.endsWith(".js"))) {
     for (const [, target] of read(path).matchAll(/new URL\(\s*["'`](\.[^"'`$]*)["'`]/g)) {
       const found = join(folder, dirname(path), target);
@@ -94,7 +100,7 @@ test("files found by their URL, such as workers, are JavaScript that lies there"
   }
 });
 
-test(
+fullTest(
   "source maps hold their sources and name no folder of the machine that built them",
   () => {
     const maps = files.filter((path) => path.endsWith(".js.map"));
@@ -117,10 +123,16 @@ test(
   },
 );
 
-test("TypeScript that uses the package compiles under nodenext and under bundler", LONG, () => {
-  const consumer = join(temporary, "consumer");
-  writeConsumer(consumer);
-  linkPackage(consumer, folder);
-  assert.deepEqual(compileConsumer(consumer, "bundler"), []);
-  assert.deepEqual(compileConsumer(consumer, "nodenext"), []);
-});
+fullTest(
+  "TypeScript that uses the package compiles under nodenext and under bundler",
+  LONG,
+  () =>
+    withDirectory((temporary) => {
+      const consumer = join(temporary, "consumer");
+      writeConsumer(consumer);
+      linkPackage(consumer, folder);
+      assert.deepEqual(compileConsumer(consumer, "bundler"), []);
+      assert.deepEqual(compileConsumer(consumer, "nodenext"), []);
+      return Promise.resolve();
+    }),
+);

@@ -1,10 +1,10 @@
 /** An import of one entrance of the package brings no code of others that it does not need. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { buildSync } from "esbuild";
 import { projectManifest } from "../../scripts/package/manifest.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
+import { fullTest } from "../tiers.ts";
 
 /** What only programs that ask for it get. */
 const APART = ["cli", "sim", "kv", "etcd", "storage/conformance"];
@@ -17,23 +17,26 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./storage/conformance": ["storage/conformance"],
 };
 
-test("an entrance brings the simulator, the command, the store or a suite of tests only by name", () => {
-  for (const [name, entry] of Object.entries(projectManifest().exports)) {
-    const { inputs } = buildSync({
-      absWorkingDir: PROJECT_ROOT,
-      entryPoints: [entry],
-      bundle: true,
-      write: false,
-      metafile: true,
-      format: "esm",
-      platform: "node",
-      packages: "external",
-      outdir: "unused",
-      logLevel: "error",
-    }).metafile;
-    const brought = APART.filter((part) =>
-      Object.keys(inputs).some((path) => path.startsWith(`src/${part}/`))
-    );
-    assert.deepEqual(brought.sort(), [...NEEDED[name] ?? []].sort(), name);
-  }
-});
+fullTest(
+  "an entrance brings the simulator, the command, the store or a suite of tests only by name",
+  () => {
+    for (const [name, entry] of Object.entries(projectManifest().exports)) {
+      const { inputs } = buildSync({
+        absWorkingDir: PROJECT_ROOT,
+        entryPoints: [entry],
+        bundle: true,
+        write: false,
+        metafile: true,
+        format: "esm",
+        platform: "node",
+        packages: "external",
+        outdir: "unused",
+        logLevel: "error",
+      }).metafile;
+      const brought = APART.filter((part) =>
+        Object.keys(inputs).some((path) => path.startsWith(`src/${part}/`))
+      );
+      assert.deepEqual(brought.sort(), [...NEEDED[name] ?? []].sort(), name);
+    }
+  },
+);

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
-import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { cachedBuild } from "../../scripts/package/cached_build.ts";
 import { linkPackage, THREE_NODES_LINES, writeConsumer } from "../../scripts/package/consumer.ts";
@@ -11,8 +10,9 @@ import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { createConfState, createEntry } from "../../src/raft/mod.ts";
 import type * as Sqlite from "../../src/storage/sqlite/mod.ts";
 import { withSandbox } from "../process/support.ts";
+import { fullTest } from "../tiers.ts";
 
-test("the package elects and replicates over gRPC and SQLite on this runtime", {
+fullTest("the package elects and replicates over gRPC and SQLite on this runtime", {
   timeout: 300_000,
 }, () =>
   withSandbox(async (sandbox) => {
@@ -26,7 +26,7 @@ test("the package elects and replicates over gRPC and SQLite on this runtime", {
     assert.deepEqual(stdout.trim().split("\n").slice(-3), THREE_NODES_LINES);
   }));
 
-test(
+fullTest(
   "the package finds the thread that writes to slow disks",
   { timeout: 300_000 },
   () =>

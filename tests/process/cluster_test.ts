@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { type DevNode, killPid, until, within, withSandbox } from "./support.ts";
 
 const RECORD_COUNT = 40_000;
@@ -100,63 +100,68 @@ function startArguments(node: DevNode, nodes: readonly DevNode[]): string[] {
   return ["start", "--id", `${id}`, "--cluster-id", "dev", "--data", data, "--members", members];
 }
 
-test("acknowledged keys survive the leader's loss during a load, and then that of all nodes", () =>
-  withSandbox(async (sandbox) => {
-    const data = join(sandbox.folder, "data");
-    const input = join(sandbox.folder, "words.tsv");
-    const acknowledgedFile = join(sandbox.folder, "acknowledged.jsonl");
-    writeFileSync(input, words().map((word) => `${word}\t${valueOf(word)}\n`).join(""));
-    const inputBytes = statSync(input).size;
+fullTest(
+  "acknowledged keys survive the leader's loss during a load, and then that of all nodes",
+  () =>
+    withSandbox(async (sandbox) => {
+      const data = join(sandbox.folder, "data");
+      const input = join(sandbox.folder, "words.tsv");
+      const acknowledgedFile = join(sandbox.folder, "acknowledged.jsonl");
+      writeFileSync(input, words().map((word) => `${word}\t${valueOf(word)}\n`).join(""));
+      const inputBytes = statSync(input).size;
 
-    const dev = await sandbox.dev(["--data", data]);
-    const endpoints = dev.nodes.map(({ client }) => client).join(",");
-    // It watches at the member that is killed, as a rule.
-    const leader = await currentLeader(dev.nodes);
-    const others = dev.nodes.filter(({ id }) => id !== leader.id);
-    const follower = new EtcdClient({ endpoints: [leader, ...others].map(({ client }) => client) });
-    const followed = followAll(follower, RECORD_COUNT);
-    const load = sandbox.flaredb([
-      "load",
-      input,
-      "--endpoints",
-      endpoints,
-      "--acknowledged",
-      acknowledgedFile,
-      "--in-flight",
-      "256",
-      "--json",
-    ]);
-    await until(
-      "a third of the load",
-      () => existsSync(acknowledgedFile) && statSync(acknowledgedFile).size > inputBytes / 2,
-      120_000,
-    );
-    const killed = await currentLeader(dev.nodes);
-    assert.ok(load.isRunning, load.transcript());
-    killPid(killed.pid);
-    const inTheMiddle = acknowledgedRecords(acknowledgedFile).size;
-    assert.ok(inTheMiddle > 0 && inTheMiddle < RECORD_COUNT, `${inTheMiddle} keys at the kill`);
+      const dev = await sandbox.dev(["--data", data]);
+      const endpoints = dev.nodes.map(({ client }) => client).join(",");
+      // It watches at the member that is killed, as a rule.
+      const leader = await currentLeader(dev.nodes);
+      const others = dev.nodes.filter(({ id }) => id !== leader.id);
+      const follower = new EtcdClient({
+        endpoints: [leader, ...others].map(({ client }) => client),
+      });
+      const followed = followAll(follower, RECORD_COUNT);
+      const load = sandbox.flaredb([
+        "load",
+        input,
+        "--endpoints",
+        endpoints,
+        "--acknowledged",
+        acknowledgedFile,
+        "--in-flight",
+        "256",
+        "--json",
+      ]);
+      await until(
+        "a third of the load",
+        () => existsSync(acknowledgedFile) && statSync(acknowledgedFile).size > inputBytes / 2,
+        120_000,
+      );
+      const killed = await currentLeader(dev.nodes);
+      assert.ok(load.isRunning, load.transcript());
+      killPid(killed.pid);
+      const inTheMiddle = acknowledgedRecords(acknowledgedFile).size;
+      assert.ok(inTheMiddle > 0 && inTheMiddle < RECORD_COUNT, `${inTheMiddle} keys at the kill`);
 
-    const code = await within("the end of the load", load.ended, 240_000);
-    assert.equal(code, 0, load.transcript());
-    assert.equal(JSON.parse(load.standardOutput).acknowledged, RECORD_COUNT);
-    const records = acknowledgedRecords(acknowledgedFile);
-    assert.equal(records.size, RECORD_COUNT);
-    await within("the end of the watch", followed, 60_000);
-    follower.close();
-    const living = dev.nodes.filter(({ id }) => id !== killed.id);
-    await assertHolds(living, records);
-    assert.notEqual((await currentLeader(living)).id, killed.id);
+      const code = await within("the end of the load", load.ended, 240_000);
+      assert.equal(code, 0, load.transcript());
+      assert.equal(JSON.parse(load.standardOutput).acknowledged, RECORD_COUNT);
+      const records = acknowledgedRecords(acknowledgedFile);
+      assert.equal(records.size, RECORD_COUNT);
+      await within("the end of the watch", followed, 60_000);
+      follower.close();
+      const living = dev.nodes.filter(({ id }) => id !== killed.id);
+      await assertHolds(living, records);
+      assert.notEqual((await currentLeader(living)).id, killed.id);
 
-    const again = sandbox.flaredb(startArguments(killed, dev.nodes));
-    await assertHolds([killed], records).catch((error) => {
-      throw new Error(`${error.message}\n${again.transcript()}`);
-    });
+      const again = sandbox.flaredb(startArguments(killed, dev.nodes));
+      await assertHolds([killed], records).catch((error) => {
+        throw new Error(`${error.message}\n${again.transcript()}`);
+      });
 
-    killPid(again.pid);
-    for (const { pid } of living) killPid(pid);
-    assert.equal(await dev.process.exitCode(), 1, "dev ends when all its nodes are dead");
+      killPid(again.pid);
+      for (const { pid } of living) killPid(pid);
+      assert.equal(await dev.process.exitCode(), 1, "dev ends when all its nodes are dead");
 
-    const restarted = await sandbox.dev(["--data", data]);
-    await assertHolds(restarted.nodes, records);
-  }));
+      const restarted = await sandbox.dev(["--data", data]);
+      await assertHolds(restarted.nodes, records);
+    }),
+);

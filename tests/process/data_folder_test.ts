@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
 
 interface OneNode {
@@ -152,32 +153,35 @@ test("a damaged value is not served: the node stops, says why, and does not star
     assert.match(third.stderr, /kv\.db, row \d+ of history fails its checksum/);
   }));
 
-test("a node compacts its log as its options say, and refuses those that do not fit", () =>
-  withSandbox(async (sandbox) => {
-    const node = await oneNode(sandbox);
-    const refused = await sandbox.run(node.arguments({ "compact-entries": "0" }));
-    assert.equal(refused.code, 2, refused.stderr);
-    assert.match(refused.stderr, /--compact-entries .* an integer from 1/);
+fullTest(
+  "a node compacts its log as its options say, and refuses those that do not fit",
+  () =>
+    withSandbox(async (sandbox) => {
+      const node = await oneNode(sandbox);
+      const refused = await sandbox.run(node.arguments({ "compact-entries": "0" }));
+      assert.equal(refused.code, 2, refused.stderr);
+      assert.match(refused.stderr, /--compact-entries .* an integer from 1/);
 
-    const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
-    const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));
-    await untilItServes(sandbox, node, started);
-    const client = new EtcdClient({ endpoints: [node.client] });
-    try {
-      for (let count = 0; count < 100; count++) await client.put("a", String(count));
-    } finally {
-      client.close();
-    }
-    await until("most of the log is gone", () => {
-      const lines = started.standardError.matchAll(
-        /the log is compacted up to .*, (\d+) entries/g,
-      );
-      return [...lines].reduce((sum, [, entries]) => sum + Number(entries), 0) >= 80;
-    });
-    await stopCleanly(started);
-    const verified = await sandbox.run(["storage", "verify", node.data, "--json"]);
-    assert.equal(verified.code, 0, verified.stdout + verified.stderr);
-    const [{ firstIndex, lastIndex }] = JSON.parse(verified.stdout).regions;
-    assert.ok(lastIndex >= 100, `last index ${lastIndex}`);
-    assert.ok(lastIndex - firstIndex < 30, `the log holds ${firstIndex} to ${lastIndex}`);
-  }));
+      const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
+      const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));
+      await untilItServes(sandbox, node, started);
+      const client = new EtcdClient({ endpoints: [node.client] });
+      try {
+        for (let count = 0; count < 100; count++) await client.put("a", String(count));
+      } finally {
+        client.close();
+      }
+      await until("most of the log is gone", () => {
+        const lines = started.standardError.matchAll(
+          /the log is compacted up to .*, (\d+) entries/g,
+        );
+        return [...lines].reduce((sum, [, entries]) => sum + Number(entries), 0) >= 80;
+      });
+      await stopCleanly(started);
+      const verified = await sandbox.run(["storage", "verify", node.data, "--json"]);
+      assert.equal(verified.code, 0, verified.stdout + verified.stderr);
+      const [{ firstIndex, lastIndex }] = JSON.parse(verified.stdout).regions;
+      assert.ok(lastIndex >= 100, `last index ${lastIndex}`);
+      assert.ok(lastIndex - firstIndex < 30, `the log holds ${firstIndex} to ${lastIndex}`);
+    }),
+);

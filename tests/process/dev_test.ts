@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
+import { fullTest } from "../tiers.ts";
 import { isAlive, killPid, type Outcome, until, withSandbox } from "./support.ts";
 
 /** Runs a client command without a process of its own, which is quicker. */
@@ -15,54 +16,57 @@ async function runInProcess(args: readonly string[]): Promise<Outcome> {
   return { code, stdout: terminal.output, stderr: terminal.errors };
 }
 
-test("dev prints one line of JSON, serves all commands, and Ctrl-C leaves no process", () =>
-  withSandbox(async (sandbox) => {
-    const dev = await sandbox.dev();
-    assert.deepEqual(dev.nodes.map(({ id }) => id), [1, 2, 3]);
-    assert.ok([1, 2, 3].includes(dev.leader));
-    assert.equal(new Set(dev.nodes.flatMap(({ client, peer }) => [client, peer])).size, 6);
-    assert.equal(new Set(dev.nodes.map(({ pid }) => pid)).size, 3);
-    for (const { pid, data } of dev.nodes) assert.ok(isAlive(pid) && existsSync(data));
+fullTest(
+  "dev prints one line of JSON, serves all commands, and Ctrl-C leaves no process",
+  () =>
+    withSandbox(async (sandbox) => {
+      const dev = await sandbox.dev();
+      assert.deepEqual(dev.nodes.map(({ id }) => id), [1, 2, 3]);
+      assert.ok([1, 2, 3].includes(dev.leader));
+      assert.equal(new Set(dev.nodes.flatMap(({ client, peer }) => [client, peer])).size, 6);
+      assert.equal(new Set(dev.nodes.map(({ pid }) => pid)).size, 3);
+      for (const { pid, data } of dev.nodes) assert.ok(isAlive(pid) && existsSync(data));
 
-    const run = (...args: string[]) => runInProcess(args);
-    const all = ["--endpoints", dev.nodes.map(({ client }) => client).join(",")];
-    const put = await sandbox.run(["put", "greeting", "hello", ...all]);
-    assert.deepEqual([put.code, put.stdout], [0, "OK, revision 2\n"], put.stderr);
-    const overwrite = await sandbox.run(["put", "greeting", "--prev-kv", "--json", ...all], "hi");
-    assert.deepEqual(JSON.parse(overwrite.stdout), { revision: 3, previousValue: "hello" });
-    await sandbox.run(["put", "greetings/2", "second", ...all]);
-    for (const { client } of dev.nodes) {
-      const get = await run("get", "greeting", "--prefix", "--endpoints", client);
-      assert.deepEqual([get.code, get.stdout], [0, "greeting\nhi\ngreetings/2\nsecond\n"]);
-    }
-    const old = await run("get", "greeting", "--rev", "2", "--print-value-only", ...all);
-    assert.equal(old.stdout, "hello\n", old.stderr);
-    const one = await run("get", "greet", "--prefix", "--limit", "1", "--json", ...all);
-    const { count, more, kvs } = JSON.parse(one.stdout);
-    assert.deepEqual([count, more, kvs.length, kvs[0].version], [2, true, 1, 2]);
-    const counted = await run("get", "--prefix", "--count-only", ...all);
-    assert.equal(counted.stdout, "2\n");
-    const nothing = await run("get", "nothing", ...all);
-    assert.deepEqual([nothing.code, nothing.stdout], [0, ""]);
-    const status = await run("status", "--json", ...all);
-    const reports = JSON.parse(status.stdout) as { isLeader: boolean }[];
-    assert.deepEqual(
-      reports.map(({ isLeader }) => isLeader),
-      [1, 2, 3].map((id) => id === dev.leader),
-    );
-    const table = await run("status", ...all);
-    assert.match(table.stdout, /^ENDPOINT +NODE +MEMBER +ROLE[^]*leader/);
-    const deleted = await run("del", "greet", "--prefix", ...all);
-    assert.deepEqual([deleted.code, deleted.stdout], [0, "2\n"]);
+      const run = (...args: string[]) => runInProcess(args);
+      const all = ["--endpoints", dev.nodes.map(({ client }) => client).join(",")];
+      const put = await sandbox.run(["put", "greeting", "hello", ...all]);
+      assert.deepEqual([put.code, put.stdout], [0, "OK, revision 2\n"], put.stderr);
+      const overwrite = await sandbox.run(["put", "greeting", "--prev-kv", "--json", ...all], "hi");
+      assert.deepEqual(JSON.parse(overwrite.stdout), { revision: 3, previousValue: "hello" });
+      await sandbox.run(["put", "greetings/2", "second", ...all]);
+      for (const { client } of dev.nodes) {
+        const get = await run("get", "greeting", "--prefix", "--endpoints", client);
+        assert.deepEqual([get.code, get.stdout], [0, "greeting\nhi\ngreetings/2\nsecond\n"]);
+      }
+      const old = await run("get", "greeting", "--rev", "2", "--print-value-only", ...all);
+      assert.equal(old.stdout, "hello\n", old.stderr);
+      const one = await run("get", "greet", "--prefix", "--limit", "1", "--json", ...all);
+      const { count, more, kvs } = JSON.parse(one.stdout);
+      assert.deepEqual([count, more, kvs.length, kvs[0].version], [2, true, 1, 2]);
+      const counted = await run("get", "--prefix", "--count-only", ...all);
+      assert.equal(counted.stdout, "2\n");
+      const nothing = await run("get", "nothing", ...all);
+      assert.deepEqual([nothing.code, nothing.stdout], [0, ""]);
+      const status = await run("status", "--json", ...all);
+      const reports = JSON.parse(status.stdout) as { isLeader: boolean }[];
+      assert.deepEqual(
+        reports.map(({ isLeader }) => isLeader),
+        [1, 2, 3].map((id) => id === dev.leader),
+      );
+      const table = await run("status", ...all);
+      assert.match(table.stdout, /^ENDPOINT +NODE +MEMBER +ROLE[^]*leader/);
+      const deleted = await run("del", "greet", "--prefix", ...all);
+      assert.deepEqual([deleted.code, deleted.stdout], [0, "2\n"]);
 
-    dev.process.kill("SIGINT");
-    assert.equal(await dev.process.exitCode(), 0, dev.process.transcript());
-    assert.equal(dev.process.lines.length, 1, "standard output has one line");
-    for (const { pid, data } of dev.nodes) {
-      assert.ok(!isAlive(pid), `process ${pid} has ended`);
-      assert.ok(!existsSync(data), "the temporary data is removed");
-    }
-  }));
+      dev.process.kill("SIGINT");
+      assert.equal(await dev.process.exitCode(), 0, dev.process.transcript());
+      assert.equal(dev.process.lines.length, 1, "standard output has one line");
+      for (const { pid, data } of dev.nodes) {
+        assert.ok(!isAlive(pid), `process ${pid} has ended`);
+        assert.ok(!existsSync(data), "the temporary data is removed");
+      }
+    }),
+);
 
 test("dev keeps its data between runs and never restarts a node", () =>
   withSandbox(async (sandbox) => {

@@ -1,13 +1,16 @@
 /** A short run of what `deno task endurance` does for very long. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { watchThroughKills } from "../../scripts/endurance/watch.ts";
+import { fullTest } from "../tiers.ts";
 import { withSandbox } from "./support.ts";
 
-test("a watcher sees every revision once, in order, while each member is killed", () =>
-  withSandbox(async ({ folder }) => {
-    const run = { folder, puts: 100, calmMs: 0, log: () => {} };
-    const { revisions, kills } = await watchThroughKills(run);
-    assert.ok(revisions > 100 && kills >= 3, `${revisions} revisions, ${kills} kills`);
-  }));
+fullTest(
+  "a watcher sees every revision once, in order, while each member is killed",
+  () =>
+    withSandbox(async ({ folder }) => {
+      const run = { folder, puts: 100, calmMs: 0, log: () => {} };
+      const { revisions, kills } = await watchThroughKills(run);
+      assert.ok(revisions > 100 && kills >= 3, `${revisions} revisions, ${kills} kills`);
+    }),
+);

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import process from "node:process";
-import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { LargeSnapshotReport } from "../../scripts/snapshot_large/run.ts";
+import { fullTest } from "../tiers.ts";
 
 const PROGRAM = fileURLToPath(new URL("../../scripts/snapshot_large.ts", import.meta.url));
 const TIMEOUT_MS = 280_000;
@@ -29,7 +29,7 @@ async function send(...options: string[]): Promise<LargeSnapshotReport> {
   return JSON.parse(stdout);
 }
 
-test(
+fullTest(
   "a follower with an empty log gets a snapshot of 64 MiB over a connection that is cut three times",
   { timeout: TIMEOUT_MS + 20_000 },
   async () => {
@@ -47,7 +47,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a snapshot of 96 MiB takes 64 MiB of memory at most, at either end",
   { timeout: TIMEOUT_MS + 20_000 },
   async () => {

@@ -2,43 +2,50 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
-import { test } from "node:test";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { killPid, until, withSandbox } from "./support.ts";
 
-test("locks and elections are held by one at a time while the leader is killed", () =>
-  withSandbox(async (sandbox) => {
-    const dev = await sandbox.dev();
-    const endpoints = dev.nodes.map(({ client }) => client);
-    const all = ["--endpoints", endpoints.join(","), "--ttl", "60"];
-    const client = new EtcdClient({ endpoints, deadlineMs: 30_000 });
-    const untilPlaces = (prefix: string, count: number) =>
-      until(`${count} keys below ${prefix}`, async () => {
-        return (await client.get(prefix, { prefix: true })).count === count;
-      });
-    const holder = sandbox.flaredb(["lock", "m", ...all, "--json"]);
-    await until("the lock", () => holder.lines.length === 1);
-    const script =
-      "console.log(process.env.ETCD_LOCK_KEY, process.env.ETCD_LOCK_REV); process.exit(7)";
-    const command = [process.execPath, process.versions.deno === undefined ? "-e" : "eval", script];
-    const waiter = sandbox.flaredb(["lock", "m", ...all, "--", ...command]);
-    const leader = sandbox.flaredb(["elect", "e", "first", ...all]);
-    await until("a leader", () => leader.lines.length === 2);
-    const next = sandbox.flaredb(["elect", "e", "second", ...all]);
-    await untilPlaces("m/", 2);
-    await untilPlaces("e/", 2);
-    killPid(dev.nodes.find(({ id }) => id === dev.leader)!.pid);
-    await untilPlaces("m/", 2);
-    assert.deepEqual([waiter.lines, next.lines], [[], []]);
-    for (const one of [holder, leader]) {
-      one.kill("SIGINT");
-      assert.equal(await one.exitCode(), 0, one.transcript());
-    }
-    assert.equal(await waiter.exitCode(), 7, waiter.transcript());
-    assert.match(waiter.standardOutput, /^m\/[0-9a-f]+ \d+\n$/);
-    await until("the next leader", () => next.lines[1] === "second");
-    next.kill("SIGTERM");
-    assert.equal(await next.exitCode(), 0, next.transcript());
-    assert.deepEqual(await client.leases(), []);
-    client.close();
-  }));
+fullTest(
+  "locks and elections are held by one at a time while the leader is killed",
+  () =>
+    withSandbox(async (sandbox) => {
+      const dev = await sandbox.dev();
+      const endpoints = dev.nodes.map(({ client }) => client);
+      const all = ["--endpoints", endpoints.join(","), "--ttl", "60"];
+      const client = new EtcdClient({ endpoints, deadlineMs: 30_000 });
+      const untilPlaces = (prefix: string, count: number) =>
+        until(`${count} keys below ${prefix}`, async () => {
+          return (await client.get(prefix, { prefix: true })).count === count;
+        });
+      const holder = sandbox.flaredb(["lock", "m", ...all, "--json"]);
+      await until("the lock", () => holder.lines.length === 1);
+      const script =
+        "console.log(process.env.ETCD_LOCK_KEY, process.env.ETCD_LOCK_REV); process.exit(7)";
+      const command = [
+        process.execPath,
+        process.versions.deno === undefined ? "-e" : "eval",
+        script,
+      ];
+      const waiter = sandbox.flaredb(["lock", "m", ...all, "--", ...command]);
+      const leader = sandbox.flaredb(["elect", "e", "first", ...all]);
+      await until("a leader", () => leader.lines.length === 2);
+      const next = sandbox.flaredb(["elect", "e", "second", ...all]);
+      await untilPlaces("m/", 2);
+      await untilPlaces("e/", 2);
+      killPid(dev.nodes.find(({ id }) => id === dev.leader)!.pid);
+      await untilPlaces("m/", 2);
+      assert.deepEqual([waiter.lines, next.lines], [[], []]);
+      for (const one of [holder, leader]) {
+        one.kill("SIGINT");
+        assert.equal(await one.exitCode(), 0, one.transcript());
+      }
+      assert.equal(await waiter.exitCode(), 7, waiter.transcript());
+      assert.match(waiter.standardOutput, /^m\/[0-9a-f]+ \d+\n$/);
+      await until("the next leader", () => next.lines[1] === "second");
+      next.kill("SIGTERM");
+      assert.equal(await next.exitCode(), 0, next.transcript());
+      assert.deepEqual(await client.leases(), []);
+      client.close();
+    }),
+);

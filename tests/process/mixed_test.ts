@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { join } from "node:path";
-import { test } from "node:test";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import {
   findRuntime,
@@ -15,6 +14,7 @@ import {
 } from "../../scripts/package/runtimes.ts";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };
@@ -113,7 +113,7 @@ class MixedCluster {
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString("utf8");
 const found = findPrograms();
 
-test("nodes on Deno, Node and Bun replicate, fail over and restart as one cluster", {
+fullTest("nodes on Deno, Node and Bun replicate, fail over and restart as one cluster", {
   ...LONG,
   skip: "why" in found ? found.why : false,
 }, () =>

@@ -12,6 +12,7 @@ import { type RunningServer, serve } from "../../src/cli/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../../scripts/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
+import { fullTest } from "../tiers.ts";
 import { hasProgram, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };
@@ -129,7 +130,7 @@ test("a saved snapshot makes a new cluster with the same keys and revisions", LO
   }
 });
 
-test("nodes that were restored for different members found no cluster", LONG, async () => {
+fullTest("nodes that were restored for different members found no cluster", LONG, async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshot-"));
   const running: RunningServer[] = [];
   try {
@@ -159,7 +160,7 @@ test("nodes that were restored for different members found no cluster", LONG, as
   }
 });
 
-test(
+fullTest(
   "snapshot save syncs the folder of its file, and fails when that fails",
   { ...LONG, skip: straceMissing() },
   async () => {
@@ -192,7 +193,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "etcdctl saves a snapshot that flaredb restores",
   { ...LONG, skip: hasProgram("etcdctl") ? false : "etcdctl is not installed" },
   () =>

@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { ownCommand } from "../../src/cli/own_command.ts";
@@ -14,6 +13,7 @@ import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/gr
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { issue, newAuthority, trusting, yesterday } from "../tls/support.ts";
 import { heartbeat, Recorder } from "../transport/support.ts";
+import { fullTest } from "../tiers.ts";
 import {
   hasProgram,
   type Outcome,
@@ -140,47 +140,50 @@ async function intrude(
   assert.ok(cluster.processes.every((node) => node.isRunning));
 }
 
-test("three nodes over TLS refuse peers and clients that are not known, and the cluster goes on", () =>
-  withSandbox(async (sandbox) => {
-    const cluster = await SecureCluster.start(sandbox, 3);
-    await cluster.put("before");
-    assert.match(
-      cluster.processes[0].standardError,
-      /serving clients on .* \(TLS, with certificates\)/,
-    );
-    const ours = await ownAuthority(cluster);
-    const theirs = await newAuthority();
-    const peer = cluster.peerOf(1);
-    const name = `node-2.${CLUSTER}.flaredb`;
-    const third = await issue(ours, [`node-3.${CLUSTER}.flaredb`]);
-    const peerName = (nodeId: number) => `node-${nodeId === 2 ? 3 : nodeId}.${CLUSTER}.flaredb`;
-    const foreign = { ...await issue(theirs, [name]), ca: ours.keyPair.certificate };
-    const expired = trusting(ours, await issue(ours, [name], yesterday()));
-    await intrude(cluster, peer, { insecure: true });
-    await intrude(cluster, peer, { tls: { certificates: foreign } });
-    await intrude(cluster, peer, { tls: { certificates: expired } });
-    await intrude(cluster, peer, { tls: { certificates: trusting(ours, third), peerName } });
-    assert.match(cluster.processes[0].standardError, /must carry the name node-2\.shop\.flaredb/);
+fullTest(
+  "three nodes over TLS refuse peers and clients that are not known, and the cluster goes on",
+  () =>
+    withSandbox(async (sandbox) => {
+      const cluster = await SecureCluster.start(sandbox, 3);
+      await cluster.put("before");
+      assert.match(
+        cluster.processes[0].standardError,
+        /serving clients on .* \(TLS, with certificates\)/,
+      );
+      const ours = await ownAuthority(cluster);
+      const theirs = await newAuthority();
+      const peer = cluster.peerOf(1);
+      const name = `node-2.${CLUSTER}.flaredb`;
+      const third = await issue(ours, [`node-3.${CLUSTER}.flaredb`]);
+      const peerName = (nodeId: number) => `node-${nodeId === 2 ? 3 : nodeId}.${CLUSTER}.flaredb`;
+      const foreign = { ...await issue(theirs, [name]), ca: ours.keyPair.certificate };
+      const expired = trusting(ours, await issue(ours, [name], yesterday()));
+      await intrude(cluster, peer, { insecure: true });
+      await intrude(cluster, peer, { tls: { certificates: foreign } });
+      await intrude(cluster, peer, { tls: { certificates: expired } });
+      await intrude(cluster, peer, { tls: { certificates: trusting(ours, third), peerName } });
+      assert.match(cluster.processes[0].standardError, /must carry the name node-2\.shop\.flaredb/);
 
-    const [first] = cluster.clients;
-    const get = ["get", "before", "--endpoints"];
-    const patient = ["--timeout-ms", "30000"];
-    const soon = ["--timeout-ms", "2000"];
-    const cacert = ["--cacert", cluster.file("ca.pem")];
-    const unknown = await run(...get, first, ...cacert, ...soon);
-    assert.equal(unknown.code, 3, unknown.stderr);
-    const plaintext = await run(...get, first, ...soon);
-    assert.equal(plaintext.code, 3, plaintext.stderr);
-    for (const client of cluster.clients) {
-      const known = await run(...get, client, ...cluster.client, ...patient);
-      assert.deepEqual([known.code, known.stdout], [0, "before\n1\n"], known.stderr);
-    }
-    await cluster.put("after");
-    for (const node of cluster.processes) node.kill("SIGTERM");
-    for (const node of cluster.processes) {
-      assert.equal(await node.exitCode(), 0, node.transcript());
-    }
-  }));
+      const [first] = cluster.clients;
+      const get = ["get", "before", "--endpoints"];
+      const patient = ["--timeout-ms", "30000"];
+      const soon = ["--timeout-ms", "2000"];
+      const cacert = ["--cacert", cluster.file("ca.pem")];
+      const unknown = await run(...get, first, ...cacert, ...soon);
+      assert.equal(unknown.code, 3, unknown.stderr);
+      const plaintext = await run(...get, first, ...soon);
+      assert.equal(plaintext.code, 3, plaintext.stderr);
+      for (const client of cluster.clients) {
+        const known = await run(...get, client, ...cluster.client, ...patient);
+        assert.deepEqual([known.code, known.stdout], [0, "before\n1\n"], known.stderr);
+      }
+      await cluster.put("after");
+      for (const node of cluster.processes) node.kill("SIGTERM");
+      for (const node of cluster.processes) {
+        assert.equal(await node.exitCode(), 0, node.transcript());
+      }
+    }),
+);
 
 /** The authority of a cluster, as whoever has its key can use it. */
 function ownAuthority(cluster: SecureCluster): Promise<CertificateAuthority> {
@@ -190,40 +193,43 @@ function ownAuthority(cluster: SecureCluster): Promise<CertificateAuthority> {
   });
 }
 
-test("a running node takes renewed certificates, and keeps the old while a file is half written", () =>
-  withSandbox(async (sandbox) => {
-    const cluster = await SecureCluster.start(sandbox, 1);
-    await cluster.put("before");
-    const [node] = cluster.processes;
-    const renewed = await issue(await ownAuthority(cluster), [
-      `node-1.${CLUSTER}.flaredb`,
-      "renewed",
-    ], {
-      ipAddresses: ["127.0.0.1"],
-    });
-    const port = cluster.clients[0].split(":")[1];
-    const byName = (timeoutMs: number): Promise<Outcome> =>
-      run(
-        ...["get", "before", "--timeout-ms", `${timeoutMs}`, "--endpoints", `localhost:${port}`],
-        ...cluster.client,
-      );
-    assert.equal((await byName(30_000)).code, 0);
-    const key = cluster.file("node-1.key");
-    writeFileSync(key, renewed.privateKey.slice(0, 100));
-    await until("the warning", () => node.standardError.includes("Keeping the old certificates"));
-    await cluster.put("meanwhile");
-    writeFileSync(key, renewed.privateKey);
-    writeFileSync(cluster.file("new.pem"), renewed.certificate);
-    renameSync(cluster.file("new.pem"), cluster.file("node-1.pem"));
-    const taken = /Using the new certificates/g;
-    await until("the renewal", () => (node.standardError.match(taken) ?? []).length === 2);
-    await cluster.put("after");
-    assert.equal((await byName(2_000)).code, 3, "the old name is gone");
-  }));
+fullTest(
+  "a running node takes renewed certificates, and keeps the old while a file is half written",
+  () =>
+    withSandbox(async (sandbox) => {
+      const cluster = await SecureCluster.start(sandbox, 1);
+      await cluster.put("before");
+      const [node] = cluster.processes;
+      const renewed = await issue(await ownAuthority(cluster), [
+        `node-1.${CLUSTER}.flaredb`,
+        "renewed",
+      ], {
+        ipAddresses: ["127.0.0.1"],
+      });
+      const port = cluster.clients[0].split(":")[1];
+      const byName = (timeoutMs: number): Promise<Outcome> =>
+        run(
+          ...["get", "before", "--timeout-ms", `${timeoutMs}`, "--endpoints", `localhost:${port}`],
+          ...cluster.client,
+        );
+      assert.equal((await byName(30_000)).code, 0);
+      const key = cluster.file("node-1.key");
+      writeFileSync(key, renewed.privateKey.slice(0, 100));
+      await until("the warning", () => node.standardError.includes("Keeping the old certificates"));
+      await cluster.put("meanwhile");
+      writeFileSync(key, renewed.privateKey);
+      writeFileSync(cluster.file("new.pem"), renewed.certificate);
+      renameSync(cluster.file("new.pem"), cluster.file("node-1.pem"));
+      const taken = /Using the new certificates/g;
+      await until("the renewal", () => (node.standardError.match(taken) ?? []).length === 2);
+      await cluster.put("after");
+      assert.equal((await byName(2_000)).code, 3, "the old name is gone");
+    }),
+);
 
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";
 
-test(
+fullTest(
   "etcdctl speaks TLS with its own options, and is refused without a certificate",
   { skip },
   () =>

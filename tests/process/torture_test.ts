@@ -3,7 +3,6 @@
  * proof that the check would notice a stale read. `deno task torture` does the same for an hour.
  */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { TortureCluster } from "../../scripts/torture/cluster.ts";
 import { untilAllServe } from "../../scripts/torture/convergence.ts";
 import { FAULT_KINDS, held } from "../../scripts/torture/faults.ts";
@@ -12,11 +11,12 @@ import { perform, readVersion } from "../../scripts/torture/operation.ts";
 import { Recorder } from "../../scripts/torture/recorder.ts";
 import { torture } from "../../scripts/torture/run.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { DEADLINE_MS, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };
 
-test(
+fullTest(
   "three processes under partitions, delays, cuts, pauses and kills stay linearizable",
   LONG,
   async () => {
@@ -28,7 +28,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a stale read, as a member cut off serves it when asked not to be linearizable, is noticed",
   LONG,
   () =>

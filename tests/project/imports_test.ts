@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { test } from "node:test";
 import { cruise, type IConfiguration, type ICruiseResult } from "dependency-cruiser";
 import configuration from "../../.dependency-cruiser.js";
+import { fullTest } from "../tiers.ts";
 
 /** Path, contents, and the rule that the file violates, if any. */
 const FILES: readonly (readonly [string, string, string?])[] = [
@@ -26,7 +26,7 @@ const FILES: readonly (readonly [string, string, string?])[] = [
   ["src/kv/deep/b.ts", `export * from "../a.ts";`],
 ];
 
-test("the import rules report every violation and no valid import", async () => {
+fullTest("the import rules report every violation and no valid import", async () => {
   const baseDir = realpathSync(mkdtempSync(join(tmpdir(), "flaredb-imports-")));
   try {
     for (const [path, contents] of FILES) {

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { hasProgram, type TestProcess, until, withSandbox } from "../process/support.ts";
+import { fullTest } from "../tiers.ts";
 
 const IDS = [1, 2, 3];
 
@@ -22,54 +23,59 @@ function probe(port: number, path: string): Promise<number | undefined> {
   });
 }
 
-test("the pods of Kubernetes found a cluster, and one that waits for it is alive and not ready", {
-  timeout: 180_000,
-}, () =>
-  withSandbox(async (sandbox) => {
-    const manifest = readSource("packaging/kubernetes.yaml");
-    const args = [...manifest.matchAll(/^ {12}- (start|--\S+)$/gm)].map(([, arg]) => arg!);
-    const probes = [...manifest.matchAll(/(\w+)Probe:\n +httpGet: { path: (\S+),/g)];
-    assert.deepEqual(probes.map(([, kind, path]) => [kind, path]), [
-      ["startup", "/livez"],
-      ["liveness", "/livez"],
-      ["readiness", "/readyz"],
-    ]);
-    const ports = await reservePorts(2 * IDS.length);
-    const portOf = (id: number, port: string): number =>
-      ports[2 * (id - 1) + (port === "2379" ? 0 : 1)]!;
-    const certificates = join(sandbox.folder, "certs");
-    const certify = async (...more: string[]): Promise<void> => {
-      const { code, stderr } = await sandbox.run(["cert", ...more, "--dir", certificates]);
-      assert.equal(code, 0, stderr);
-    };
-    await certify("ca");
-    const start = (id: number): TestProcess =>
-      sandbox.flaredb(args.map((arg) =>
-        arg.replaceAll("$(ID)", `${id}`)
-          .replace(/flaredb-(\d)\.flaredb:(\d+)/g, (_, one, port) =>
-            `127.0.0.1:${portOf(+one, port)}`)
-          .replace(/0\.0\.0\.0:(\d+)/, (_, port) =>
-            `127.0.0.1:${portOf(id, port)}`)
-          .replace("/certs", certificates)
-          .replace("/data", join(sandbox.folder, `${id}`))
-      ));
-    for (const id of IDS) {
-      await certify("node", "--id", `${id}`, "--cluster-id", "shop", "--hosts", "127.0.0.1");
-    }
-    const statuses = (path: string): Promise<(number | undefined)[]> =>
-      Promise.all(IDS.map((id) => probe(portOf(id, "2379"), path)));
-    const nodes = [start(1)];
-    const transcripts = (): string => nodes.map((node) => node.transcript()).join("\n");
-    await until(transcripts, async () => (await statuses("/livez"))[0] === 200);
-    assert.deepEqual(await statuses("/readyz"), [503, undefined, undefined]);
-    nodes.push(start(2), start(3));
-    await until(
-      transcripts,
-      async () => (await statuses("/readyz")).every((status) => status === 200),
-    );
-    for (const node of nodes) node.kill("SIGTERM");
-    for (const node of nodes) assert.equal(await node.exitCode(), 0, node.transcript());
-  }));
+fullTest(
+  "the pods of Kubernetes found a cluster, and one that waits for it is alive and not ready",
+  {
+    timeout: 180_000,
+  },
+  () =>
+    withSandbox(async (sandbox) => {
+      const manifest = readSource("packaging/kubernetes.yaml");
+      const args = [...manifest.matchAll(/^ {12}- (start|--\S+)$/gm)].map(([, arg]) => arg!);
+      const probes = [...manifest.matchAll(/(\w+)Probe:\n +httpGet: { path: (\S+),/g)];
+      assert.deepEqual(probes.map(([, kind, path]) => [kind, path]), [
+        ["startup", "/livez"],
+        ["liveness", "/livez"],
+        ["readiness", "/readyz"],
+      ]);
+      const ports = await reservePorts(2 * IDS.length);
+      const portOf = (id: number, port: string): number =>
+        ports[2 * (id - 1) + (port === "2379" ? 0 : 1)]!;
+      const certificates = join(sandbox.folder, "certs");
+      const certify = async (...more: string[]): Promise<void> => {
+        const { code, stderr } = await sandbox.run(["cert", ...more, "--dir", certificates]);
+        assert.equal(code, 0, stderr);
+      };
+      await certify("ca");
+      const start = (id: number): TestProcess =>
+        sandbox.flaredb(args.map((arg) =>
+          arg.replaceAll("$(ID)", `${id}`)
+            .replace(
+              /flaredb-(\d)\.flaredb:(\d+)/g,
+              (_, one, port) => `127.0.0.1:${portOf(+one, port)}`,
+            )
+            .replace(/0\.0\.0\.0:(\d+)/, (_, port) => `127.0.0.1:${portOf(id, port)}`)
+            .replace("/certs", certificates)
+            .replace("/data", join(sandbox.folder, `${id}`))
+        ));
+      for (const id of IDS) {
+        await certify("node", "--id", `${id}`, "--cluster-id", "shop", "--hosts", "127.0.0.1");
+      }
+      const statuses = (path: string): Promise<(number | undefined)[]> =>
+        Promise.all(IDS.map((id) => probe(portOf(id, "2379"), path)));
+      const nodes = [start(1)];
+      const transcripts = (): string => nodes.map((node) => node.transcript()).join("\n");
+      await until(transcripts, async () => (await statuses("/livez"))[0] === 200);
+      assert.deepEqual(await statuses("/readyz"), [503, undefined, undefined]);
+      nodes.push(start(2), start(3));
+      await until(
+        transcripts,
+        async () => (await statuses("/readyz")).every((status) => status === 200),
+      );
+      for (const node of nodes) node.kill("SIGTERM");
+      for (const node of nodes) assert.equal(await node.exitCode(), 0, node.transcript());
+    }),
+);
 
 test("systemd takes the unit", {
   skip: hasProgram("systemd-analyze") ? false : "systemd-analyze is not installed",

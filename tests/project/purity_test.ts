@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { purityViolations, typeErrors } from "../../scripts/check_purity.ts";
+import { fullTest } from "../tiers.ts";
 
-test("the core type-checks alone with the ES library only", () => {
+fullTest("the core type-checks alone with the ES library only", () => {
   assert.deepEqual(purityViolations(), []);
 });
 
-test("a global of a browser, of Node or of Deno is a type error", () => {
+fullTest("a global of a browser, of Node or of Deno is a type error", () => {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-purity-"));
   try {
     for (const name of ["setTimeout", "process", "Deno", "console", "TextEncoder"]) {

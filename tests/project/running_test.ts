@@ -1,10 +1,10 @@
 /** The documented commands for three machines, run as they stand there, but on this machine. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { test } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { type Sandbox, type TestProcess, until, withSandbox } from "../process/support.ts";
+import { fullTest } from "../tiers.ts";
 
 const NODES = [1, 2, 3];
 
@@ -43,7 +43,7 @@ class OneMachine {
   }
 }
 
-test("the documented commands make a cluster of three with certificates, and write to it", {
+fullTest("the documented commands make a cluster of three with certificates, and write to it", {
   timeout: 180_000,
 }, () =>
   withSandbox(async (sandbox) => {

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
-import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { documentAt, IN_CHROMIUM } from "../chromium.ts";
+import { fullTest } from "../tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = `<!doctype html><meta charset="utf-8"><body>
@@ -43,7 +43,7 @@ function serve(): Promise<Server> {
   return new Promise((resolve) => server.listen(0, "127.0.0.1", () => resolve(server)));
 }
 
-test("three replicas elect a leader and commit in a browser", IN_CHROMIUM, async () => {
+fullTest("three replicas elect a leader and commit in a browser", IN_CHROMIUM, async () => {
   const server = await serve();
   try {
     const address = server.address();

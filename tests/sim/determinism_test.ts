@@ -13,6 +13,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
+import { fullTest } from "../tiers.ts";
 
 const SCRIPT = fileURLToPath(new URL("./print_hashes.ts", import.meta.url));
 const RUNTIMES: readonly (readonly [command: string, ...args: string[]])[] = [
@@ -31,7 +32,7 @@ function hashesOf([command, ...args]: readonly [string, ...string[]]): string | 
   return ran.stdout;
 }
 
-test("the same seed gives the same trace on every runtime at hand", async (context) => {
+fullTest("the same seed gives the same trace on every runtime at hand", async (context) => {
   const here: string[] = [];
   for (let seed = 0; seed < 12; seed++) {
     const { traceHash, steps } = await simulate(runOfSeed(seed, {}));

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { checkRules } from "../../scripts/mutation/workspace.ts";
 import { MUTANTS, tryRules } from "../../scripts/sim/mutation.ts";
 import { type TrialLimits, tryRule } from "../../scripts/sim/mutation/trial.ts";
+import { fullTest } from "../tiers.ts";
 
 const LIMITS: TrialLimits = { seedsMax: 8, silenceMsMax: 240_000 };
 const LONG = { timeout: 300_000 };
@@ -27,7 +28,7 @@ test("each rule that the simulator has to notice names a text that occurs once",
   assert.throws(() => checkRules([MUTANTS[0], MUTANTS[0]], "src"), /two rules are called/);
 });
 
-test(
+fullTest(
   "a rule that the simulator notices is told from one that survives and one that breaks all",
   LONG,
   async () => {
@@ -50,7 +51,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a broken rule that only warns is not taken for one that is noticed, nor for a survivor",
   LONG,
   async () => {
@@ -60,7 +61,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a broken rule that uses a name which does not exist is not taken for one that is noticed",
   LONG,
   async () => {
@@ -70,7 +71,7 @@ test(
   },
 );
 
-test("a broken rule with which a run never ends is given up", LONG, async () => {
+fullTest("a broken rule with which a run never ends is given up", LONG, async () => {
   const verdict = await tryRule(before("for (;;);"), { ...LIMITS, silenceMsMax: 2_000 });
   assert.deepEqual(verdict, { kind: "unusable", message: "no answer within 2 s after 0 seeds" });
 });

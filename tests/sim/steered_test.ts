@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { Coverage, type Environment, type RareEvent, simulate } from "../../src/sim/mod.ts";
 import { STEERED_KINDS, type SteeredKind } from "../../src/sim/steered/kinds.ts";
 import { THEMES } from "../../src/sim/themes.ts";
+import { fullTest } from "../tiers.ts";
 
 const SEEDS = 10;
 
@@ -32,7 +32,7 @@ const FAST: Partial<Environment> = {
 };
 
 for (const kind of STEERED_KINDS) {
-  test(`${kind} comes about within ${SEEDS} seeds, and breaks nothing`, async () => {
+  fullTest(`${kind} comes about within ${SEEDS} seeds, and breaks nothing`, async () => {
     const theme = THEMES.find(({ weights }) => weights[kind] !== undefined)!;
     const environment = { ...FAST, ...theme.settings };
     const faults = { weights: theme.weights, intervalUs: 30_000, lossPerMille: 0 };

@@ -4,15 +4,19 @@ import { missedEvents } from "../../scripts/sim/report.ts";
 import { runStoreSeeds } from "../../scripts/sim/store/seeds.ts";
 import { simulateStore } from "../../scripts/sim/store/simulate_store.ts";
 import { STORE_EVENTS } from "../../scripts/sim/store/store_world.ts";
+import { fullTest } from "../tiers.ts";
 
 const SEEDS = 80;
 
-test("the store keeps its promises to clients, watchers and leases through faults", async () => {
-  const summary = await runStoreSeeds(0, SEEDS);
-  assert.deepEqual(summary.failed, []);
-  assert.equal(summary.seeds, SEEDS);
-  assert.deepEqual(missedEvents(summary, STORE_EVENTS), []);
-});
+fullTest(
+  "the store keeps its promises to clients, watchers and leases through faults",
+  async () => {
+    const summary = await runStoreSeeds(0, SEEDS);
+    assert.deepEqual(summary.failed, []);
+    assert.equal(summary.seeds, SEEDS);
+    assert.deepEqual(missedEvents(summary, STORE_EVENTS), []);
+  },
+);
 
 test("a seed of the simulated store gives the same run again", async () => {
   const [first, second] = [await simulateStore({ seed: 3 }), await simulateStore({ seed: 3 })];

@@ -2,24 +2,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runSeeds } from "../../scripts/sim/seeds.ts";
 import { Coverage, RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod.ts";
+import { fullTest } from "../tiers.ts";
 
 const SEEDS = 500;
 /** What 500 seeds reach for certain, as they reach each many times over. */
 const OFTEN = 20;
 
-test("500 seeds of 3 and 5 nodes keep every promise, with three elections each on average", async () => {
-  const summary = await runSeeds(0, SEEDS, {});
-  assert.deepEqual(summary.failed, []);
-  assert.equal(summary.seeds, SEEDS);
-  assert.equal(summary.undecided, 0);
-  assert.ok(summary.events >= 2000 * SEEDS, `only ${summary.events} events`);
-  const coverage = new Coverage();
-  coverage.addAll(summary.coverage);
-  assert.ok(coverage.get("elections") >= 3 * SEEDS, `${coverage.get("elections")} elections`);
-  const reached = RARE_EVENTS.filter((event) => coverage.get(event) >= OFTEN).length;
-  assert.ok(reached >= RARE_EVENTS.length * 0.8, `only ${reached} rare events reached often`);
-  console.log(`${summary.events} events, ${coverage.get("elections")} elections`);
-});
+fullTest(
+  "500 seeds of 3 and 5 nodes keep every promise, with three elections each on average",
+  async () => {
+    const summary = await runSeeds(0, SEEDS, {});
+    assert.deepEqual(summary.failed, []);
+    assert.equal(summary.seeds, SEEDS);
+    assert.equal(summary.undecided, 0);
+    assert.ok(summary.events >= 2000 * SEEDS, `only ${summary.events} events`);
+    const coverage = new Coverage();
+    coverage.addAll(summary.coverage);
+    assert.ok(coverage.get("elections") >= 3 * SEEDS, `${coverage.get("elections")} elections`);
+    const reached = RARE_EVENTS.filter((event) => coverage.get(event) >= OFTEN).length;
+    assert.ok(reached >= RARE_EVENTS.length * 0.8, `only ${reached} rare events reached often`);
+    console.log(`${summary.events} events, ${coverage.get("elections")} elections`);
+  },
+);
 
 /** A world of three nodes whose disks stall while their members are replaced one after the other. */
 const REPLACING: Partial<SimulationOptions> = {

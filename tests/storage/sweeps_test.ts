@@ -6,7 +6,6 @@
  */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { corruptionSweep } from "../../scripts/sweeps/corruption_sweep.ts";
 import { crashSweep } from "../../scripts/sweeps/crash_sweep.ts";
 import { diskSweep, followerDiskSweep, restartDiskSweep } from "../../scripts/sweeps/disk_sweep.ts";
@@ -16,6 +15,7 @@ import { installSweep } from "../../scripts/sweeps/install_sweep.ts";
 import { snapshotSweep } from "../../scripts/sweeps/snapshot_sweep.ts";
 import { storeSweep } from "../../scripts/sweeps/store_sweep.ts";
 import { straceMissing } from "../../scripts/sweeps/sweep.ts";
+import { fullTest } from "../tiers.ts";
 
 /** They start many processes: generous where the machine is busy. */
 const SLOW = { timeout: 300_000 };
@@ -25,7 +25,7 @@ const seed = Date.now() % 1_000_000;
 
 const skip = straceMissing();
 
-test(
+fullTest(
   "a node killed 25 times while it writes loses nothing, and applies everything once",
   SLOW,
   async () => {
@@ -35,7 +35,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a follower killed while it installs a snapshot has the old state or the new, and catches up",
   SLOW,
   async () => {
@@ -44,7 +44,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a disk that lost un-synced writes opens with everything acknowledged",
   { ...SLOW, skip },
   async () => {
@@ -54,7 +54,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "damage to any page or frame is found, harmless, or in the last transaction",
   SLOW,
   async () => {
@@ -64,7 +64,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "damage to any page or frame of the key-value store is found, or no answer is another one",
   SLOW,
   async () => {
@@ -75,7 +75,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "damage to any block of a snapshot that has arrived is found, or no state comes of it",
   SLOW,
   async () => {
@@ -93,7 +93,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a follower goes on from a disk that lost un-synced writes of its log, its store and its snapshots",
   { ...SLOW, skip },
   async () => {
@@ -104,7 +104,7 @@ test(
   },
 );
 
-test(
+fullTest(
   "a log and a store go on after a sync that failed and a kill, and lose nothing in a later power cut",
   { ...SLOW, skip },
   async () => {
@@ -114,12 +114,16 @@ test(
   },
 );
 
-test("any call that fails ends in a correct state or a typed stop", { ...SLOW, skip }, async () => {
-  const report = await faultSweep({ count: 16, seed });
-  assert.ok(report["runs in which a call failed"] > 8);
-});
+fullTest(
+  "any call that fails ends in a correct state or a typed stop",
+  { ...SLOW, skip },
+  async () => {
+    const report = await faultSweep({ count: 16, seed });
+    assert.ok(report["runs in which a call failed"] > 8);
+  },
+);
 
-test(
+fullTest(
   "a database whose write-ahead log fails as it is opened, or that opens for reading only, is refused",
   { ...SLOW, skip },
   async () => {
@@ -133,12 +137,12 @@ test(
   },
 );
 
-test("a disk of any size that runs full ends in a typed stop", SLOW, async () => {
+fullTest("a disk of any size that runs full ends in a typed stop", SLOW, async () => {
   const report = await fullDiskSweep(3);
   assert.ok(report["STORAGE_FULL"] > 1);
 });
 
-test(
+fullTest(
   "a store of any size that runs full ends in a typed stop, and goes on with more",
   SLOW,
   async () => {

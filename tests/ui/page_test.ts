@@ -9,6 +9,7 @@ import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { pageModule } from "../../scripts/ui.ts";
 import { IN_CHROMIUM, openBrowser } from "../chromium.ts";
 import { DEADLINE_MS, type DevCluster, Sandbox, until, withSandbox } from "../process/support.ts";
+import { FULL_TIER, fullTest } from "../tiers.ts";
 
 const PAGE_BYTES_MAX = 100 * 1024;
 
@@ -23,7 +24,7 @@ let dev: DevCluster;
 let browser: Browser | undefined;
 
 before(async () => {
-  if (IN_CHROMIUM.skip === false) {
+  if (FULL_TIER && IN_CHROMIUM.skip === false) {
     [dev, browser] = await Promise.all([sandbox.dev(), openBrowser()]);
     await reportsOfNode3();
   }
@@ -41,7 +42,7 @@ async function reportsOfNode3(): Promise<{ nodeId: number; ageMs: number }[]> {
 
 /** Tests on the page of node 1. It must have no errors, and ask for nothing beyond this machine. */
 function testPage(name: string, run: (page: Page) => Promise<void>): void {
-  test(name, IN_CHROMIUM, async () => {
+  fullTest(name, IN_CHROMIUM, async () => {
     const page = await browser!.newPage();
     page.setDefaultTimeout(DEADLINE_MS / 2);
     const errors: Error[] = [];
@@ -206,7 +207,7 @@ testPage("changes appear as they happen, and leases with the time they have left
   await row.getByRole("link", { name: "lamp" }).waitFor();
 });
 
-test(
+fullTest(
   "a page that is opened again after a while does not show members as unreachable",
   IN_CHROMIUM,
   async () => {
@@ -246,7 +247,7 @@ testPage("a node that leads is stopped, another one leads, and it catches up", a
   await isWell.waitFor();
 });
 
-test(
+fullTest(
   "`start --ui` serves the page over TLS to users, without the buttons of `dev`",
   IN_CHROMIUM,
   () =>
