@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { MemberReport } from "../../src/cli/member_reports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { fullTest } from "../tiers.ts";
@@ -113,3 +114,25 @@ test("a port that is taken is named when it was asked for", () =>
     assert.equal(code, 1, stderr);
     assert.match(stderr, new RegExp(`something listens on 127\\.0\\.0\\.1:${port}`));
   }));
+
+fullTest(
+  "dashboard reports from other members have the same fields as the local one",
+  () =>
+    withSandbox(async (sandbox) => {
+      const dev = await sandbox.dev();
+      const [local, ...remote] = await until("all members report", async () => {
+        const body = await (await fetch(`http://${dev.nodes[0].client}/ui/members`)).json();
+        const reports: MemberReport[] = body.reports.map((one: { report?: MemberReport }) =>
+          one.report
+        );
+        return reports.every((report) => report?.leaderNodeId > 0) && reports;
+      });
+      assert.deepEqual(remote.map(({ nodeId }) => nodeId), [2, 3]);
+      for (const report of remote) {
+        assert.deepEqual(Object.keys(report).sort(), Object.keys(local).sort());
+        assert.deepEqual(report.syncs.bounds, local.syncs.bounds);
+        assert.equal(report.syncs.counts.length, local.syncs.bounds.length + 1);
+        assert.ok(report.cpuSeconds > 0 && report.elections.length > 0);
+      }
+    }),
+);

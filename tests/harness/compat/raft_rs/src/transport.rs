@@ -217,7 +217,7 @@ impl RaftService for Service {
                 message.snapshot.as_mut().unwrap().data = data.clone();
                 node.member().step(message);
             } else {
-                return Err(Status::aborted(abort));
+                return Err(Status::aborted(abort.unwrap()));
             }
             Ok(SnapshotReply {
                 welcome: None,
