@@ -5,7 +5,19 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { cruise, type IConfiguration, type ICruiseResult } from "dependency-cruiser";
 import configuration from "../../.dependency-cruiser.js";
+import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../tiers.ts";
+
+async function violationsIn(baseDir: string) {
+  const { options, ...rules } = configuration as IConfiguration;
+  const settings = { ...options, baseDir, ruleSet: { ...rules, options }, validate: true };
+  const { output } = await cruise(["src"], settings, { bustTheCache: true });
+  return (output as ICruiseResult).summary.violations;
+}
+
+fullTest("the sources follow the import rules", async () => {
+  assert.deepEqual(await violationsIn(PROJECT_ROOT), []);
+});
 
 /** Path, contents, and the rule that the file violates, if any. */
 const FILES: readonly (readonly [string, string, string?])[] = [
@@ -33,9 +45,7 @@ fullTest("the import rules report every violation and no valid import", async ()
       mkdirSync(dirname(join(baseDir, path)), { recursive: true });
       writeFileSync(join(baseDir, path), contents);
     }
-    const { options, ...ruleSet } = configuration as IConfiguration;
-    const { output } = await cruise(["src"], { ...options, baseDir, ruleSet, validate: true });
-    const { violations } = (output as ICruiseResult).summary;
+    const violations = await violationsIn(baseDir);
     assert.deepEqual(
       violations.map(({ from, rule }) => `${from}: ${rule.name}`).sort(),
       FILES.flatMap(([path, , rule]) => rule === undefined ? [] : [`${path}: ${rule}`]).sort(),
