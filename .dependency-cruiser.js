@@ -17,7 +17,7 @@ const MODULES = {
   proto: { imports: ["raft"], packages: ["protobufjs"], portable: true },
   base: { imports: ["raft", "proto"] },
   wire: {
-    imports: ["raft", "proto", "base/protobuf/mod.ts"],
+    imports: ["raft", "proto"],
     packages: ["protobufjs"],
     portable: true,
   },

@@ -99,10 +99,11 @@ function readScalar({ type, resolvedType }: protobuf.Field, reader: protobuf.Rea
  *
  * @throws JsonError if the body is invalid.
  */
-export function fromJson(codec: Codec<object>, body: string, isStream: boolean): Uint8Array[] {
+export function fromJson({ type }: Codec<object>, body: string, isStream: boolean): Uint8Array[] {
   const parts = splitWithinLimits(body);
   const texts = isStream ? parts : [body || "{}"];
-  return texts.map((text) => codec.encode(toMessage(codec.type, parse(text))));
+  // `Codec.encode` limits most fields to safe integers, but a client may send all 64 bits.
+  return texts.map((text) => type.encode(toMessage(type, parse(text))).finish());
 }
 
 /** Splits a body into its top-level values, and enforces the limits before anything is parsed. */
@@ -196,7 +197,7 @@ function toValue(field: protobuf.Field, json: unknown): unknown {
 function toScalar({ type, resolvedType }: protobuf.Field, json: unknown): unknown {
   const isString = typeof json === "string";
   if (type === "bool") return typeof json === "boolean" ? json : undefined;
-  if (type === "string") return isString ? json : undefined;
+  if (type === "string") return isString ? json.toWellFormed() : undefined;
   if (type === "bytes") {
     return isString && /^[\w+/-]*={0,2}$/.test(json) ? Buffer.from(json, "base64") : undefined;
   }
@@ -208,7 +209,8 @@ function toScalar({ type, resolvedType }: protobuf.Field, json: unknown): unknow
   const bits = type.endsWith("int64") ? 64 : 32;
   const truncate = type.startsWith("uint") ? BigInt.asUintN : BigInt.asIntN;
   if (integer === undefined || truncate(bits, integer) !== integer) return undefined;
-  return bits === 64 ? integer : Number(integer);
+  if (bits === 32) return Number(integer);
+  return { low: Number(integer & 0xffffffffn), high: Number(integer >> 32n) };
 }
 
 function toInteger(json: unknown): bigint | undefined {

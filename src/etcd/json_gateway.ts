@@ -17,7 +17,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../grpc/mod.ts";
-import type { Codec } from "../proto/mod.ts";
+import { type Codec, WireError } from "../proto/mod.ts";
 import { API_METHODS } from "./api_methods.ts";
 import { fromJson, JsonError, toJson } from "./json_codec.ts";
 
@@ -191,6 +191,15 @@ function jsonResponse(body: HttpResponse["body"], status = 200): HttpResponse {
   return { status, headers, body };
 }
 
+/** Decodes a request. Exceeding a limit of the method's decoder is the client's error. */
+function decode(method: { decode(bytes: Uint8Array): unknown }, message: Uint8Array): unknown {
+  try {
+    return method.decode(message);
+  } catch (error) {
+    throw error instanceof WireError ? new JsonError(error.message) : error;
+  }
+}
+
 type Encoded = Uint8Array | readonly Uint8Array[];
 
 /** A response as JSON. Its bytes may change after the call. */
@@ -211,7 +220,7 @@ function callOnce(
   codec: Codec<object>,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
-    method.handle(method.decode(message), request, (error, response) => {
+    method.handle(decode(method, message), request, (error, response) => {
       if (error !== null) reject(new CallRefusal(error));
       else resolve(textOf(codec, method.encode(response), (bytes) => request.hold(bytes)));
     });
@@ -274,7 +283,7 @@ async function* decoded(
   method: StreamMethod<unknown, unknown>,
   messages: readonly Uint8Array[],
 ): AsyncGenerator<unknown> {
-  for (const message of messages) yield method.decode(message);
+  for (const message of messages) yield decode(method, message);
 }
 
 /** Aborted when the client is gone or gives the call up. */

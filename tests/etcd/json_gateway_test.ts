@@ -62,8 +62,10 @@ test("what is no JSON of its message is refused", () =>
       const response = await post(address, "kv/range", body);
       assert.deepEqual([response.status, (await response.json()).code], [400, 3], body);
     }
-    const nested = `${'{"success":[{"request_txn":'.repeat(50_000)}{}${"}]}".repeat(50_000)}`;
-    assert.equal((await post(address, "kv/txn", nested)).status, 400);
+    for (const depth of [40, 50_000]) {
+      const nested = `${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`;
+      assert.equal((await post(address, "kv/txn", nested)).status, 400);
+    }
     assert.equal((await post(address, "lease/keepalive", "{}".repeat(1_001))).status, 400);
     const twice = { compare: [{ key: "YQ==", version: "1", mod_revision: "1" }] };
     assert.equal((await post(address, "kv/txn", twice)).status, 400);

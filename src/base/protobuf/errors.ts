@@ -1,1 +1,0 @@
-export * from "../../proto/errors.ts";
