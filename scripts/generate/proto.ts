@@ -182,7 +182,8 @@ function messageSource(type: protobuf.Type): string[] {
         `  readonly ${propertyName(oneof)}?: ${members.join(" | ")};`;
     }),
     "}",
-    `/** Codec of \`${fullName(type)}\`. */`,
+    // Public modules re-export the type only, but `deno doc` would list the codec with it.
+    "/** @ignore */",
     `export const ${name}: Codec<${name}> = /* @__PURE__ */ codec("${type.fullName}");`,
     "",
   ];

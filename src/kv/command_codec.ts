@@ -135,6 +135,9 @@ function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRefusal {
 
 function fromEnvelope(envelope: pb.Command, field: RequestField, bytes: Uint8Array): KvCommand {
   if (field === "txn") return { kind: "txn", request: txnFromProto(envelope.txn!) };
+  if (field === "compaction") {
+    return { kind: "compact", request: { revision: envelope.compaction!.revision } };
+  }
   const method = AUTH_METHODS.get(field);
   if (method === undefined) {
     return { kind: KINDS.get(field), request: envelope[field] } as KvCommand;

@@ -164,7 +164,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
 /** `flaredb.v1.CountersRequest`. */
 export interface CountersRequest {
 }
-/** Codec of `flaredb.v1.CountersRequest`. */
+/** @ignore */
 export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(".flaredb.v1.CountersRequest");
 
 /** `flaredb.v1.Counter`. */
@@ -174,7 +174,7 @@ export interface Counter {
   /** `flaredb.v1.Counter.value`. */
   readonly value: number;
 }
-/** Codec of `flaredb.v1.Counter`. */
+/** @ignore */
 export const Counter: Codec<Counter> = /* @__PURE__ */ codec(".flaredb.v1.Counter");
 
 /** `flaredb.v1.CountersResponse`. */
@@ -182,7 +182,7 @@ export interface CountersResponse {
   /** `flaredb.v1.CountersResponse.counters`. */
   readonly counters: readonly Counter[];
 }
-/** Codec of `flaredb.v1.CountersResponse`. */
+/** @ignore */
 export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(".flaredb.v1.CountersResponse");
 
 /** `flaredb.v1.SessionOpenRequest`. */
@@ -190,7 +190,7 @@ export interface SessionOpenRequest {
   /** how long it lives unused; 0: the server's default */
   readonly timeoutMs: number;
 }
-/** Codec of `flaredb.v1.SessionOpenRequest`. */
+/** @ignore */
 export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenRequest");
 
 /** `flaredb.v1.SessionOpenResponse`. */
@@ -198,7 +198,7 @@ export interface SessionOpenResponse {
   /** `flaredb.v1.SessionOpenResponse.session`. */
   readonly id: string;
 }
-/** Codec of `flaredb.v1.SessionOpenResponse`. */
+/** @ignore */
 export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenResponse");
 
 /** `flaredb.v1.SessionCloseRequest`. */
@@ -206,13 +206,13 @@ export interface SessionCloseRequest {
   /** `flaredb.v1.SessionCloseRequest.session`. */
   readonly id: string;
 }
-/** Codec of `flaredb.v1.SessionCloseRequest`. */
+/** @ignore */
 export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseRequest");
 
 /** `flaredb.v1.SessionCloseResponse`. */
 export interface SessionCloseResponse {
 }
-/** Codec of `flaredb.v1.SessionCloseResponse`. */
+/** @ignore */
 export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseResponse");
 
 /** Which write of a session it is. */
@@ -224,7 +224,7 @@ export interface SessionPosition {
   /** the client waits for no answer to a number up to this one */
   readonly acknowledged: number;
 }
-/** Codec of `flaredb.v1.SessionPosition`. */
+/** @ignore */
 export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(".flaredb.v1.SessionPosition");
 
 /** `flaredb.v1.SessionPutRequest`. */
@@ -234,7 +234,7 @@ export interface SessionPutRequest {
   /** `flaredb.v1.SessionPutRequest.request`. */
   readonly request: PutRequest;
 }
-/** Codec of `flaredb.v1.SessionPutRequest`. */
+/** @ignore */
 export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionPutRequest");
 
 /** `flaredb.v1.SessionDeleteRangeRequest`. */
@@ -244,7 +244,7 @@ export interface SessionDeleteRangeRequest {
   /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
   readonly request: DeleteRangeRequest;
 }
-/** Codec of `flaredb.v1.SessionDeleteRangeRequest`. */
+/** @ignore */
 export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionDeleteRangeRequest");
 
 /** `flaredb.v1.SessionTxnRequest`. */
@@ -254,7 +254,7 @@ export interface SessionTxnRequest {
   /** `flaredb.v1.SessionTxnRequest.request`. */
   readonly request: TxnRequest;
 }
-/** Codec of `flaredb.v1.SessionTxnRequest`. */
+/** @ignore */
 export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionTxnRequest");
 
 /** `flaredb.kv.Command`. */
@@ -310,7 +310,7 @@ export interface Command {
   /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "leaseRenewal" | "hash" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
-/** Codec of `flaredb.kv.Command`. */
+/** @ignore */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
 
 /** The part of a Command that every version can decode. */
@@ -318,7 +318,7 @@ export interface CommandVersion {
   /** `flaredb.kv.CommandVersion.version`. */
   readonly version: number;
 }
-/** Codec of `flaredb.kv.CommandVersion`. */
+/** @ignore */
 export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(".flaredb.kv.CommandVersion");
 
 /** On whose behalf a command is applied, as the member found out that was asked. */
@@ -330,7 +330,7 @@ export interface Caller {
   /** a member itself, which may do everything */
   readonly isMember: boolean;
 }
-/** Codec of `flaredb.kv.Caller`. */
+/** @ignore */
 export const Caller: Codec<Caller> = /* @__PURE__ */ codec(".flaredb.kv.Caller");
 
 /** A user has logged in: every member knows the token from then on. */
@@ -342,7 +342,7 @@ export interface Login {
   /** SHA-256, in base64 */
   readonly tokenHash: string;
 }
-/** Codec of `flaredb.kv.Login`. */
+/** @ignore */
 export const Login: Codec<Login> = /* @__PURE__ */ codec(".flaredb.kv.Login");
 
 /** The leader of a term found a lease to be over, having applied everything up to an index. In an entry of another term it means nothing, as the next leader begins the time anew, nor when the lease was renewed after that index. */
@@ -354,7 +354,7 @@ export interface LeaseExpiry {
   /** `flaredb.kv.LeaseExpiry.index`. */
   readonly index: number;
 }
-/** Codec of `flaredb.kv.LeaseExpiry`. */
+/** @ignore */
 export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
 
 /** The time of leases begins anew. */
@@ -362,7 +362,7 @@ export interface LeaseRenewal {
   /** `flaredb.kv.LeaseRenewal.IDs`. */
   readonly ids: readonly bigint[];
 }
-/** Codec of `flaredb.kv.LeaseRenewal`. */
+/** @ignore */
 export const LeaseRenewal: Codec<LeaseRenewal> = /* @__PURE__ */ codec(".flaredb.kv.LeaseRenewal");
 
 /** Hash of the key history. Each member compares the leader's with its own. */
@@ -374,7 +374,7 @@ export interface HistoryHash {
   /** -1 for none. Hashes are comparable only if this is equal. */
   readonly compactedRevision: number;
 }
-/** Codec of `flaredb.kv.HistoryHash`. */
+/** @ignore */
 export const HistoryHash: Codec<HistoryHash> = /* @__PURE__ */ codec(".flaredb.kv.HistoryHash");
 
 /** Outcome of a command, or of one operation of a transaction. Unknown kinds are rejected. */
@@ -396,7 +396,7 @@ export interface Outcome {
   /** Name of the field that is set. Ignored when encoding. */
   readonly kind?: "put" | "deleteRange" | "range" | "txn" | "none" | "failure" | "done";
 }
-/** Codec of `flaredb.kv.Outcome`. */
+/** @ignore */
 export const Outcome: Codec<Outcome> = /* @__PURE__ */ codec(".flaredb.kv.Outcome");
 
 /** Outcome of a put. */
@@ -406,7 +406,7 @@ export interface PutOutcome {
   /** Row of `history` with the previous pair; 0 if absent or not requested. */
   readonly previous: number;
 }
-/** Codec of `flaredb.kv.PutOutcome`. */
+/** @ignore */
 export const PutOutcome: Codec<PutOutcome> = /* @__PURE__ */ codec(".flaredb.kv.PutOutcome");
 
 /** Outcome of a deletion. */
@@ -418,7 +418,7 @@ export interface DeleteRangeOutcome {
   /** Number of deleted keys. */
   readonly deleted: number;
 }
-/** Codec of `flaredb.kv.DeleteRangeOutcome`. */
+/** @ignore */
 export const DeleteRangeOutcome: Codec<DeleteRangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DeleteRangeOutcome");
 
 /** A deferred read. */
@@ -432,7 +432,7 @@ export interface RangeOutcome {
   /** Revision before the command. Compacting a later one invalidates the read. */
   readonly base: number;
 }
-/** Codec of `flaredb.kv.RangeOutcome`. */
+/** @ignore */
 export const RangeOutcome: Codec<RangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.RangeOutcome");
 
 /** Outcome of a transaction. */
@@ -444,13 +444,13 @@ export interface TxnOutcome {
   /** `flaredb.kv.TxnOutcome.succeeded`. */
   readonly succeeded: boolean;
 }
-/** Codec of `flaredb.kv.TxnOutcome`. */
+/** @ignore */
 export const TxnOutcome: Codec<TxnOutcome> = /* @__PURE__ */ codec(".flaredb.kv.TxnOutcome");
 
 /** Outcome of an unknown operation, which has no effect. */
 export interface NoOutcome {
 }
-/** Codec of `flaredb.kv.NoOutcome`. */
+/** @ignore */
 export const NoOutcome: Codec<NoOutcome> = /* @__PURE__ */ codec(".flaredb.kv.NoOutcome");
 
 /** A rejected command. */
@@ -462,7 +462,7 @@ export interface FailureOutcome {
   /** `flaredb.kv.FailureOutcome.message`. */
   readonly message: string;
 }
-/** Codec of `flaredb.kv.FailureOutcome`. */
+/** @ignore */
 export const FailureOutcome: Codec<FailureOutcome> = /* @__PURE__ */ codec(".flaredb.kv.FailureOutcome");
 
 /** A successful command without a result. */
@@ -470,7 +470,7 @@ export interface DoneOutcome {
   /** `flaredb.kv.DoneOutcome.revision`. */
   readonly revision: number;
 }
-/** Codec of `flaredb.kv.DoneOutcome`. */
+/** @ignore */
 export const DoneOutcome: Codec<DoneOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DoneOutcome");
 
 /** `flaredb.kv.SnapshotRecord`. */
@@ -492,7 +492,7 @@ export interface SnapshotRecord {
   /** Name of the field that is set. Ignored when encoding. */
   readonly record?: "header" | "nodeState" | "version" | "end" | "lease" | "alarm" | "auth";
 }
-/** Codec of `flaredb.kv.SnapshotRecord`. */
+/** @ignore */
 export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotRecord");
 
 /** `flaredb.kv.SnapshotHeader`. */
@@ -512,7 +512,7 @@ export interface SnapshotHeader {
   /** what the removed ones would add to the sum that checks the links */
   readonly purgedLinks: number;
 }
-/** Codec of `flaredb.kv.SnapshotHeader`. */
+/** @ignore */
 export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotHeader");
 
 /** `flaredb.kv.Lease`. */
@@ -524,7 +524,7 @@ export interface Lease {
   /** the log entry that granted or last renewed it */
   readonly renewedIndex: number;
 }
-/** Codec of `flaredb.kv.Lease`. */
+/** @ignore */
 export const Lease: Codec<Lease> = /* @__PURE__ */ codec(".flaredb.kv.Lease");
 
 /** `flaredb.kv.Alarm`. */
@@ -534,7 +534,7 @@ export interface Alarm {
   /** `flaredb.kv.Alarm.type`. */
   readonly type: number;
 }
-/** Codec of `flaredb.kv.Alarm`. */
+/** @ignore */
 export const Alarm: Codec<Alarm> = /* @__PURE__ */ codec(".flaredb.kv.Alarm");
 
 /** `flaredb.kv.AuthState`. */
@@ -546,7 +546,7 @@ export interface AuthState {
   /** the revision at which they last counted no more: earlier logins are void */
   readonly since: number;
 }
-/** Codec of `flaredb.kv.AuthState`. */
+/** @ignore */
 export const AuthState: Codec<AuthState> = /* @__PURE__ */ codec(".flaredb.kv.AuthState");
 
 /** `flaredb.kv.User`. */
@@ -558,7 +558,7 @@ export interface User {
   /** the revision of the last password: earlier logins are void */
   readonly since: number;
 }
-/** Codec of `flaredb.kv.User`. */
+/** @ignore */
 export const User: Codec<User> = /* @__PURE__ */ codec(".flaredb.kv.User");
 
 /** `flaredb.kv.Role`. */
@@ -566,7 +566,7 @@ export interface Role {
   /** `flaredb.kv.Role.permissions`. */
   readonly permissions: readonly Permission[];
 }
-/** Codec of `flaredb.kv.Role`. */
+/** @ignore */
 export const Role: Codec<Role> = /* @__PURE__ */ codec(".flaredb.kv.Role");
 
 /** `flaredb.kv.NodeState`. */
@@ -576,7 +576,7 @@ export interface NodeState {
   /** `flaredb.kv.NodeState.value`. */
   readonly value: Uint8Array;
 }
-/** Codec of `flaredb.kv.NodeState`. */
+/** @ignore */
 export const NodeState: Codec<NodeState> = /* @__PURE__ */ codec(".flaredb.kv.NodeState");
 
 /** One version of a key; version 0 is a tombstone. previous and jump are sequences of older ones. */
@@ -602,7 +602,7 @@ export interface Version {
   /** `flaredb.kv.Version.ordinal`. */
   readonly ordinal: number;
 }
-/** Codec of `flaredb.kv.Version`. */
+/** @ignore */
 export const Version: Codec<Version> = /* @__PURE__ */ codec(".flaredb.kv.Version");
 
 /** `flaredb.kv.SnapshotEnd`. */
@@ -612,7 +612,7 @@ export interface SnapshotEnd {
   /** of every byte before this record's length */
   readonly sha256: Uint8Array;
 }
-/** Codec of `flaredb.kv.SnapshotEnd`. */
+/** @ignore */
 export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotEnd");
 
 /** `authpb.UserAddOptions`. */
@@ -620,7 +620,7 @@ export interface UserAddOptions {
   /** `authpb.UserAddOptions.no_password`. */
   readonly noPassword: boolean;
 }
-/** Codec of `authpb.UserAddOptions`. */
+/** @ignore */
 export const UserAddOptions: Codec<UserAddOptions> = /* @__PURE__ */ codec(".authpb.UserAddOptions");
 
 /** `authpb.User`. */
@@ -634,7 +634,7 @@ export interface AuthpbUser {
   /** `authpb.User.options`. */
   readonly options?: UserAddOptions;
 }
-/** Codec of `authpb.User`. */
+/** @ignore */
 export const AuthpbUser: Codec<AuthpbUser> = /* @__PURE__ */ codec(".authpb.User");
 
 /** Access to a key or a range of keys. */
@@ -646,7 +646,7 @@ export interface Permission {
   /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
   readonly rangeEnd: Uint8Array;
 }
-/** Codec of `authpb.Permission`. */
+/** @ignore */
 export const Permission: Codec<Permission> = /* @__PURE__ */ codec(".authpb.Permission");
 
 /** `authpb.Role`. */
@@ -656,7 +656,7 @@ export interface AuthpbRole {
   /** `authpb.Role.keyPermission`. */
   readonly keyPermission: readonly Permission[];
 }
-/** Codec of `authpb.Role`. */
+/** @ignore */
 export const AuthpbRole: Codec<AuthpbRole> = /* @__PURE__ */ codec(".authpb.Role");
 
 /** Identity and state of the responding member. */
@@ -670,7 +670,7 @@ export interface ResponseHeader {
   /** The member's Raft term. */
   readonly raftTerm: number;
 }
-/** Codec of `etcdserverpb.ResponseHeader`. */
+/** @ignore */
 export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(".etcdserverpb.ResponseHeader");
 
 /** A read of one key or a range of keys. */
@@ -702,7 +702,7 @@ export interface RangeRequest {
   /** Omits pairs created after this revision; 0 for no filter. */
   readonly maxCreateRevision: number;
 }
-/** Codec of `etcdserverpb.RangeRequest`. */
+/** @ignore */
 export const RangeRequest: Codec<RangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.RangeRequest");
 
 /** Result of a read. */
@@ -716,7 +716,7 @@ export interface RangeResponse {
   /** Number of keys in the range, regardless of the limit. */
   readonly count: number;
 }
-/** Codec of `etcdserverpb.RangeResponse`. */
+/** @ignore */
 export const RangeResponse: Codec<RangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeResponse");
 
 /** `etcdserverpb.RangeStreamResponse`. */
@@ -724,7 +724,7 @@ export interface RangeStreamResponse {
   /** `etcdserverpb.RangeStreamResponse.range_response`. */
   readonly rangeResponse?: RangeResponse;
 }
-/** Codec of `etcdserverpb.RangeStreamResponse`. */
+/** @ignore */
 export const RangeStreamResponse: Codec<RangeStreamResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeStreamResponse");
 
 /** A write of one key. */
@@ -742,7 +742,7 @@ export interface PutRequest {
   /** Keeps the current lease. The key must exist. */
   readonly ignoreLease: boolean;
 }
-/** Codec of `etcdserverpb.PutRequest`. */
+/** @ignore */
 export const PutRequest: Codec<PutRequest> = /* @__PURE__ */ codec(".etcdserverpb.PutRequest");
 
 /** Result of a put. */
@@ -752,7 +752,7 @@ export interface PutResponse {
   /** The previous pair, if it was requested and existed. */
   readonly prevKv?: KeyValue;
 }
-/** Codec of `etcdserverpb.PutResponse`. */
+/** @ignore */
 export const PutResponse: Codec<PutResponse> = /* @__PURE__ */ codec(".etcdserverpb.PutResponse");
 
 /** A deletion of one key or a range of keys. */
@@ -764,7 +764,7 @@ export interface DeleteRangeRequest {
   /** Returns the deleted pairs. */
   readonly prevKv: boolean;
 }
-/** Codec of `etcdserverpb.DeleteRangeRequest`. */
+/** @ignore */
 export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
 
 /** Result of a deletion. */
@@ -776,7 +776,7 @@ export interface DeleteRangeResponse {
   /** The deleted pairs, if requested. */
   readonly prevKvs: readonly KeyValue[];
 }
-/** Codec of `etcdserverpb.DeleteRangeResponse`. */
+/** @ignore */
 export const DeleteRangeResponse: Codec<DeleteRangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeResponse");
 
 /** `etcdserverpb.RequestOp`. */
@@ -792,7 +792,7 @@ export interface RequestOp {
   /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "requestRange" | "requestPut" | "requestDeleteRange" | "requestTxn";
 }
-/** Codec of `etcdserverpb.RequestOp`. */
+/** @ignore */
 export const RequestOp: Codec<RequestOp> = /* @__PURE__ */ codec(".etcdserverpb.RequestOp");
 
 /** `etcdserverpb.ResponseOp`. */
@@ -808,7 +808,7 @@ export interface ResponseOp {
   /** Name of the field that is set. Ignored when encoding. */
   readonly response?: "responseRange" | "responsePut" | "responseDeleteRange" | "responseTxn";
 }
-/** Codec of `etcdserverpb.ResponseOp`. */
+/** @ignore */
 export const ResponseOp: Codec<ResponseOp> = /* @__PURE__ */ codec(".etcdserverpb.ResponseOp");
 
 /** `etcdserverpb.Compare`. */
@@ -834,7 +834,7 @@ export interface Compare {
   /** Name of the field that is set. Ignored when encoding. */
   readonly targetUnion?: "version" | "createRevision" | "modRevision" | "value" | "lease";
 }
-/** Codec of `etcdserverpb.Compare`. */
+/** @ignore */
 export const Compare: Codec<Compare> = /* @__PURE__ */ codec(".etcdserverpb.Compare");
 
 /** `etcdserverpb.TxnRequest`. */
@@ -846,7 +846,7 @@ export interface TxnRequest {
   /** `etcdserverpb.TxnRequest.failure`. */
   readonly failure: readonly RequestOp[];
 }
-/** Codec of `etcdserverpb.TxnRequest`. */
+/** @ignore */
 export const TxnRequest: Codec<TxnRequest> = /* @__PURE__ */ codec(".etcdserverpb.TxnRequest");
 
 /** `etcdserverpb.TxnResponse`. */
@@ -858,7 +858,7 @@ export interface TxnResponse {
   /** `etcdserverpb.TxnResponse.responses`. */
   readonly responses: readonly ResponseOp[];
 }
-/** Codec of `etcdserverpb.TxnResponse`. */
+/** @ignore */
 export const TxnResponse: Codec<TxnResponse> = /* @__PURE__ */ codec(".etcdserverpb.TxnResponse");
 
 /** `etcdserverpb.CompactionRequest`. */
@@ -868,7 +868,7 @@ export interface CompactionRequest {
   /** `etcdserverpb.CompactionRequest.physical`. */
   readonly physical: boolean;
 }
-/** Codec of `etcdserverpb.CompactionRequest`. */
+/** @ignore */
 export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec(".etcdserverpb.CompactionRequest");
 
 /** `etcdserverpb.CompactionResponse`. */
@@ -876,7 +876,7 @@ export interface CompactionResponse {
   /** `etcdserverpb.CompactionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.CompactionResponse`. */
+/** @ignore */
 export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(".etcdserverpb.CompactionResponse");
 
 /** `etcdserverpb.WatchRequest`. */
@@ -890,7 +890,7 @@ export interface WatchRequest {
   /** Name of the field that is set. Ignored when encoding. */
   readonly requestUnion?: "createRequest" | "cancelRequest" | "progressRequest";
 }
-/** Codec of `etcdserverpb.WatchRequest`. */
+/** @ignore */
 export const WatchRequest: Codec<WatchRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchRequest");
 
 /** `etcdserverpb.WatchCreateRequest`. */
@@ -912,7 +912,7 @@ export interface WatchCreateRequest {
   /** `etcdserverpb.WatchCreateRequest.fragment`. */
   readonly fragment: boolean;
 }
-/** Codec of `etcdserverpb.WatchCreateRequest`. */
+/** @ignore */
 export const WatchCreateRequest: Codec<WatchCreateRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCreateRequest");
 
 /** `etcdserverpb.WatchCancelRequest`. */
@@ -920,13 +920,13 @@ export interface WatchCancelRequest {
   /** `etcdserverpb.WatchCancelRequest.watch_id`. */
   readonly watchId: bigint;
 }
-/** Codec of `etcdserverpb.WatchCancelRequest`. */
+/** @ignore */
 export const WatchCancelRequest: Codec<WatchCancelRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCancelRequest");
 
 /** `etcdserverpb.WatchProgressRequest`. */
 export interface WatchProgressRequest {
 }
-/** Codec of `etcdserverpb.WatchProgressRequest`. */
+/** @ignore */
 export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchProgressRequest");
 
 /** `etcdserverpb.WatchResponse`. */
@@ -948,7 +948,7 @@ export interface WatchResponse {
   /** `etcdserverpb.WatchResponse.events`. */
   readonly events: readonly Event[];
 }
-/** Codec of `etcdserverpb.WatchResponse`. */
+/** @ignore */
 export const WatchResponse: Codec<WatchResponse> = /* @__PURE__ */ codec(".etcdserverpb.WatchResponse");
 
 /** `etcdserverpb.LeaseGrantRequest`. */
@@ -958,7 +958,7 @@ export interface LeaseGrantRequest {
   /** 0: the server chooses */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.LeaseGrantRequest`. */
+/** @ignore */
 export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantRequest");
 
 /** A granted lease. */
@@ -972,7 +972,7 @@ export interface LeaseGrantResponse {
   /** Always empty. */
   readonly error: string;
 }
-/** Codec of `etcdserverpb.LeaseGrantResponse`. */
+/** @ignore */
 export const LeaseGrantResponse: Codec<LeaseGrantResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantResponse");
 
 /** `etcdserverpb.LeaseRevokeRequest`. */
@@ -980,7 +980,7 @@ export interface LeaseRevokeRequest {
   /** `etcdserverpb.LeaseRevokeRequest.ID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.LeaseRevokeRequest`. */
+/** @ignore */
 export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeRequest");
 
 /** `etcdserverpb.LeaseRevokeResponse`. */
@@ -988,7 +988,7 @@ export interface LeaseRevokeResponse {
   /** `etcdserverpb.LeaseRevokeResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.LeaseRevokeResponse`. */
+/** @ignore */
 export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeResponse");
 
 /** `etcdserverpb.LeaseKeepAliveRequest`. */
@@ -996,7 +996,7 @@ export interface LeaseKeepAliveRequest {
   /** `etcdserverpb.LeaseKeepAliveRequest.ID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.LeaseKeepAliveRequest`. */
+/** @ignore */
 export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveRequest");
 
 /** `etcdserverpb.LeaseKeepAliveResponse`. */
@@ -1008,7 +1008,7 @@ export interface LeaseKeepAliveResponse {
   /** `etcdserverpb.LeaseKeepAliveResponse.TTL`. */
   readonly ttl: number;
 }
-/** Codec of `etcdserverpb.LeaseKeepAliveResponse`. */
+/** @ignore */
 export const LeaseKeepAliveResponse: Codec<LeaseKeepAliveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveResponse");
 
 /** `etcdserverpb.LeaseTimeToLiveRequest`. */
@@ -1018,7 +1018,7 @@ export interface LeaseTimeToLiveRequest {
   /** `etcdserverpb.LeaseTimeToLiveRequest.keys`. */
   readonly keys: boolean;
 }
-/** Codec of `etcdserverpb.LeaseTimeToLiveRequest`. */
+/** @ignore */
 export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveRequest");
 
 /** State of a lease. */
@@ -1034,13 +1034,13 @@ export interface LeaseTimeToLiveResponse {
   /** Attached keys in ascending order, if requested. */
   readonly keys: readonly Uint8Array[];
 }
-/** Codec of `etcdserverpb.LeaseTimeToLiveResponse`. */
+/** @ignore */
 export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveResponse");
 
 /** `etcdserverpb.LeaseLeasesRequest`. */
 export interface LeaseLeasesRequest {
 }
-/** Codec of `etcdserverpb.LeaseLeasesRequest`. */
+/** @ignore */
 export const LeaseLeasesRequest: Codec<LeaseLeasesRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesRequest");
 
 /** `etcdserverpb.LeaseStatus`. */
@@ -1048,7 +1048,7 @@ export interface LeaseStatus {
   /** `etcdserverpb.LeaseStatus.ID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.LeaseStatus`. */
+/** @ignore */
 export const LeaseStatus: Codec<LeaseStatus> = /* @__PURE__ */ codec(".etcdserverpb.LeaseStatus");
 
 /** `etcdserverpb.LeaseLeasesResponse`. */
@@ -1058,7 +1058,7 @@ export interface LeaseLeasesResponse {
   /** `etcdserverpb.LeaseLeasesResponse.leases`. */
   readonly leases: readonly LeaseStatus[];
 }
-/** Codec of `etcdserverpb.LeaseLeasesResponse`. */
+/** @ignore */
 export const LeaseLeasesResponse: Codec<LeaseLeasesResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesResponse");
 
 /** A cluster member. */
@@ -1078,7 +1078,7 @@ export interface Member {
   /** FlareDB extension: "old" or "new" if it votes in one half of a joint configuration, else empty. */
   readonly votesOnlyAmong: string;
 }
-/** Codec of `etcdserverpb.Member`. */
+/** @ignore */
 export const Member: Codec<Member> = /* @__PURE__ */ codec(".etcdserverpb.Member");
 
 /** `etcdserverpb.MemberAddRequest`. */
@@ -1090,7 +1090,7 @@ export interface MemberAddRequest {
   /** Of FlareDB: the member whose place the new one takes once it has caught up; 0: of none. */
   readonly replaces: bigint;
 }
-/** Codec of `etcdserverpb.MemberAddRequest`. */
+/** @ignore */
 export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddRequest");
 
 /** Result of adding a member. */
@@ -1102,7 +1102,7 @@ export interface MemberAddResponse {
   /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
-/** Codec of `etcdserverpb.MemberAddResponse`. */
+/** @ignore */
 export const MemberAddResponse: Codec<MemberAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddResponse");
 
 /** `etcdserverpb.MemberRemoveRequest`. */
@@ -1110,7 +1110,7 @@ export interface MemberRemoveRequest {
   /** `etcdserverpb.MemberRemoveRequest.ID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.MemberRemoveRequest`. */
+/** @ignore */
 export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveRequest");
 
 /** `etcdserverpb.MemberRemoveResponse`. */
@@ -1120,7 +1120,7 @@ export interface MemberRemoveResponse {
   /** `etcdserverpb.MemberRemoveResponse.members`. */
   readonly members: readonly Member[];
 }
-/** Codec of `etcdserverpb.MemberRemoveResponse`. */
+/** @ignore */
 export const MemberRemoveResponse: Codec<MemberRemoveResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveResponse");
 
 /** `etcdserverpb.MemberUpdateRequest`. */
@@ -1130,7 +1130,7 @@ export interface MemberUpdateRequest {
   /** `etcdserverpb.MemberUpdateRequest.peerURLs`. */
   readonly peerUrls: readonly string[];
 }
-/** Codec of `etcdserverpb.MemberUpdateRequest`. */
+/** @ignore */
 export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateRequest");
 
 /** `etcdserverpb.MemberUpdateResponse`. */
@@ -1140,7 +1140,7 @@ export interface MemberUpdateResponse {
   /** `etcdserverpb.MemberUpdateResponse.members`. */
   readonly members: readonly Member[];
 }
-/** Codec of `etcdserverpb.MemberUpdateResponse`. */
+/** @ignore */
 export const MemberUpdateResponse: Codec<MemberUpdateResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateResponse");
 
 /** `etcdserverpb.MemberListRequest`. */
@@ -1148,7 +1148,7 @@ export interface MemberListRequest {
   /** `etcdserverpb.MemberListRequest.linearizable`. */
   readonly linearizable: boolean;
 }
-/** Codec of `etcdserverpb.MemberListRequest`. */
+/** @ignore */
 export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberListRequest");
 
 /** Cluster membership. */
@@ -1158,7 +1158,7 @@ export interface MemberListResponse {
   /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
-/** Codec of `etcdserverpb.MemberListResponse`. */
+/** @ignore */
 export const MemberListResponse: Codec<MemberListResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberListResponse");
 
 /** `etcdserverpb.MemberPromoteRequest`. */
@@ -1166,7 +1166,7 @@ export interface MemberPromoteRequest {
   /** `etcdserverpb.MemberPromoteRequest.ID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.MemberPromoteRequest`. */
+/** @ignore */
 export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteRequest");
 
 /** `etcdserverpb.MemberPromoteResponse`. */
@@ -1176,7 +1176,7 @@ export interface MemberPromoteResponse {
   /** `etcdserverpb.MemberPromoteResponse.members`. */
   readonly members: readonly Member[];
 }
-/** Codec of `etcdserverpb.MemberPromoteResponse`. */
+/** @ignore */
 export const MemberPromoteResponse: Codec<MemberPromoteResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteResponse");
 
 /** `etcdserverpb.AlarmRequest`. */
@@ -1188,7 +1188,7 @@ export interface AlarmRequest {
   /** `etcdserverpb.AlarmRequest.alarm`. */
   readonly type: number;
 }
-/** Codec of `etcdserverpb.AlarmRequest`. */
+/** @ignore */
 export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(".etcdserverpb.AlarmRequest");
 
 /** An active alarm. */
@@ -1198,7 +1198,7 @@ export interface AlarmMember {
   /** An `AlarmType` value other than none. */
   readonly type: number;
 }
-/** Codec of `etcdserverpb.AlarmMember`. */
+/** @ignore */
 export const AlarmMember: Codec<AlarmMember> = /* @__PURE__ */ codec(".etcdserverpb.AlarmMember");
 
 /** Result of listing, raising or clearing alarms. */
@@ -1208,13 +1208,13 @@ export interface AlarmResponse {
   /** The alarms listed, raised or cleared. */
   readonly alarms: readonly AlarmMember[];
 }
-/** Codec of `etcdserverpb.AlarmResponse`. */
+/** @ignore */
 export const AlarmResponse: Codec<AlarmResponse> = /* @__PURE__ */ codec(".etcdserverpb.AlarmResponse");
 
 /** `etcdserverpb.StatusRequest`. */
 export interface StatusRequest {
 }
-/** Codec of `etcdserverpb.StatusRequest`. */
+/** @ignore */
 export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.StatusRequest");
 
 /** Status of one member. */
@@ -1250,7 +1250,7 @@ export interface StatusResponse {
   /** FlareDB extension: node ID of the leader; 0 if unknown. */
   readonly leaderNodeId: number;
 }
-/** Codec of `etcdserverpb.StatusResponse`. */
+/** @ignore */
 export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.StatusResponse");
 
 /** `etcdserverpb.DowngradeInfo`. */
@@ -1260,13 +1260,13 @@ export interface DowngradeInfo {
   /** `etcdserverpb.DowngradeInfo.targetVersion`. */
   readonly targetVersion: string;
 }
-/** Codec of `etcdserverpb.DowngradeInfo`. */
+/** @ignore */
 export const DowngradeInfo: Codec<DowngradeInfo> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeInfo");
 
 /** `etcdserverpb.DefragmentRequest`. */
 export interface DefragmentRequest {
 }
-/** Codec of `etcdserverpb.DefragmentRequest`. */
+/** @ignore */
 export const DefragmentRequest: Codec<DefragmentRequest> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentRequest");
 
 /** `etcdserverpb.DefragmentResponse`. */
@@ -1274,13 +1274,13 @@ export interface DefragmentResponse {
   /** `etcdserverpb.DefragmentResponse.header`. */
   readonly header?: ResponseHeader;
 }
-/** Codec of `etcdserverpb.DefragmentResponse`. */
+/** @ignore */
 export const DefragmentResponse: Codec<DefragmentResponse> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentResponse");
 
 /** `etcdserverpb.HashRequest`. */
 export interface HashRequest {
 }
-/** Codec of `etcdserverpb.HashRequest`. */
+/** @ignore */
 export const HashRequest: Codec<HashRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashRequest");
 
 /** `etcdserverpb.HashResponse`. */
@@ -1290,7 +1290,7 @@ export interface HashResponse {
   /** `etcdserverpb.HashResponse.hash`. */
   readonly hash: number;
 }
-/** Codec of `etcdserverpb.HashResponse`. */
+/** @ignore */
 export const HashResponse: Codec<HashResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashResponse");
 
 /** `etcdserverpb.HashKVRequest`. */
@@ -1298,7 +1298,7 @@ export interface HashKVRequest {
   /** `etcdserverpb.HashKVRequest.revision`. */
   readonly revision: number;
 }
-/** Codec of `etcdserverpb.HashKVRequest`. */
+/** @ignore */
 export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashKVRequest");
 
 /** Hash of the key history. */
@@ -1312,13 +1312,13 @@ export interface HashKVResponse {
   /** The requested revision, or the latest. */
   readonly hashRevision: number;
 }
-/** Codec of `etcdserverpb.HashKVResponse`. */
+/** @ignore */
 export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashKVResponse");
 
 /** `etcdserverpb.SnapshotRequest`. */
 export interface SnapshotRequest {
 }
-/** Codec of `etcdserverpb.SnapshotRequest`. */
+/** @ignore */
 export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotRequest");
 
 /** `etcdserverpb.SnapshotResponse`. */
@@ -1332,7 +1332,7 @@ export interface SnapshotResponse {
   /** `etcdserverpb.SnapshotResponse.version`. */
   readonly version: string;
 }
-/** Codec of `etcdserverpb.SnapshotResponse`. */
+/** @ignore */
 export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotResponse");
 
 /** `etcdserverpb.MoveLeaderRequest`. */
@@ -1340,7 +1340,7 @@ export interface MoveLeaderRequest {
   /** `etcdserverpb.MoveLeaderRequest.targetID`. */
   readonly id: bigint;
 }
-/** Codec of `etcdserverpb.MoveLeaderRequest`. */
+/** @ignore */
 export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderRequest");
 
 /** `etcdserverpb.MoveLeaderResponse`. */
@@ -1348,7 +1348,7 @@ export interface MoveLeaderResponse {
   /** `etcdserverpb.MoveLeaderResponse.header`. */
   readonly header?: ResponseHeader;
 }
-/** Codec of `etcdserverpb.MoveLeaderResponse`. */
+/** @ignore */
 export const MoveLeaderResponse: Codec<MoveLeaderResponse> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderResponse");
 
 /** `etcdserverpb.DowngradeRequest`. */
@@ -1358,7 +1358,7 @@ export interface DowngradeRequest {
   /** `etcdserverpb.DowngradeRequest.version`. */
   readonly version: string;
 }
-/** Codec of `etcdserverpb.DowngradeRequest`. */
+/** @ignore */
 export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeRequest");
 
 /** `etcdserverpb.DowngradeResponse`. */
@@ -1368,13 +1368,13 @@ export interface DowngradeResponse {
   /** `etcdserverpb.DowngradeResponse.version`. */
   readonly version: string;
 }
-/** Codec of `etcdserverpb.DowngradeResponse`. */
+/** @ignore */
 export const DowngradeResponse: Codec<DowngradeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeResponse");
 
 /** `etcdserverpb.AuthEnableRequest`. */
 export interface AuthEnableRequest {
 }
-/** Codec of `etcdserverpb.AuthEnableRequest`. */
+/** @ignore */
 export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableRequest");
 
 /** `etcdserverpb.AuthEnableResponse`. */
@@ -1382,13 +1382,13 @@ export interface AuthEnableResponse {
   /** `etcdserverpb.AuthEnableResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthEnableResponse`. */
+/** @ignore */
 export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableResponse");
 
 /** `etcdserverpb.AuthDisableRequest`. */
 export interface AuthDisableRequest {
 }
-/** Codec of `etcdserverpb.AuthDisableRequest`. */
+/** @ignore */
 export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableRequest");
 
 /** `etcdserverpb.AuthDisableResponse`. */
@@ -1396,13 +1396,13 @@ export interface AuthDisableResponse {
   /** `etcdserverpb.AuthDisableResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthDisableResponse`. */
+/** @ignore */
 export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableResponse");
 
 /** `etcdserverpb.AuthStatusRequest`. */
 export interface AuthStatusRequest {
 }
-/** Codec of `etcdserverpb.AuthStatusRequest`. */
+/** @ignore */
 export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusRequest");
 
 /** `etcdserverpb.AuthStatusResponse`. */
@@ -1414,7 +1414,7 @@ export interface AuthStatusResponse {
   /** `etcdserverpb.AuthStatusResponse.authRevision`. */
   readonly authRevision: number;
 }
-/** Codec of `etcdserverpb.AuthStatusResponse`. */
+/** @ignore */
 export const AuthStatusResponse: Codec<AuthStatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusResponse");
 
 /** `etcdserverpb.AuthenticateRequest`. */
@@ -1424,7 +1424,7 @@ export interface AuthenticateRequest {
   /** `etcdserverpb.AuthenticateRequest.password`. */
   readonly password: string;
 }
-/** Codec of `etcdserverpb.AuthenticateRequest`. */
+/** @ignore */
 export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateRequest");
 
 /** `etcdserverpb.AuthenticateResponse`. */
@@ -1434,7 +1434,7 @@ export interface AuthenticateResponse {
   /** `etcdserverpb.AuthenticateResponse.token`. */
   readonly token: string;
 }
-/** Codec of `etcdserverpb.AuthenticateResponse`. */
+/** @ignore */
 export const AuthenticateResponse: Codec<AuthenticateResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateResponse");
 
 /** `etcdserverpb.AuthUserAddRequest`. */
@@ -1448,7 +1448,7 @@ export interface AuthUserAddRequest {
   /** `etcdserverpb.AuthUserAddRequest.hashedPassword`. */
   readonly hashedPassword: string;
 }
-/** Codec of `etcdserverpb.AuthUserAddRequest`. */
+/** @ignore */
 export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddRequest");
 
 /** `etcdserverpb.AuthUserAddResponse`. */
@@ -1456,7 +1456,7 @@ export interface AuthUserAddResponse {
   /** `etcdserverpb.AuthUserAddResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthUserAddResponse`. */
+/** @ignore */
 export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddResponse");
 
 /** `etcdserverpb.AuthUserGetRequest`. */
@@ -1464,7 +1464,7 @@ export interface AuthUserGetRequest {
   /** `etcdserverpb.AuthUserGetRequest.name`. */
   readonly name: string;
 }
-/** Codec of `etcdserverpb.AuthUserGetRequest`. */
+/** @ignore */
 export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetRequest");
 
 /** `etcdserverpb.AuthUserGetResponse`. */
@@ -1474,13 +1474,13 @@ export interface AuthUserGetResponse {
   /** `etcdserverpb.AuthUserGetResponse.roles`. */
   readonly roles: readonly string[];
 }
-/** Codec of `etcdserverpb.AuthUserGetResponse`. */
+/** @ignore */
 export const AuthUserGetResponse: Codec<AuthUserGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetResponse");
 
 /** `etcdserverpb.AuthUserListRequest`. */
 export interface AuthUserListRequest {
 }
-/** Codec of `etcdserverpb.AuthUserListRequest`. */
+/** @ignore */
 export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListRequest");
 
 /** `etcdserverpb.AuthUserListResponse`. */
@@ -1490,7 +1490,7 @@ export interface AuthUserListResponse {
   /** `etcdserverpb.AuthUserListResponse.users`. */
   readonly users: readonly string[];
 }
-/** Codec of `etcdserverpb.AuthUserListResponse`. */
+/** @ignore */
 export const AuthUserListResponse: Codec<AuthUserListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListResponse");
 
 /** `etcdserverpb.AuthUserDeleteRequest`. */
@@ -1498,7 +1498,7 @@ export interface AuthUserDeleteRequest {
   /** `etcdserverpb.AuthUserDeleteRequest.name`. */
   readonly name: string;
 }
-/** Codec of `etcdserverpb.AuthUserDeleteRequest`. */
+/** @ignore */
 export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteRequest");
 
 /** `etcdserverpb.AuthUserDeleteResponse`. */
@@ -1506,7 +1506,7 @@ export interface AuthUserDeleteResponse {
   /** `etcdserverpb.AuthUserDeleteResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthUserDeleteResponse`. */
+/** @ignore */
 export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteResponse");
 
 /** `etcdserverpb.AuthUserChangePasswordRequest`. */
@@ -1518,7 +1518,7 @@ export interface AuthUserChangePasswordRequest {
   /** `etcdserverpb.AuthUserChangePasswordRequest.hashedPassword`. */
   readonly hashedPassword: string;
 }
-/** Codec of `etcdserverpb.AuthUserChangePasswordRequest`. */
+/** @ignore */
 export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordRequest");
 
 /** `etcdserverpb.AuthUserChangePasswordResponse`. */
@@ -1526,7 +1526,7 @@ export interface AuthUserChangePasswordResponse {
   /** `etcdserverpb.AuthUserChangePasswordResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthUserChangePasswordResponse`. */
+/** @ignore */
 export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
 
 /** `etcdserverpb.AuthUserGrantRoleRequest`. */
@@ -1536,7 +1536,7 @@ export interface AuthUserGrantRoleRequest {
   /** `etcdserverpb.AuthUserGrantRoleRequest.role`. */
   readonly role: string;
 }
-/** Codec of `etcdserverpb.AuthUserGrantRoleRequest`. */
+/** @ignore */
 export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleRequest");
 
 /** `etcdserverpb.AuthUserGrantRoleResponse`. */
@@ -1544,7 +1544,7 @@ export interface AuthUserGrantRoleResponse {
   /** `etcdserverpb.AuthUserGrantRoleResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthUserGrantRoleResponse`. */
+/** @ignore */
 export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleResponse");
 
 /** `etcdserverpb.AuthUserRevokeRoleRequest`. */
@@ -1554,7 +1554,7 @@ export interface AuthUserRevokeRoleRequest {
   /** `etcdserverpb.AuthUserRevokeRoleRequest.role`. */
   readonly role: string;
 }
-/** Codec of `etcdserverpb.AuthUserRevokeRoleRequest`. */
+/** @ignore */
 export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleRequest");
 
 /** `etcdserverpb.AuthUserRevokeRoleResponse`. */
@@ -1562,7 +1562,7 @@ export interface AuthUserRevokeRoleResponse {
   /** `etcdserverpb.AuthUserRevokeRoleResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthUserRevokeRoleResponse`. */
+/** @ignore */
 export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleResponse");
 
 /** `etcdserverpb.AuthRoleAddRequest`. */
@@ -1570,7 +1570,7 @@ export interface AuthRoleAddRequest {
   /** `etcdserverpb.AuthRoleAddRequest.name`. */
   readonly name: string;
 }
-/** Codec of `etcdserverpb.AuthRoleAddRequest`. */
+/** @ignore */
 export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddRequest");
 
 /** `etcdserverpb.AuthRoleAddResponse`. */
@@ -1578,7 +1578,7 @@ export interface AuthRoleAddResponse {
   /** `etcdserverpb.AuthRoleAddResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthRoleAddResponse`. */
+/** @ignore */
 export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddResponse");
 
 /** `etcdserverpb.AuthRoleGetRequest`. */
@@ -1586,7 +1586,7 @@ export interface AuthRoleGetRequest {
   /** `etcdserverpb.AuthRoleGetRequest.role`. */
   readonly role: string;
 }
-/** Codec of `etcdserverpb.AuthRoleGetRequest`. */
+/** @ignore */
 export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetRequest");
 
 /** `etcdserverpb.AuthRoleGetResponse`. */
@@ -1596,13 +1596,13 @@ export interface AuthRoleGetResponse {
   /** `etcdserverpb.AuthRoleGetResponse.perm`. */
   readonly permissions: readonly Permission[];
 }
-/** Codec of `etcdserverpb.AuthRoleGetResponse`. */
+/** @ignore */
 export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetResponse");
 
 /** `etcdserverpb.AuthRoleListRequest`. */
 export interface AuthRoleListRequest {
 }
-/** Codec of `etcdserverpb.AuthRoleListRequest`. */
+/** @ignore */
 export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListRequest");
 
 /** `etcdserverpb.AuthRoleListResponse`. */
@@ -1612,7 +1612,7 @@ export interface AuthRoleListResponse {
   /** `etcdserverpb.AuthRoleListResponse.roles`. */
   readonly roles: readonly string[];
 }
-/** Codec of `etcdserverpb.AuthRoleListResponse`. */
+/** @ignore */
 export const AuthRoleListResponse: Codec<AuthRoleListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListResponse");
 
 /** `etcdserverpb.AuthRoleDeleteRequest`. */
@@ -1620,7 +1620,7 @@ export interface AuthRoleDeleteRequest {
   /** `etcdserverpb.AuthRoleDeleteRequest.role`. */
   readonly role: string;
 }
-/** Codec of `etcdserverpb.AuthRoleDeleteRequest`. */
+/** @ignore */
 export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteRequest");
 
 /** `etcdserverpb.AuthRoleDeleteResponse`. */
@@ -1628,7 +1628,7 @@ export interface AuthRoleDeleteResponse {
   /** `etcdserverpb.AuthRoleDeleteResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthRoleDeleteResponse`. */
+/** @ignore */
 export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteResponse");
 
 /** `etcdserverpb.AuthRoleGrantPermissionRequest`. */
@@ -1638,7 +1638,7 @@ export interface AuthRoleGrantPermissionRequest {
   /** `etcdserverpb.AuthRoleGrantPermissionRequest.perm`. */
   readonly permission?: Permission;
 }
-/** Codec of `etcdserverpb.AuthRoleGrantPermissionRequest`. */
+/** @ignore */
 export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
 
 /** `etcdserverpb.AuthRoleGrantPermissionResponse`. */
@@ -1646,7 +1646,7 @@ export interface AuthRoleGrantPermissionResponse {
   /** `etcdserverpb.AuthRoleGrantPermissionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthRoleGrantPermissionResponse`. */
+/** @ignore */
 export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
 
 /** `etcdserverpb.AuthRoleRevokePermissionRequest`. */
@@ -1658,7 +1658,7 @@ export interface AuthRoleRevokePermissionRequest {
   /** `etcdserverpb.AuthRoleRevokePermissionRequest.range_end`. */
   readonly rangeEnd: Uint8Array;
 }
-/** Codec of `etcdserverpb.AuthRoleRevokePermissionRequest`. */
+/** @ignore */
 export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionRequest");
 
 /** `etcdserverpb.AuthRoleRevokePermissionResponse`. */
@@ -1666,7 +1666,7 @@ export interface AuthRoleRevokePermissionResponse {
   /** `etcdserverpb.AuthRoleRevokePermissionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `etcdserverpb.AuthRoleRevokePermissionResponse`. */
+/** @ignore */
 export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
 
 /** One version of a key. */
@@ -1684,7 +1684,7 @@ export interface KeyValue {
   /** ID of the attached lease; 0 for none. */
   readonly lease: bigint;
 }
-/** Codec of `mvccpb.KeyValue`. */
+/** @ignore */
 export const KeyValue: Codec<KeyValue> = /* @__PURE__ */ codec(".mvccpb.KeyValue");
 
 /** A change, as watchers see it. */
@@ -1696,7 +1696,7 @@ export interface Event {
   /** `mvccpb.Event.prev_kv`. */
   readonly prevKv?: KeyValue;
 }
-/** Codec of `mvccpb.Event`. */
+/** @ignore */
 export const Event: Codec<Event> = /* @__PURE__ */ codec(".mvccpb.Event");
 
 /** `v3electionpb.CampaignRequest`. */
@@ -1708,7 +1708,7 @@ export interface CampaignRequest {
   /** `v3electionpb.CampaignRequest.value`. */
   readonly value: Uint8Array;
 }
-/** Codec of `v3electionpb.CampaignRequest`. */
+/** @ignore */
 export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(".v3electionpb.CampaignRequest");
 
 /** `v3electionpb.CampaignResponse`. */
@@ -1718,7 +1718,7 @@ export interface CampaignResponse {
   /** `v3electionpb.CampaignResponse.leader`. */
   readonly leader?: LeaderKey;
 }
-/** Codec of `v3electionpb.CampaignResponse`. */
+/** @ignore */
 export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(".v3electionpb.CampaignResponse");
 
 /** Proves that its bearer leads, for as long as the key exists. */
@@ -1732,7 +1732,7 @@ export interface LeaderKey {
   /** `v3electionpb.LeaderKey.lease`. */
   readonly lease: bigint;
 }
-/** Codec of `v3electionpb.LeaderKey`. */
+/** @ignore */
 export const LeaderKey: Codec<LeaderKey> = /* @__PURE__ */ codec(".v3electionpb.LeaderKey");
 
 /** `v3electionpb.LeaderRequest`. */
@@ -1740,7 +1740,7 @@ export interface LeaderRequest {
   /** `v3electionpb.LeaderRequest.name`. */
   readonly name: Uint8Array;
 }
-/** Codec of `v3electionpb.LeaderRequest`. */
+/** @ignore */
 export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3electionpb.LeaderRequest");
 
 /** `v3electionpb.LeaderResponse`. */
@@ -1750,7 +1750,7 @@ export interface LeaderResponse {
   /** the leader's key, with what it has proclaimed */
   readonly kv?: KeyValue;
 }
-/** Codec of `v3electionpb.LeaderResponse`. */
+/** @ignore */
 export const LeaderResponse: Codec<LeaderResponse> = /* @__PURE__ */ codec(".v3electionpb.LeaderResponse");
 
 /** `v3electionpb.ResignRequest`. */
@@ -1758,7 +1758,7 @@ export interface ResignRequest {
   /** `v3electionpb.ResignRequest.leader`. */
   readonly leader?: LeaderKey;
 }
-/** Codec of `v3electionpb.ResignRequest`. */
+/** @ignore */
 export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(".v3electionpb.ResignRequest");
 
 /** `v3electionpb.ResignResponse`. */
@@ -1766,7 +1766,7 @@ export interface ResignResponse {
   /** `v3electionpb.ResignResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `v3electionpb.ResignResponse`. */
+/** @ignore */
 export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(".v3electionpb.ResignResponse");
 
 /** `v3electionpb.ProclaimRequest`. */
@@ -1776,7 +1776,7 @@ export interface ProclaimRequest {
   /** `v3electionpb.ProclaimRequest.value`. */
   readonly value: Uint8Array;
 }
-/** Codec of `v3electionpb.ProclaimRequest`. */
+/** @ignore */
 export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(".v3electionpb.ProclaimRequest");
 
 /** `v3electionpb.ProclaimResponse`. */
@@ -1784,7 +1784,7 @@ export interface ProclaimResponse {
   /** `v3electionpb.ProclaimResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `v3electionpb.ProclaimResponse`. */
+/** @ignore */
 export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(".v3electionpb.ProclaimResponse");
 
 /** `v3lockpb.LockRequest`. */
@@ -1794,7 +1794,7 @@ export interface LockRequest {
   /** 0: the server grants one of 60 seconds */
   readonly lease: bigint;
 }
-/** Codec of `v3lockpb.LockRequest`. */
+/** @ignore */
 export const LockRequest: Codec<LockRequest> = /* @__PURE__ */ codec(".v3lockpb.LockRequest");
 
 /** `v3lockpb.LockResponse`. */
@@ -1804,7 +1804,7 @@ export interface LockResponse {
   /** exists for as long as the lock is held */
   readonly key: Uint8Array;
 }
-/** Codec of `v3lockpb.LockResponse`. */
+/** @ignore */
 export const LockResponse: Codec<LockResponse> = /* @__PURE__ */ codec(".v3lockpb.LockResponse");
 
 /** `v3lockpb.UnlockRequest`. */
@@ -1812,7 +1812,7 @@ export interface UnlockRequest {
   /** `v3lockpb.UnlockRequest.key`. */
   readonly key: Uint8Array;
 }
-/** Codec of `v3lockpb.UnlockRequest`. */
+/** @ignore */
 export const UnlockRequest: Codec<UnlockRequest> = /* @__PURE__ */ codec(".v3lockpb.UnlockRequest");
 
 /** `v3lockpb.UnlockResponse`. */
@@ -1820,7 +1820,7 @@ export interface UnlockResponse {
   /** `v3lockpb.UnlockResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** Codec of `v3lockpb.UnlockResponse`. */
+/** @ignore */
 export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
 
 /** `grpc.health.v1.HealthCheckRequest`. */
@@ -1828,7 +1828,7 @@ export interface HealthCheckRequest {
   /** Empty for the whole server. */
   readonly service: string;
 }
-/** Codec of `grpc.health.v1.HealthCheckRequest`. */
+/** @ignore */
 export const HealthCheckRequest: Codec<HealthCheckRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckRequest");
 
 /** `grpc.health.v1.HealthCheckResponse`. */
@@ -1836,13 +1836,13 @@ export interface HealthCheckResponse {
   /** `grpc.health.v1.HealthCheckResponse.status`. */
   readonly status: number;
 }
-/** Codec of `grpc.health.v1.HealthCheckResponse`. */
+/** @ignore */
 export const HealthCheckResponse: Codec<HealthCheckResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckResponse");
 
 /** `grpc.health.v1.HealthListRequest`. */
 export interface HealthListRequest {
 }
-/** Codec of `grpc.health.v1.HealthListRequest`. */
+/** @ignore */
 export const HealthListRequest: Codec<HealthListRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListRequest");
 
 /** `grpc.health.v1.HealthListResponse`. */
@@ -1850,7 +1850,7 @@ export interface HealthListResponse {
   /** Wire-compatible with the standard's map. */
   readonly statuses: readonly HealthListEntry[];
 }
-/** Codec of `grpc.health.v1.HealthListResponse`. */
+/** @ignore */
 export const HealthListResponse: Codec<HealthListResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListResponse");
 
 /** `grpc.health.v1.HealthListEntry`. */
@@ -1860,7 +1860,7 @@ export interface HealthListEntry {
   /** `grpc.health.v1.HealthListEntry.value`. */
   readonly value?: HealthCheckResponse;
 }
-/** Codec of `grpc.health.v1.HealthListEntry`. */
+/** @ignore */
 export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListEntry");
 
 /** Methods of `flaredb.v1.Diagnostics`. */

@@ -77,7 +77,7 @@ export interface Entry {
   /** Opaque bytes that travel beside the data. */
   readonly context: Uint8Array;
 }
-/** Codec of `eraftpb.Entry`. */
+/** @ignore */
 export const Entry: Codec<Entry> = /* @__PURE__ */ codec(".eraftpb.Entry");
 
 /** What a snapshot stands for. */
@@ -91,7 +91,7 @@ export interface SnapshotMetadata {
   /** Beyond tikv/raft-rs, which skips it. A receiver to whom it is absent keeps the list it has. */
   readonly members?: MemberList;
 }
-/** Codec of `eraftpb.SnapshotMetadata`. */
+/** @ignore */
 export const SnapshotMetadata: Codec<SnapshotMetadata> = /* @__PURE__ */ codec(".eraftpb.SnapshotMetadata");
 
 /** What a node keeps beside the configuration. */
@@ -101,7 +101,7 @@ export interface MemberList {
   /** ids of removed members, never to be used again */
   readonly removed: readonly number[];
 }
-/** Codec of `eraftpb.MemberList`. */
+/** @ignore */
 export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
 
 /** Where a member lives. */
@@ -119,7 +119,7 @@ export interface Member {
   /** the voter whose place it takes then, or 0 */
   readonly replaces: number;
 }
-/** Codec of `eraftpb.Member`. */
+/** @ignore */
 export const Member: Codec<Member> = /* @__PURE__ */ codec(".eraftpb.Member");
 
 /** `eraftpb.Snapshot`. */
@@ -129,7 +129,7 @@ export interface Snapshot {
   /** `eraftpb.Snapshot.metadata`. */
   readonly metadata: SnapshotMetadata;
 }
-/** Codec of `eraftpb.Snapshot`. */
+/** @ignore */
 export const Snapshot: Codec<Snapshot> = /* @__PURE__ */ codec(".eraftpb.Snapshot");
 
 /** `eraftpb.Message`. */
@@ -167,7 +167,7 @@ export interface Message {
   /** `eraftpb.Message.priority`. */
   readonly priority: number;
 }
-/** Codec of `eraftpb.Message`. */
+/** @ignore */
 export const Message: Codec<Message> = /* @__PURE__ */ codec(".eraftpb.Message");
 
 /** `eraftpb.HardState`. */
@@ -179,7 +179,7 @@ export interface HardState {
   /** `eraftpb.HardState.commit`. */
   readonly commit: number;
 }
-/** Codec of `eraftpb.HardState`. */
+/** @ignore */
 export const HardState: Codec<HardState> = /* @__PURE__ */ codec(".eraftpb.HardState");
 
 /** `eraftpb.ConfState`. */
@@ -195,7 +195,7 @@ export interface ConfState {
   /** `eraftpb.ConfState.auto_leave`. */
   readonly autoLeave: boolean;
 }
-/** Codec of `eraftpb.ConfState`. */
+/** @ignore */
 export const ConfState: Codec<ConfState> = /* @__PURE__ */ codec(".eraftpb.ConfState");
 
 /** A change of one peer; the data of an EntryConfChange. */
@@ -209,7 +209,7 @@ export interface ConfChange {
   /** `eraftpb.ConfChange.context`. */
   readonly context: Uint8Array;
 }
-/** Codec of `eraftpb.ConfChange`. */
+/** @ignore */
 export const ConfChange: Codec<ConfChange> = /* @__PURE__ */ codec(".eraftpb.ConfChange");
 
 /** `eraftpb.ConfChangeSingle`. */
@@ -219,7 +219,7 @@ export interface ConfChangeSingle {
   /** `eraftpb.ConfChangeSingle.node_id`. */
   readonly nodeId: number;
 }
-/** Codec of `eraftpb.ConfChangeSingle`. */
+/** @ignore */
 export const ConfChangeSingle: Codec<ConfChangeSingle> = /* @__PURE__ */ codec(".eraftpb.ConfChangeSingle");
 
 /** A change of any number of peers; the data of an EntryConfChangeV2. */
@@ -231,7 +231,7 @@ export interface ConfChangeV2 {
   /** `eraftpb.ConfChangeV2.context`. */
   readonly context: Uint8Array;
 }
-/** Codec of `eraftpb.ConfChangeV2`. */
+/** @ignore */
 export const ConfChangeV2: Codec<ConfChangeV2> = /* @__PURE__ */ codec(".eraftpb.ConfChangeV2");
 
 /** `AskRequest.body`. The kind of request determines the type of `AskResponse.body`. */
@@ -247,7 +247,7 @@ export interface PeerRequest {
   /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard";
 }
-/** Codec of `flaredb.raft.v1.PeerRequest`. */
+/** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
 
 /** A node's bootstrap state. */
@@ -263,7 +263,7 @@ export interface BootstrapReport {
   /** Whether bootstrap is durably complete. `disks` never changes afterwards. */
   readonly complete: boolean;
 }
-/** Codec of `flaredb.raft.v1.BootstrapReport`. */
+/** @ignore */
 export const BootstrapReport: Codec<BootstrapReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapReport");
 
 /** `flaredb.raft.v1.BootstrapDisk`. */
@@ -273,7 +273,7 @@ export interface BootstrapDisk {
   /** `flaredb.raft.v1.BootstrapDisk.disk_id`. */
   readonly diskId: string;
 }
-/** Codec of `flaredb.raft.v1.BootstrapDisk`. */
+/** @ignore */
 export const BootstrapDisk: Codec<BootstrapDisk> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapDisk");
 
 /** Looks up a peer's role and the member list. Any member can respond from its applied state. */
@@ -285,7 +285,7 @@ export interface MemberRoleRequest {
   /** The sender's current host:port, if `peer_id` is its own peer. Optional. */
   readonly address: string;
 }
-/** Codec of `flaredb.raft.v1.MemberRoleRequest`. */
+/** @ignore */
 export const MemberRoleRequest: Codec<MemberRoleRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleRequest");
 
 /** `flaredb.raft.v1.MemberRoleResponse`. */
@@ -295,7 +295,7 @@ export interface MemberRoleResponse {
   /** `flaredb.raft.v1.MemberRoleResponse.members`. */
   readonly members: readonly Member[];
 }
-/** Codec of `flaredb.raft.v1.MemberRoleResponse`. */
+/** @ignore */
 export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleResponse");
 
 /** A membership change forwarded to the leader, which responds after applying it. */
@@ -317,7 +317,7 @@ export interface MemberChangeRequest {
   /** Name of the field that is set. Ignored when encoding. */
   readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap";
 }
-/** Codec of `flaredb.raft.v1.MemberChangeRequest`. */
+/** @ignore */
 export const MemberChangeRequest: Codec<MemberChangeRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeRequest");
 
 /** `flaredb.raft.v1.MemberPromotion`. */
@@ -325,7 +325,7 @@ export interface MemberPromotion {
   /** `flaredb.raft.v1.MemberPromotion.peer_id`. */
   readonly peerId: number;
 }
-/** Codec of `flaredb.raft.v1.MemberPromotion`. */
+/** @ignore */
 export const MemberPromotion: Codec<MemberPromotion> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberPromotion");
 
 /** `flaredb.raft.v1.MemberRemoval`. */
@@ -335,7 +335,7 @@ export interface MemberRemoval {
   /** Skips the check that a quorum of the remaining voters is active. */
   readonly force: boolean;
 }
-/** Codec of `flaredb.raft.v1.MemberRemoval`. */
+/** @ignore */
 export const MemberRemoval: Codec<MemberRemoval> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRemoval");
 
 /** Replaces a voter with a learner through joint consensus. */
@@ -345,7 +345,7 @@ export interface MemberSwap {
   /** `flaredb.raft.v1.MemberSwap.promoted`. */
   readonly promoted: number;
 }
-/** Codec of `flaredb.raft.v1.MemberSwap`. */
+/** @ignore */
 export const MemberSwap: Codec<MemberSwap> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberSwap");
 
 /** `flaredb.raft.v1.MemberChangeResponse`. */
@@ -357,7 +357,7 @@ export interface MemberChangeResponse {
   /** Name of the field that is set. Ignored when encoding. */
   readonly outcome?: "result" | "error";
 }
-/** Codec of `flaredb.raft.v1.MemberChangeResponse`. */
+/** @ignore */
 export const MemberChangeResponse: Codec<MemberChangeResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeResponse");
 
 /** The configuration after the change, and the log index at which it took effect. */
@@ -369,7 +369,7 @@ export interface MemberChangeResult {
   /** `flaredb.raft.v1.MemberChangeResult.learners`. */
   readonly learners: readonly number[];
 }
-/** Codec of `flaredb.raft.v1.MemberChangeResult`. */
+/** @ignore */
 export const MemberChangeResult: Codec<MemberChangeResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeResult");
 
 /** `flaredb.raft.v1.MemberChangeError`. */
@@ -385,7 +385,7 @@ export interface MemberChangeError {
   /** `flaredb.raft.v1.MemberChangeError.leader_node_id`. */
   readonly leaderNodeId: number;
 }
-/** Codec of `flaredb.raft.v1.MemberChangeError`. */
+/** @ignore */
 export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeError");
 
 /** `ConfChange.context` and `ConfChangeV2.context`. */
@@ -399,7 +399,7 @@ export interface ConfChangeContext {
   /** Each replaces the record with the same ID in the member list. */
   readonly members: readonly Member[];
 }
-/** Codec of `flaredb.raft.v1.ConfChangeContext`. */
+/** @ignore */
 export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");
 
 /** `Message.context` of a MsgPropose, and `Entry.context` in a MsgReadIndex. */
@@ -407,7 +407,7 @@ export interface TraceContexts {
   /** `flaredb.raft.v1.TraceContexts.contexts`. */
   readonly contexts: readonly TraceContext[];
 }
-/** Codec of `flaredb.raft.v1.TraceContexts`. */
+/** @ignore */
 export const TraceContexts: Codec<TraceContexts> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContexts");
 
 /** `flaredb.raft.v1.TraceContext`. */
@@ -417,7 +417,7 @@ export interface TraceContext {
   /** Propagation headers, such as `traceparent` of W3C Trace Context. */
   readonly headers: readonly TraceHeader[];
 }
-/** Codec of `flaredb.raft.v1.TraceContext`. */
+/** @ignore */
 export const TraceContext: Codec<TraceContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContext");
 
 /** `flaredb.raft.v1.TraceHeader`. */
@@ -427,13 +427,13 @@ export interface TraceHeader {
   /** `flaredb.raft.v1.TraceHeader.value`. */
   readonly value: string;
 }
-/** Codec of `flaredb.raft.v1.TraceHeader`. */
+/** @ignore */
 export const TraceHeader: Codec<TraceHeader> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceHeader");
 
 /** `flaredb.raft.v1.DashboardRequest`. */
 export interface DashboardRequest {
 }
-/** Codec of `flaredb.raft.v1.DashboardRequest`. */
+/** @ignore */
 export const DashboardRequest: Codec<DashboardRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardRequest");
 
 /** A member's status, for display only. */
@@ -479,7 +479,7 @@ export interface DashboardReport {
   /** `flaredb.raft.v1.DashboardReport.syncs`. */
   readonly syncs?: DashboardHistogram;
 }
-/** Codec of `flaredb.raft.v1.DashboardReport`. */
+/** @ignore */
 export const DashboardReport: Codec<DashboardReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardReport");
 
 /** `flaredb.raft.v1.DashboardFollower`. */
@@ -491,7 +491,7 @@ export interface DashboardFollower {
   /** "probe", "replicate" or "snapshot". */
   readonly state: string;
 }
-/** Codec of `flaredb.raft.v1.DashboardFollower`. */
+/** @ignore */
 export const DashboardFollower: Codec<DashboardFollower> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardFollower");
 
 /** A node's transition to "candidate" or "leader". */
@@ -505,7 +505,7 @@ export interface DashboardElection {
   /** `flaredb.raft.v1.DashboardElection.role`. */
   readonly role: string;
 }
-/** Codec of `flaredb.raft.v1.DashboardElection`. */
+/** @ignore */
 export const DashboardElection: Codec<DashboardElection> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardElection");
 
 /** Latencies since the process started. */
@@ -515,7 +515,7 @@ export interface DashboardHistogram {
   /** One count per bucket, then the count above the last bound. */
   readonly counts: readonly number[];
 }
-/** Codec of `flaredb.raft.v1.DashboardHistogram`. */
+/** @ignore */
 export const DashboardHistogram: Codec<DashboardHistogram> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardHistogram");
 
 /** What one node asks another, and who asks whom. */
@@ -525,7 +525,7 @@ export interface AskRequest {
   /** An encoded PeerRequest (peer.proto). At most 64 KiB. */
   readonly body: Uint8Array;
 }
-/** Codec of `flaredb.raft.v1.AskRequest`. */
+/** @ignore */
 export const AskRequest: Codec<AskRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskRequest");
 
 /** `flaredb.raft.v1.AskResponse`. */
@@ -533,7 +533,7 @@ export interface AskResponse {
   /** The encoded response that PeerRequest specifies. At most 64 KiB. */
   readonly body: Uint8Array;
 }
-/** Codec of `flaredb.raft.v1.AskResponse`. */
+/** @ignore */
 export const AskResponse: Codec<AskResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskResponse");
 
 /** What a dialer sends: a hello or a batch. */
@@ -543,7 +543,7 @@ export interface Frame {
   /** In the order in which they were sent. At most 65,536. */
   readonly messages: readonly Lazy<RegionMessage>[];
 }
-/** Codec of `flaredb.raft.v1.Frame`. */
+/** @ignore */
 export const Frame: Codec<Frame> = /* @__PURE__ */ codec(".flaredb.raft.v1.Frame");
 
 /** What a listener sends. */
@@ -553,7 +553,7 @@ export interface Reply {
   /** Bytes of all frames after the hello that the listener is done with. Said at the latest when a quarter of the window more has come. */
   readonly receivedBytes: number;
 }
-/** Codec of `flaredb.raft.v1.Reply`. */
+/** @ignore */
 export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply");
 
 /** Who calls, and whom it means to reach. */
@@ -571,7 +571,7 @@ export interface Hello {
   /** Names the cluster as it was founded: 32 hexadecimal digits. Two clusters of one name differ in it. Empty on a node that takes no part yet: it may only ask. */
   readonly identity: string;
 }
-/** Codec of `flaredb.raft.v1.Hello`. */
+/** @ignore */
 export const Hello: Codec<Hello> = /* @__PURE__ */ codec(".flaredb.raft.v1.Hello");
 
 /** The listener accepts the stream. */
@@ -587,7 +587,7 @@ export interface Welcome {
   /** The dialer sends no further frame while this many bytes or more are under way, that is, beyond the last `received_bytes`; 0: it need not wait. */
   readonly windowBytes: number;
 }
-/** Codec of `flaredb.raft.v1.Welcome`. */
+/** @ignore */
 export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.Welcome");
 
 /** A message between two peers (`message.from`, `message.to`) of a region. */
@@ -597,7 +597,7 @@ export interface RegionMessage {
   /** `flaredb.raft.v1.RegionMessage.message`. */
   readonly message?: Lazy<Message>;
 }
-/** Codec of `flaredb.raft.v1.RegionMessage`. */
+/** @ignore */
 export const RegionMessage: Codec<RegionMessage> = /* @__PURE__ */ codec(".flaredb.raft.v1.RegionMessage");
 
 /** What the sender of a snapshot sends: exactly one of these. */
@@ -615,7 +615,7 @@ export interface SnapshotFrame {
   /** Name of the field that is set. Ignored when encoding. */
   readonly _abort?: "abort";
 }
-/** Codec of `flaredb.raft.v1.SnapshotFrame`. */
+/** @ignore */
 export const SnapshotFrame: Codec<SnapshotFrame> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotFrame");
 
 /** Which snapshot it is. */
@@ -627,7 +627,7 @@ export interface SnapshotBegin {
   /** Of type MsgSnapshot, without data: what the receiver handles once the state has arrived. */
   readonly message?: Message;
 }
-/** Codec of `flaredb.raft.v1.SnapshotBegin`. */
+/** @ignore */
 export const SnapshotBegin: Codec<SnapshotBegin> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotBegin");
 
 /** A piece of the state. */
@@ -639,7 +639,7 @@ export interface SnapshotChunk {
   /** CRC-32 (ISO-HDLC) of `data`. */
   readonly crc32: number;
 }
-/** Codec of `flaredb.raft.v1.SnapshotChunk`. */
+/** @ignore */
 export const SnapshotChunk: Codec<SnapshotChunk> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotChunk");
 
 /** Nothing follows. */
@@ -649,7 +649,7 @@ export interface SnapshotEnd {
   /** Of all data. */
   readonly sha256: Uint8Array;
 }
-/** Codec of `flaredb.raft.v1.SnapshotEnd`. */
+/** @ignore */
 export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotEnd");
 
 /** What the receiver of a snapshot sends. */
@@ -661,7 +661,7 @@ export interface SnapshotReply {
   /** All of it arrived, is sound, and was handed on. */
   readonly done: boolean;
 }
-/** Codec of `flaredb.raft.v1.SnapshotReply`. */
+/** @ignore */
 export const SnapshotReply: Codec<SnapshotReply> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotReply");
 
 /** A session operation. Follows the proposal ID in an entry context of version 128. A replica stops at an unknown field instead of skipping it, because its state could diverge. */
@@ -679,7 +679,7 @@ export interface SessionEntry {
   /** Name of the field that is set. Ignored when encoding. */
   readonly operation?: "open" | "command" | "keepAlive" | "close" | "elapsedMs";
 }
-/** Codec of `flaredb.raft.v1.SessionEntry`. */
+/** @ignore */
 export const SessionEntry: Codec<SessionEntry> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionEntry");
 
 /** `flaredb.raft.v1.SessionKey`. */
@@ -691,7 +691,7 @@ export interface SessionKey {
   /** 0 skips the owner check. */
   readonly owner: number;
 }
-/** Codec of `flaredb.raft.v1.SessionKey`. */
+/** @ignore */
 export const SessionKey: Codec<SessionKey> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionKey");
 
 /** `flaredb.raft.v1.SessionOpen`. */
@@ -703,7 +703,7 @@ export interface SessionOpen {
   /** `flaredb.raft.v1.SessionOpen.owner`. */
   readonly owner: number;
 }
-/** Codec of `flaredb.raft.v1.SessionOpen`. */
+/** @ignore */
 export const SessionOpen: Codec<SessionOpen> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionOpen");
 
 /** `flaredb.raft.v1.SessionCommand`. */
@@ -715,7 +715,7 @@ export interface SessionCommand {
   /** Results up to this sequence number may be discarded. */
   readonly acknowledged: number;
 }
-/** Codec of `flaredb.raft.v1.SessionCommand`. */
+/** @ignore */
 export const SessionCommand: Codec<SessionCommand> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionCommand");
 
 /** A session, stored in the state machine under the key `session/<index>`. */
@@ -737,7 +737,7 @@ export interface SessionRecord {
   /** Unacknowledged results, ordered by sequence number. */
   readonly results: readonly SessionResult[];
 }
-/** Codec of `flaredb.raft.v1.SessionRecord`. */
+/** @ignore */
 export const SessionRecord: Codec<SessionRecord> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRecord");
 
 /** `flaredb.raft.v1.SessionResult`. */
@@ -753,7 +753,7 @@ export interface SessionResult {
   /** `flaredb.raft.v1.SessionResult.bytes`. */
   readonly bytes: Uint8Array;
 }
-/** Codec of `flaredb.raft.v1.SessionResult`. */
+/** @ignore */
 export const SessionResult: Codec<SessionResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionResult");
 
 /** Session state at the start of a snapshot of an in-memory state machine. */
@@ -761,7 +761,7 @@ export interface SessionRows {
   /** `flaredb.raft.v1.SessionRows.rows`. */
   readonly rows: readonly SessionRow[];
 }
-/** Codec of `flaredb.raft.v1.SessionRows`. */
+/** @ignore */
 export const SessionRows: Codec<SessionRows> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRows");
 
 /** `flaredb.raft.v1.SessionRow`. */
@@ -771,7 +771,7 @@ export interface SessionRow {
   /** `flaredb.raft.v1.SessionRow.value`. */
   readonly value: Uint8Array;
 }
-/** Codec of `flaredb.raft.v1.SessionRow`. */
+/** @ignore */
 export const SessionRow: Codec<SessionRow> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRow");
 
 /** Methods of `flaredb.raft.v1.RaftService`. */
