@@ -31,7 +31,11 @@ export interface Method<Request, Response> {
   readonly responseStream: boolean;
 }
 
-/** Encoder and decoder of one message type, compiled on first use. */
+/**
+ * Encoder and decoder of one message type, compiled on first use.
+ *
+ * @internal
+ */
 export class Codec<Message> {
   readonly #lookup: () => protobuf.Type;
   readonly #options: DecodeOptions;
