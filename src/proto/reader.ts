@@ -100,13 +100,15 @@ export class CheckedReader extends Reader {
     return message;
   }
 
-  /** Converts an error thrown by protobufjs. */
-  wireError(error: unknown): WireError {
+  /** Converts an error thrown by protobufjs, unless the runtime caused it. */
+  wireError(error: unknown): Error {
     if (error instanceof WireError) return error;
     const { message } = error as Error;
     if (message.startsWith("index out of range")) {
       return this.#error("WIRE_TRUNCATED", `it extends beyond the end of its message: ${message}`);
     }
+    // Out of memory, or code generation is disabled: the input may be valid.
+    if (error instanceof RangeError || error instanceof EvalError) return error;
     const rule = error instanceof TypeError ? "it must be UTF-8" : "it is malformed";
     return this.#error("WIRE_MALFORMED", `${rule}: ${message}`);
   }
