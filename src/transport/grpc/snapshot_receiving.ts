@@ -125,8 +125,8 @@ class SnapshotStream {
     const { connectTimeoutMs } = context.options;
     const late = `no opening within ${connectTimeoutMs} ms`;
     this.timer = setTimeout(() => this.refuseOpening(late), connectTimeoutMs);
-    // The memory of a chunk is freed once it is stored, so no other message may share it.
-    call.on("data", (bytes) => this.frame(new Uint8Array(bytes)));
+    // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
+    call.on("data", (bytes) => this.frame(bytes));
     call.on("end", () => call.end());
     // Emitted however the call ends.
     call.once("cancelled", () => this.finish());
