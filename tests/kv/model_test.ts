@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import * as fc from "fast-check";
 import {
   deleteRangeRequest,
@@ -11,6 +10,7 @@ import {
   putRequest,
   rangeRequest,
 } from "../../src/kv/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { bytes, collect, Model, streamOf, withDirectory } from "./support.ts";
 
 const keys = fc.constantFrom("a", "aa", "ab", "b", "ba", "c", "\0", "~");
@@ -102,40 +102,43 @@ async function moveTo(directory: string, store: KvStore): Promise<KvStore> {
   return moved;
 }
 
-test("the store agrees with a plain model under random writes, reads, reopenings and moves", () =>
-  fc.assert(
-    fc.property(
-      fc.array(steps, { minLength: 5, maxLength: 30 }),
-      fc.integer({ min: 1, max: 20 }),
-      (sequence, commitRows) =>
-        withDirectory(async (root) => {
-          let generation = 0;
-          let directory = `${root}/${generation}`;
-          const open = () =>
-            KvStore.open({ directory, commitRows, checkpointRows: commitRows * 3 });
-          let store = open();
-          const model = new Model();
-          for (const step of sequence) {
-            if (Array.isArray(step)) writeAll(store, model, step);
-            else if (typeof step === "object") readBoth(store, model, step);
-            else if (step === "flush") store.flush();
-            else if (step === "move") {
-              directory = `${root}/${++generation}`;
-              store = await moveTo(directory, store);
-            } else {
-              store.close();
-              store = open();
+fullTest(
+  "the store agrees with a plain model under random writes, reads, reopenings and moves",
+  () =>
+    fc.assert(
+      fc.property(
+        fc.array(steps, { minLength: 5, maxLength: 30 }),
+        fc.integer({ min: 1, max: 20 }),
+        (sequence, commitRows) =>
+          withDirectory(async (root) => {
+            let generation = 0;
+            let directory = `${root}/${generation}`;
+            const open = () =>
+              KvStore.open({ directory, commitRows, checkpointRows: commitRows * 3 });
+            let store = open();
+            const model = new Model();
+            for (const step of sequence) {
+              if (Array.isArray(step)) writeAll(store, model, step);
+              else if (typeof step === "object") readBoth(store, model, step);
+              else if (step === "flush") store.flush();
+              else if (step === "move") {
+                directory = `${root}/${++generation}`;
+                store = await moveTo(directory, store);
+              } else {
+                store.close();
+                store = open();
+              }
+              assert.equal(store.revision, model.revision);
+              const applied = store.sessionRows().get("writes");
+              assert.deepEqual(applied ?? bytes("0"), bytes(String(store.lastApplied())));
             }
-            assert.equal(store.revision, model.revision);
-            const applied = store.sessionRows().get("writes");
-            assert.deepEqual(applied ?? bytes("0"), bytes(String(store.lastApplied())));
-          }
-          for (let revision = 1; revision <= model.revision; revision++) {
-            const all = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0"), revision });
-            assert.deepEqual(store.as(MEMBER).range(all), model.range(all));
-          }
-          store.close();
-        }),
+            for (let revision = 1; revision <= model.revision; revision++) {
+              const all = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0"), revision });
+              assert.deepEqual(store.as(MEMBER).range(all), model.range(all));
+            }
+            store.close();
+          }),
+      ),
+      { numRuns: 60 },
     ),
-    { numRuns: 60 },
-  ));
+);

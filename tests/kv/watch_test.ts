@@ -16,6 +16,7 @@ import {
   type WatchRequest,
   type WatchSink,
 } from "../../src/kv/mod.ts";
+import { fullTest } from "../tiers.ts";
 import {
   applyAll,
   bytes,
@@ -235,122 +236,127 @@ const limits = fc.record({
   farRows: small(8),
 });
 
-test("whatever happens, each watcher is told of the history from its start, as it was written", () =>
-  fc.assert(
-    fc.property(
-      fc.array(steps, { minLength: 10, maxLength: 80 }),
-      limits,
-      (sequence, watchLimits) =>
-        withDirectory(async (root) => {
-          const store = KvStore.open({ directory: `${root}/0`, watchLimits });
-          const history: { key: string; revision: number; text: string; before: string }[] = [];
-          const state = new Map<string, string>();
-          const watches: { watch: Watch; sink: Sink; request: WatchRequest }[] = [];
-          const inRange = (key: string, from: string, end: string) =>
-            end === "" ? key === from : key >= from && (end === "\0" || key < end);
-          for (const [number, step] of sequence.entries()) {
-            const revision = store.revision + 1;
-            if (step === "tick") await setImmediate();
-            else if (step === "move") {
-              // As a leader's snapshot arrives: the same store is ahead all at once.
-              const other = KvStore.open({ directory: `${root}/${number + 1}` });
-              await other.restore(streamOf(await collect(store.snapshot())), store.lastApplied());
-              put(other, "a", `moved ${number}`);
-              write("a", `moved ${number}`, revision);
-              await store.restore(streamOf(await collect(other.snapshot())), other.lastApplied());
-              other.close();
-            } else if ("put" in step) {
-              const all = [...new Set(step.put)];
-              const success = all.map((key): TxnOperation => {
-                return {
-                  kind: "put",
-                  request: putRequest({ key: bytes(key), value: bytes(`${number}`) }),
-                };
-              });
-              applyAll(
-                store,
-                encodeCommand("txn", { compare: [], success, failure: [] }),
-              );
-              for (const key of all) write(key, `${number}`, revision);
-            } else if ("remove" in step) {
-              const [key, rangeEnd] = [bytes(step.remove), bytes(step.end)];
-              applyAll(
-                store,
-                encodeCommand("delete-range", deleteRangeRequest({ key, rangeEnd })),
-              );
-              for (const one of [...state.keys()].sort()) {
-                if (inRange(one, step.remove, step.end)) write(one, undefined, revision);
+fullTest(
+  "whatever happens, each watcher is told of the history from its start, as it was written",
+  () =>
+    fc.assert(
+      fc.property(
+        fc.array(steps, { minLength: 10, maxLength: 80 }),
+        limits,
+        (sequence, watchLimits) =>
+          withDirectory(async (root) => {
+            const store = KvStore.open({ directory: `${root}/0`, watchLimits });
+            const history: { key: string; revision: number; text: string; before: string }[] = [];
+            const state = new Map<string, string>();
+            const watches: { watch: Watch; sink: Sink; request: WatchRequest }[] = [];
+            const inRange = (key: string, from: string, end: string) =>
+              end === "" ? key === from : key >= from && (end === "\0" || key < end);
+            for (const [number, step] of sequence.entries()) {
+              const revision = store.revision + 1;
+              if (step === "tick") await setImmediate();
+              else if (step === "move") {
+                // As a leader's snapshot arrives: the same store is ahead all at once.
+                const other = KvStore.open({ directory: `${root}/${number + 1}` });
+                await other.restore(streamOf(await collect(store.snapshot())), store.lastApplied());
+                put(other, "a", `moved ${number}`);
+                write("a", `moved ${number}`, revision);
+                await store.restore(streamOf(await collect(other.snapshot())), other.lastApplied());
+                other.close();
+              } else if ("put" in step) {
+                const all = [...new Set(step.put)];
+                const success = all.map((key): TxnOperation => {
+                  return {
+                    kind: "put",
+                    request: putRequest({ key: bytes(key), value: bytes(`${number}`) }),
+                  };
+                });
+                applyAll(
+                  store,
+                  encodeCommand("txn", { compare: [], success, failure: [] }),
+                );
+                for (const key of all) write(key, `${number}`, revision);
+              } else if ("remove" in step) {
+                const [key, rangeEnd] = [bytes(step.remove), bytes(step.end)];
+                applyAll(
+                  store,
+                  encodeCommand("delete-range", deleteRangeRequest({ key, rangeEnd })),
+                );
+                for (const one of [...state.keys()].sort()) {
+                  if (inRange(one, step.remove, step.end)) write(one, undefined, revision);
+                }
+              } else if ("compact" in step) {
+                applyAll(
+                  store,
+                  encodeCommand("compact", {
+                    revision: Math.max(0, store.revision - step.compact),
+                  }),
+                );
+              } else {
+                const { watch: key, end, age, room, prevKv, noPut, noDelete } = step;
+                const startRevision = Math.max(1, revision - age);
+                const request = watchRequest(key, { end, startRevision, prevKv, noPut, noDelete });
+                const sink = new Sink(prevKv);
+                sink.room = room;
+                watches.push({ watch: store.as(MEMBER).watch(request, sink), sink, request });
               }
-            } else if ("compact" in step) {
-              applyAll(
-                store,
-                encodeCommand("compact", { revision: Math.max(0, store.revision - step.compact) }),
+            }
+            function write(key: string, value: string | undefined, revision: number): void {
+              const before = state.get(key);
+              const text = value === undefined
+                ? `${revision} ${key} gone`
+                : `${revision} ${key}=${value}`;
+              history.push({
+                key,
+                revision,
+                text,
+                before: before === undefined ? "" : ` was ${before}`,
+              });
+              if (value === undefined) state.delete(key);
+              else state.set(key, `${value}@${revision}`);
+            }
+            for (const { sink } of watches) sink.room = Infinity;
+            for (let i = 0; i < 4; i++) {
+              // Every start has come then.
+              put(store, "z", `${i}`);
+              write("z", `${i}`, store.revision);
+            }
+            await settle(watches);
+            for (const { sink, request } of watches) {
+              const expected = history.filter(({ key, revision, text }) =>
+                revision >= request.startRevision &&
+                inRange(key, decode(request.key), decode(request.rangeEnd)) &&
+                !(text.endsWith("gone") ? request.noDelete : request.noPut)
               );
-            } else {
-              const { watch: key, end, age, room, prevKv, noPut, noDelete } = step;
-              const startRevision = Math.max(1, revision - age);
-              const request = watchRequest(key, { end, startRevision, prevKv, noPut, noDelete });
-              const sink = new Sink(prevKv);
-              sink.room = room;
-              watches.push({ watch: store.as(MEMBER).watch(request, sink), sink, request });
+              if (sink.compactedAt !== undefined) {
+                // Up to somewhere it was told of everything, and then that it cannot go on.
+                expected.length = sink.all.length;
+                assert.ok(request.startRevision < sink.compactedAt);
+              }
+              const told = sink.all.map((text) => text.replace(/ was .*/, ""));
+              assert.deepEqual(told, expected.map(({ text }) => text));
+              for (const [at, events] of sink.told.slice(1).entries()) {
+                const [before, next] = [sink.told[at].at(-1)!, events[0]].map((text) =>
+                  parseInt(text)
+                );
+                assert.ok(before < next, `revision ${next} comes in two parts`);
+              }
+              if (!request.prevKv) continue;
+              for (const [at, text] of sink.all.entries()) {
+                // What was before the compacted revision itself may be gone.
+                const before = expected[at]?.before ?? "";
+                if (text.includes(" was ")) assert.ok(text.endsWith(before) && before !== "", text);
+                else {assert.ok(
+                    before === "" || expected[at].revision <= store.compactedRevision,
+                    text,
+                  );}
+              }
             }
-          }
-          function write(key: string, value: string | undefined, revision: number): void {
-            const before = state.get(key);
-            const text = value === undefined
-              ? `${revision} ${key} gone`
-              : `${revision} ${key}=${value}`;
-            history.push({
-              key,
-              revision,
-              text,
-              before: before === undefined ? "" : ` was ${before}`,
-            });
-            if (value === undefined) state.delete(key);
-            else state.set(key, `${value}@${revision}`);
-          }
-          for (const { sink } of watches) sink.room = Infinity;
-          for (let i = 0; i < 4; i++) {
-            // Every start has come then.
-            put(store, "z", `${i}`);
-            write("z", `${i}`, store.revision);
-          }
-          await settle(watches);
-          for (const { sink, request } of watches) {
-            const expected = history.filter(({ key, revision, text }) =>
-              revision >= request.startRevision &&
-              inRange(key, decode(request.key), decode(request.rangeEnd)) &&
-              !(text.endsWith("gone") ? request.noDelete : request.noPut)
-            );
-            if (sink.compactedAt !== undefined) {
-              // Up to somewhere it was told of everything, and then that it cannot go on.
-              expected.length = sink.all.length;
-              assert.ok(request.startRevision < sink.compactedAt);
-            }
-            const told = sink.all.map((text) => text.replace(/ was .*/, ""));
-            assert.deepEqual(told, expected.map(({ text }) => text));
-            for (const [at, events] of sink.told.slice(1).entries()) {
-              const [before, next] = [sink.told[at].at(-1)!, events[0]].map((text) =>
-                parseInt(text)
-              );
-              assert.ok(before < next, `revision ${next} comes in two parts`);
-            }
-            if (!request.prevKv) continue;
-            for (const [at, text] of sink.all.entries()) {
-              // What was before the compacted revision itself may be gone.
-              const before = expected[at]?.before ?? "";
-              if (text.includes(" was ")) assert.ok(text.endsWith(before) && before !== "", text);
-              else {assert.ok(
-                  before === "" || expected[at].revision <= store.compactedRevision,
-                  text,
-                );}
-            }
-          }
-          store.close();
-        }),
+            store.close();
+          }),
+      ),
+      { numRuns: 50 },
     ),
-    { numRuns: 50 },
-  ));
+);
 
 function decode(value: Uint8Array): string {
   return text(value);

@@ -68,32 +68,35 @@ test("a second process on a data folder is refused and the first goes on", () =>
     await stopCleanly(first);
   }));
 
-test("the data of another cluster, or of another node, is refused and not altered", () =>
-  withSandbox(async (sandbox) => {
-    const node = await oneNode(sandbox);
-    const first = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, first);
-    await stopCleanly(first);
+fullTest(
+  "the data of another cluster, or of another node, is refused and not altered",
+  () =>
+    withSandbox(async (sandbox) => {
+      const node = await oneNode(sandbox);
+      const first = sandbox.flaredb(node.arguments());
+      await untilItServes(sandbox, node, first);
+      await stopCleanly(first);
 
-    const otherCluster = await sandbox.run(node.arguments({ "cluster-id": "bank" }));
-    assert.equal(otherCluster.code, 1, otherCluster.stderr);
-    assert.match(otherCluster.stderr, /cannot start: .*shop/);
-    assert.match(otherCluster.stderr, /cannot start: .*bank/);
-    const [peerPort] = await reservePorts(1);
-    const otherNode = await sandbox.run(
-      node.arguments({ id: "2", members: `2=127.0.0.1:${peerPort}/${node.client}` }),
-    );
-    assert.equal(otherNode.code, 1, otherNode.stderr);
-    assert.match(otherNode.stderr, /cannot start: .*\b1\b.*\b2\b|cannot start: .*\b2\b.*\b1\b/);
+      const otherCluster = await sandbox.run(node.arguments({ "cluster-id": "bank" }));
+      assert.equal(otherCluster.code, 1, otherCluster.stderr);
+      assert.match(otherCluster.stderr, /cannot start: .*shop/);
+      assert.match(otherCluster.stderr, /cannot start: .*bank/);
+      const [peerPort] = await reservePorts(1);
+      const otherNode = await sandbox.run(
+        node.arguments({ id: "2", members: `2=127.0.0.1:${peerPort}/${node.client}` }),
+      );
+      assert.equal(otherNode.code, 1, otherNode.stderr);
+      assert.match(otherNode.stderr, /cannot start: .*\b1\b.*\b2\b|cannot start: .*\b2\b.*\b1\b/);
 
-    const again = sandbox.flaredb(node.arguments());
-    const get = await until("the node with its data", async () => {
-      const one = await sandbox.run(["get", "a", "--endpoints", node.client]);
-      return one.code === 0 && one;
-    });
-    assert.equal(get.stdout, "a\n1\n");
-    await stopCleanly(again);
-  }));
+      const again = sandbox.flaredb(node.arguments());
+      const get = await until("the node with its data", async () => {
+        const one = await sandbox.run(["get", "a", "--endpoints", node.client]);
+        return one.code === 0 && one;
+      });
+      assert.equal(get.stdout, "a\n1\n");
+      await stopCleanly(again);
+    }),
+);
 
 test("a node ends cleanly on Ctrl-C and on the end of its parent, and keeps its three files", () =>
   withSandbox(async (sandbox) => {
@@ -121,37 +124,40 @@ test("an address that is taken is named", () =>
     await stopCleanly(first);
   }));
 
-test("a damaged value is not served: the node stops, says why, and does not start", () =>
-  withSandbox(async (sandbox) => {
-    const node = await oneNode(sandbox);
-    const first = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, first);
-    // Of a length that takes pages of its own, which nothing but a read of it looks at.
-    const value = "x".repeat(10_000);
-    const put = await sandbox.run(["put", "b", value, "--endpoints", node.client]);
-    assert.equal(put.code, 0, put.stderr);
-    await stopCleanly(first);
-    const second = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, second);
-    const path = join(node.data, "kv.db");
-    const content = readFileSync(path);
-    const file = openSync(path, "r+");
-    let damaged = 0;
-    for (let page = 0; page < content.length; page += 4096) {
-      const at = content.subarray(page, page + 4096).indexOf("x".repeat(1000));
-      if (at >= 0) damaged += writeSync(file, new Uint8Array([65]), 0, 1, page + at);
-    }
-    closeSync(file);
-    assert.ok(damaged > 0);
-    const get = await sandbox.run(["get", "b", "--endpoints", node.client]);
-    assert.equal(get.code, 1, get.stdout.slice(0, 100));
-    assert.equal(get.stdout, "");
-    assert.equal(await second.exitCode(), 1, second.transcript());
-    assert.match(second.transcript(), /has stopped: .*kv\.db, .* fails its checksum/);
-    const third = await sandbox.run(node.arguments());
-    assert.equal(third.code, 1, third.stderr);
-    assert.match(third.stderr, /kv\.db, row \d+ of history fails its checksum/);
-  }));
+fullTest(
+  "a damaged value is not served: the node stops, says why, and does not start",
+  () =>
+    withSandbox(async (sandbox) => {
+      const node = await oneNode(sandbox);
+      const first = sandbox.flaredb(node.arguments());
+      await untilItServes(sandbox, node, first);
+      // Of a length that takes pages of its own, which nothing but a read of it looks at.
+      const value = "x".repeat(10_000);
+      const put = await sandbox.run(["put", "b", value, "--endpoints", node.client]);
+      assert.equal(put.code, 0, put.stderr);
+      await stopCleanly(first);
+      const second = sandbox.flaredb(node.arguments());
+      await untilItServes(sandbox, node, second);
+      const path = join(node.data, "kv.db");
+      const content = readFileSync(path);
+      const file = openSync(path, "r+");
+      let damaged = 0;
+      for (let page = 0; page < content.length; page += 4096) {
+        const at = content.subarray(page, page + 4096).indexOf("x".repeat(1000));
+        if (at >= 0) damaged += writeSync(file, new Uint8Array([65]), 0, 1, page + at);
+      }
+      closeSync(file);
+      assert.ok(damaged > 0);
+      const get = await sandbox.run(["get", "b", "--endpoints", node.client]);
+      assert.equal(get.code, 1, get.stdout.slice(0, 100));
+      assert.equal(get.stdout, "");
+      assert.equal(await second.exitCode(), 1, second.transcript());
+      assert.match(second.transcript(), /has stopped: .*kv\.db, .* fails its checksum/);
+      const third = await sandbox.run(node.arguments());
+      assert.equal(third.code, 1, third.stderr);
+      assert.match(third.stderr, /kv\.db, row \d+ of history fails its checksum/);
+    }),
+);
 
 fullTest(
   "a node compacts its log as its options say, and refuses those that do not fit",

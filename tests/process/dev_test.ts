@@ -69,33 +69,36 @@ fullTest(
     }),
 );
 
-test("dev keeps its data between runs and never restarts a node", () =>
-  withSandbox(async (sandbox) => {
-    const data = join(sandbox.folder, "data");
-    const first = await sandbox.dev(["--data", data]);
-    const [one, two, three] = first.nodes;
-    const put = await sandbox.run(["put", "a", "1", "--endpoints", one.client]);
-    assert.equal(put.code, 0, put.stderr);
-    killPid(one.pid);
-    await until(
-      "the news of the lost node",
-      () => first.process.standardError.includes("node 1 | has ended"),
-    );
-    const get = await sandbox.run(["get", "a", "--endpoints", `${one.client},${two.client}`]);
-    assert.equal(get.stdout, "a\n1\n", get.stderr);
-    killPid(two.pid);
-    killPid(three.pid);
-    assert.equal(await first.process.exitCode(), 1);
-    assert.ok(!isAlive(one.pid));
+fullTest(
+  "dev keeps its data between runs and never restarts a node",
+  () =>
+    withSandbox(async (sandbox) => {
+      const data = join(sandbox.folder, "data");
+      const first = await sandbox.dev(["--data", data]);
+      const [one, two, three] = first.nodes;
+      const put = await sandbox.run(["put", "a", "1", "--endpoints", one.client]);
+      assert.equal(put.code, 0, put.stderr);
+      killPid(one.pid);
+      await until(
+        "the news of the lost node",
+        () => first.process.standardError.includes("node 1 | has ended"),
+      );
+      const get = await sandbox.run(["get", "a", "--endpoints", `${one.client},${two.client}`]);
+      assert.equal(get.stdout, "a\n1\n", get.stderr);
+      killPid(two.pid);
+      killPid(three.pid);
+      assert.equal(await first.process.exitCode(), 1);
+      assert.ok(!isAlive(one.pid));
 
-    const second = await sandbox.dev(["--data", data]);
-    for (const { client } of second.nodes) {
-      const read = await sandbox.run(["get", "a", "--endpoints", client]);
-      assert.equal(read.stdout, "a\n1\n", read.stderr);
-    }
-    second.process.kill("SIGTERM");
-    assert.equal(await second.process.exitCode(), 0);
-  }));
+      const second = await sandbox.dev(["--data", data]);
+      for (const { client } of second.nodes) {
+        const read = await sandbox.run(["get", "a", "--endpoints", client]);
+        assert.equal(read.stdout, "a\n1\n", read.stderr);
+      }
+      second.process.kill("SIGTERM");
+      assert.equal(await second.process.exitCode(), 0);
+    }),
+);
 
 test("the nodes of a dev that is killed end by themselves, on ports that it found as well", () =>
   withSandbox(async (sandbox) => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { hasProgram, killPid, type Outcome, until, withSandbox } from "./support.ts";
 
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";
@@ -58,7 +59,7 @@ function idOf(nodeId: number): string {
   return formatMemberId(memberIdOf("dev", nodeId));
 }
 
-test("etcdctl moves the leader", { skip }, () =>
+fullTest("etcdctl moves the leader", { skip }, () =>
   withSandbox(async (sandbox) => {
     const dev = await sandbox.dev();
     const all = `--endpoints=${dev.nodes.map(({ client }) => client).join(",")}`;

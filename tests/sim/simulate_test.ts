@@ -18,6 +18,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
+import { fullTest } from "../tiers.ts";
 
 /** A counter that answers each increment with its new value. */
 class CounterMachine implements SimStateMachine<number> {
@@ -89,7 +90,7 @@ const COUNTING = {
   workload: () => new CounterWorkload() as unknown as Workload,
 };
 
-test("a state machine and a workload of one's own are simulated", async () => {
+fullTest("a state machine and a workload of one's own are simulated", async () => {
   let operations = 0;
   for (let seed = 0; seed < 20; seed++) {
     const { violation, histories } = await simulate({ seed, ...COUNTING });
@@ -212,7 +213,7 @@ test("a report names what was never reached and how failing seeds are repeated",
   assert.match(fullReport(summary), /FAILED broken\n {2}deno task sim --seed 3 --verbose/);
 });
 
-test("every kind of fault happens in some run", async () => {
+fullTest("every kind of fault happens in some run", async () => {
   const kinds = new Set<string>();
   for (let seed = 0; seed < 400 && kinds.size < FAULT_KINDS.length; seed++) {
     const { faults } = await simulate(runOfSeed(seed, {}));

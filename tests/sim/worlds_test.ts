@@ -7,6 +7,7 @@ import {
   simulate,
   type SimulationOptions,
 } from "../../src/sim/mod.ts";
+import { fullTest } from "../tiers.ts";
 
 const SEEDS = 30;
 
@@ -26,7 +27,7 @@ async function runs(
   return { broken, count: (event) => coverage.get(event) };
 }
 
-test("members change by requests, and used ids never come back", async () => {
+fullTest("members change by requests, and used ids never come back", async () => {
   const environment = {};
   const weights = { "add-learner": 4, "promote": 2, "remove": 2, "replace": 2, "demote": 1 };
   const { broken, count } = await runs(environment, { weights, intervalUs: 20_000 });

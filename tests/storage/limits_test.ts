@@ -8,6 +8,7 @@ import { createRegionState } from "../../src/storage/region_state.ts";
 import { connect } from "../../src/base/sqlite.ts";
 import { checkLimits } from "../../src/storage/sqlite/region_storage.ts";
 import { encodeRegion, REGION_COLUMNS } from "../../src/storage/sqlite/rows.ts";
+import { fullTest } from "../tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
 const identity = { clusterId: "tests", nodeId: 1 };
@@ -26,7 +27,7 @@ function createRegions(directory: string, count: number): void {
   database.close();
 }
 
-test(
+fullTest(
   "a database holds 131,071 regions and refuses one more",
   { timeout: 300_000 },
   () =>

@@ -18,6 +18,7 @@ import {
   type RaftStorage,
 } from "../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
+import { fullTest } from "../tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
 const identity = { clusterId: "tests", nodeId: 1 };
@@ -233,7 +234,7 @@ test("memory storage does what a plain array does, under random writes and reope
     { numRuns: 200 },
   ));
 
-test(
+fullTest(
   "SQLite storage does what a plain array does, under random writes and reopenings",
   SLOW,
   () =>
