@@ -11,6 +11,7 @@ import type { ServerStream } from "../../src/transport/grpc/server.ts";
 import { RAFT_SERVICE } from "../../src/transport/grpc/service.ts";
 import { nodeCertificateName } from "../../src/tls/mod.ts";
 import { issue, newAuthority, trusting } from "../tls/support.ts";
+import { fullTest } from "../tiers.ts";
 import { withTransports } from "./grpc_support.ts";
 import { LoopbackProxy } from "./loopback_proxy.ts";
 import { heartbeat, Lines, until } from "./support.ts";
@@ -100,27 +101,30 @@ for (const side of ["client", "server"]) {
     }));
 }
 
-test("a request with no response or two may have arrived", () =>
-  withTransports(async (start) => {
-    const { transport } = await start(1);
-    const server = new grpc.Server();
-    let responses = 0;
-    server.addService({ ask: { ...RAFT_SERVICE.ask, responseStream: true } }, {
-      ask(call: ServerStream) {
-        for (let i = 0; i < responses; i++) call.write(new Uint8Array());
-        call.end();
-      },
-    });
-    try {
-      const bind = promisify(server.bindAsync.bind(server));
-      const port = await bind("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
-      transport.addNode(2, `127.0.0.1:${port}`);
-      for (responses of [0, 2]) {
-        await assert.rejects(transport.request(2, new Uint8Array(1), 30_000), {
-          mayHaveArrived: true,
-        });
+fullTest(
+  "a request with no response or two may have arrived",
+  () =>
+    withTransports(async (start) => {
+      const { transport } = await start(1);
+      const server = new grpc.Server();
+      let responses = 0;
+      server.addService({ ask: { ...RAFT_SERVICE.ask, responseStream: true } }, {
+        ask(call: ServerStream) {
+          for (let i = 0; i < responses; i++) call.write(new Uint8Array());
+          call.end();
+        },
+      });
+      try {
+        const bind = promisify(server.bindAsync.bind(server));
+        const port = await bind("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
+        transport.addNode(2, `127.0.0.1:${port}`);
+        for (responses of [0, 2]) {
+          await assert.rejects(transport.request(2, new Uint8Array(1), 30_000), {
+            mayHaveArrived: true,
+          });
+        }
+      } finally {
+        server.forceShutdown();
       }
-    } finally {
-      server.forceShutdown();
-    }
-  }));
+    }),
+);
