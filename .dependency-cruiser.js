@@ -22,10 +22,18 @@ const MODULES = {
     portable: true,
   },
   storage: { imports: ["raft", "proto", "base", "wire"] },
-  tls: { imports: ["raft", "base/message_of.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
+  tls: { imports: ["raft", "base/error_message.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
   grpc: { imports: ["raft", "proto", "base/churn_map.ts", "tls"], packages: ["@grpc/grpc-js"] },
   transport: {
-    imports: ["raft", "proto", "base/message_of.ts", "base/free_bytes.ts", "wire", "tls", "grpc"],
+    imports: [
+      "raft",
+      "proto",
+      "base/error_message.ts",
+      "base/free_bytes.ts",
+      "wire",
+      "tls",
+      "grpc",
+    ],
     packages: ["@grpc/grpc-js"],
   },
   node: {
@@ -44,7 +52,7 @@ const MODULES = {
     packages: ["tinyqueue"],
   },
   kv: {
-    imports: ["raft", "proto", "base", "node/state_machine.ts", "node/clock.ts"],
+    imports: ["raft", "proto", "base", "node/contract/state_machine.ts", "node/contract/clock.ts"],
     packages: ["@flatten-js/interval-tree"],
   },
   etcd: {
@@ -67,7 +75,7 @@ const MODULES = {
     ],
     packages: ["@commander-js/extra-typings", "@opentelemetry/api"],
   },
-  ui: { imports: ["cli/member_reports.ts"], packages: ["diff", "preact"], portable: true },
+  ui: { imports: ["cli/start/member_reports.ts"], packages: ["diff", "preact"], portable: true },
 };
 
 /** Entry points besides each module's `mod.ts`. A directory stands for all of its files. */
@@ -80,22 +88,22 @@ const ENTRY_POINTS = [
   "storage/log_image.ts",
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
-  "tls/authority.ts",
-  "grpc/client_options.ts",
-  "grpc/listener.ts",
+  "tls/ca.ts",
+  "grpc/client/options.ts",
+  "grpc/server/listener.ts",
   "grpc/client/mod.ts",
   "grpc/status.ts",
   "transport/address.ts",
   "transport/contract.ts",
   "transport/grpc/mod.ts",
-  "node/clock.ts",
+  "node/contract/clock.ts",
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
-  "node/state_machine.ts",
-  "kv/messages.ts",
-  "kv/request_codec.ts",
-  "etcd/clients.ts",
-  "cli/member_reports.ts",
+  "node/contract/state_machine.ts",
+  "kv/model/mod.ts",
+  "kv/model/request_codec.ts",
+  "etcd/client/mod.ts",
+  "cli/start/member_reports.ts",
 ];
 
 const literal = (text) => text.replaceAll(".", "\\.");

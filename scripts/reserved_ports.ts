@@ -10,7 +10,7 @@
 
 import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import { isPortFree } from "../src/cli/addresses.ts";
+import { isPortFree } from "../src/cli/common/addresses.ts";
 
 const HOST = "127.0.0.1";
 

@@ -1,5 +1,5 @@
 /**
- * Builds the page that nodes serve: `deno task ui` writes `src/cli/page.js` from `src/ui`. It is kept with
+ * Builds the page that nodes serve: `deno task ui` writes `src/cli/start/dashboard_bundle.js` from `src/ui`. It is kept with
  * the sources, so that nobody needs to build anything to run a node.
  *
  * @module
@@ -79,4 +79,6 @@ export function pageModule(): string {
     `export const POLICY = ${JSON.stringify(policy)};\n`;
 }
 
-if (import.meta.main) writeFileSync(join(PROJECT_ROOT, "src/cli/page.js"), pageModule());
+if (import.meta.main) {
+  writeFileSync(join(PROJECT_ROOT, "src/cli/start/dashboard_bundle.js"), pageModule());
+}

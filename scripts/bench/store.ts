@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { connect, writeSettings } from "../../src/base/sqlite.ts";
 import { encodeCommand, KvStore, MEMBER, putRequest } from "../../src/kv/mod.ts";
-import { rangeRequest } from "../../src/kv/requests.ts";
+import { rangeRequest } from "../../src/kv/model/requests.ts";
 import { withDirectory } from "../sweeps/sweep.ts";
 import { compare, type Comparison, processorTime } from "./measure.ts";
 

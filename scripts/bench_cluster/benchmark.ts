@@ -5,7 +5,7 @@
  * @module
  */
 
-import { METHODS } from "../../src/etcd/methods.ts";
+import { METHODS } from "../../src/etcd/api/methods.ts";
 import { type Counters, EtcdClient } from "../../src/etcd/mod.ts";
 import { goProgram } from "../bench/go_program.ts";
 import { Cluster, type System } from "./cluster.ts";

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
-import { EtcdClient } from "../../src/etcd/clients.ts";
+import { EtcdClient } from "../../src/etcd/client/mod.ts";
 import { Cluster, type System } from "../bench_cluster/cluster.ts";
 import { Http2Connection } from "../bench_cluster/http2_connection.ts";
 import { PUT_PATH } from "../bench_cluster/load.ts";

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { EtcdClient } from "../../src/etcd/clients.ts";
+import { EtcdClient } from "../../src/etcd/client/mod.ts";
 import { Cluster, type System } from "../bench_cluster/cluster.ts";
 import { percentile } from "../bench_cluster/measures.ts";
 import { count, fixed } from "../markdown_table.ts";

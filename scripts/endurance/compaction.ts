@@ -5,8 +5,8 @@
  */
 
 import { join } from "node:path";
-import { formatAddress } from "../../src/cli/addresses.ts";
-import { ChildNode } from "../../src/cli/child_node.ts";
+import { formatAddress } from "../../src/cli/common/addresses.ts";
+import { ChildNode } from "../../src/cli/dev/child_node.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
 

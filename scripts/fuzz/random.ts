@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Random as Generator } from "../../src/node/random.ts";
+import { Random as Generator } from "../../src/node/common/random.ts";
 
 /** The node's PRNG with convenience methods. */
 export class Random extends Generator {

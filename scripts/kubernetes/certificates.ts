@@ -7,7 +7,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateAuthority } from "../../src/tls/authority.ts";
+import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { clientCertificateName, nodeCertificateName } from "../../src/tls/mod.ts";
 
 /** The name of the cluster in its certificates. */

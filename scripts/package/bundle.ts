@@ -17,7 +17,7 @@ export const COMMAND_FOLDER = "src/cli";
  * What is started by its file: the command, and the thread that writes to slow disks, which is looked for
  * beside the module that starts it.
  */
-const ENTRIES = [`${COMMAND_FOLDER}/main.ts`, "src/storage/sqlite/log_writer_thread.ts"];
+const ENTRIES = [`${COMMAND_FOLDER}/main.ts`, "src/storage/sqlite/writer/log_writer_thread.ts"];
 
 /** Writes the bundle into the folder of a package, and returns its files from there, sorted. */
 export function bundleCommand(folder: string): string[] {

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { Chance } from "../../src/sim/chance.ts";
-import type { Environment } from "../../src/sim/environment.ts";
-import { drawEnvironment } from "../../src/sim/drawn_environment.ts";
+import { Chance } from "../../src/sim/world/random.ts";
+import type { Environment } from "../../src/sim/world/environment.ts";
+import { drawEnvironment } from "../../src/sim/world/random_environment.ts";
 
 /**
  * Reads settings of the world.

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers";
 import { KvStore, type KvStoreOptions } from "../../src/kv/mod.ts";
 import { Node, SnapshotStoreError, SYSTEM_CLOCK } from "../../src/node/mod.ts";
-import { encodeFoundingRecord } from "../../src/node/founding_codec.ts";
+import { encodeFoundingRecord } from "../../src/node/bootstrap/codec.ts";
 import { createMessage, type Message, type RaftError } from "../../src/raft/mod.ts";
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../src/storage/sqlite/mod.ts";
 import {

@@ -10,8 +10,8 @@
 import { createWriteStream, rmSync, type WriteStream } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { type Address, formatAddress } from "../../src/cli/addresses.ts";
-import { ChildNode } from "../../src/cli/child_node.ts";
+import { type Address, formatAddress } from "../../src/cli/common/addresses.ts";
+import { ChildNode } from "../../src/cli/dev/child_node.ts";
 import { type Credentials, memberIdOf } from "../../src/etcd/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
 import { TortureNetwork } from "./network.ts";

@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { promisify } from "node:util";
-import { ownCommand } from "../../src/cli/own_command.ts";
+import { ownCommand } from "../../src/cli/common/self_command.ts";
 import { type Credentials, EtcdClient, EtcdError } from "../../src/etcd/mod.ts";
 
 const CALL_DEADLINE_MS = 2_000;

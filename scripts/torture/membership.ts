@@ -5,7 +5,7 @@
  * @module
  */
 
-import { formatAddress } from "../../src/cli/addresses.ts";
+import { formatAddress } from "../../src/cli/common/addresses.ts";
 import { EtcdClient, EtcdError, type Member as ListedMember } from "../../src/etcd/mod.ts";
 import type { Member, TortureCluster } from "./cluster.ts";
 import { untilDone, type Wait } from "./convergence.ts";

@@ -1,7 +1,7 @@
 /**
  * The one driver of SQLite (`node:sqlite`, which Node, Deno and Bun share): opening, settings, statements,
  * and what its errors mean. A thread that writes has the driver's module to itself, see
- * `src/storage/sqlite/log_writer_thread.ts`.
+ * `src/storage/sqlite/writer/log_writer_thread.ts`.
  *
  * @module
  */

@@ -5,11 +5,11 @@
  */
 
 import { Command, CommanderError, type CommandUnknownOpts } from "@commander-js/extra-typings";
-import type { SetExitCode } from "./command.ts";
-import { describe, EXIT_CODE, exitCodeOf, UsageError } from "./errors.ts";
-import { runtimeName, runtimeTooOld } from "./runtime.ts";
-import type { Terminal } from "./terminal.ts";
-import { VERSION } from "./version.ts";
+import type { SetExitCode } from "./common/command.ts";
+import { describe, EXIT_CODE, exitCodeOf, UsageError } from "./common/errors.ts";
+import { runtimeName, runtimeTooOld } from "./common/runtime.ts";
+import type { Terminal } from "./common/terminal.ts";
+import { VERSION } from "./common/version.ts";
 
 interface LazyCommand {
   readonly summary: string;
@@ -21,95 +21,95 @@ interface LazyCommand {
 export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
   dev: {
     summary: "Start a local three-node cluster",
-    load: async () => (await import("./dev.ts")).defineDev,
+    load: async () => (await import("./dev/dev.ts")).defineDev,
   },
   start: {
     summary: "Start a node",
-    load: async () => (await import("./start.ts")).defineStart,
+    load: async () => (await import("./start/start.ts")).defineStart,
   },
   put: {
     summary: "Write a key",
-    load: async () => (await import("./put.ts")).definePut,
+    load: async () => (await import("./commands/put.ts")).definePut,
   },
   get: {
     summary: "Read a key or a range of keys",
-    load: async () => (await import("./get.ts")).defineGet,
+    load: async () => (await import("./commands/get.ts")).defineGet,
   },
   del: {
     summary: "Delete a key or a range of keys",
-    load: async () => (await import("./del.ts")).defineDel,
+    load: async () => (await import("./commands/del.ts")).defineDel,
   },
   watch: {
     summary: "Watch keys for changes",
-    load: async () => (await import("./watch.ts")).defineWatch,
+    load: async () => (await import("./commands/watch.ts")).defineWatch,
   },
   lease: {
     summary: "Manage leases",
-    load: async () => (await import("./lease.ts")).defineLease,
+    load: async () => (await import("./commands/lease.ts")).defineLease,
   },
   lock: {
     summary: "Acquire a named lock",
-    load: async () => (await import("./lock.ts")).defineLock,
+    load: async () => (await import("./commands/lock.ts")).defineLock,
   },
   elect: {
     summary: "Campaign in or observe a leader election",
-    load: async () => (await import("./lock.ts")).defineElect,
+    load: async () => (await import("./commands/lock.ts")).defineElect,
   },
   status: {
     summary: "Print the status of each endpoint",
-    load: async () => (await import("./status.ts")).defineStatus,
+    load: async () => (await import("./commands/status.ts")).defineStatus,
   },
   doctor: {
     summary: "Diagnose a cluster or a data directory",
-    load: async () => (await import("./doctor.ts")).defineDoctor,
+    load: async () => (await import("./repair/doctor.ts")).defineDoctor,
   },
   member: {
     summary: "Manage cluster membership",
-    load: async () => (await import("./member.ts")).defineMember,
+    load: async () => (await import("./commands/member.ts")).defineMember,
   },
   compact: {
     summary: "Compact the key history",
-    load: async () => (await import("./compact.ts")).defineCompact,
+    load: async () => (await import("./commands/compact.ts")).defineCompact,
   },
   defrag: {
     summary: "Defragment the storage of each endpoint",
-    load: async () => (await import("./defrag.ts")).defineDefrag,
+    load: async () => (await import("./commands/defrag.ts")).defineDefrag,
   },
   alarm: {
     summary: "List or disarm alarms",
-    load: async () => (await import("./alarm.ts")).defineAlarm,
+    load: async () => (await import("./commands/alarm.ts")).defineAlarm,
   },
   user: {
     summary: "Manage users",
-    load: async () => (await import("./user.ts")).defineUser,
+    load: async () => (await import("./commands/user.ts")).defineUser,
   },
   role: {
     summary: "Manage roles and permissions",
-    load: async () => (await import("./role.ts")).defineRole,
+    load: async () => (await import("./commands/role.ts")).defineRole,
   },
   auth: {
     summary: "Enable or disable authentication",
-    load: async () => (await import("./auth.ts")).defineAuth,
+    load: async () => (await import("./commands/auth.ts")).defineAuth,
   },
   load: {
     summary: "Bulk load keys from a file",
-    load: async () => (await import("./load.ts")).defineLoad,
+    load: async () => (await import("./load/load.ts")).defineLoad,
   },
   storage: {
     summary: "Verify or dump the data directory of a stopped node",
-    load: async () => (await import("./storage.ts")).defineStorage,
+    load: async () => (await import("./repair/storage.ts")).defineStorage,
   },
   snapshot: {
     summary: "Save or restore a snapshot",
-    load: async () => (await import("./snapshot.ts")).defineSnapshot,
+    load: async () => (await import("./repair/snapshot.ts")).defineSnapshot,
   },
   recover: {
     summary: "Recover a cluster after permanent loss of quorum",
-    load: async () => (await import("./recover.ts")).defineRecover,
+    load: async () => (await import("./repair/recover.ts")).defineRecover,
   },
   cert: {
     summary: "Generate a CA and TLS certificates",
-    load: async () => (await import("./cert.ts")).defineCert,
+    load: async () => (await import("./commands/cert.ts")).defineCert,
   },
 };
 

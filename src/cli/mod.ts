@@ -5,6 +5,6 @@
  */
 
 export { runCommandLine } from "./command_line.ts";
-export { EXIT_CODE } from "./errors.ts";
-export type { Terminal } from "./terminal.ts";
-export { VERSION } from "./version.ts";
+export { EXIT_CODE } from "./common/errors.ts";
+export type { Terminal } from "./common/terminal.ts";
+export { VERSION } from "./common/version.ts";

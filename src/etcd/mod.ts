@@ -4,11 +4,11 @@
  * @module
  */
 
-export type { AutoCompactionOptions } from "./server_options.ts";
-export * from "./clients.ts";
-export { CallTimes } from "./call_times.ts";
+export type { AutoCompactionOptions } from "./member/options.ts";
+export * from "./client/mod.ts";
+export { CallTimes } from "./member/request_latency.ts";
 export type { Histogram } from "../base/histogram.ts";
-export { clusterIdNumber } from "./handlers.ts";
+export { clusterIdNumber } from "./services/kv.ts";
 export {
   type Call,
   type GrpcServerLimits,
@@ -17,10 +17,10 @@ export {
   type HttpResponse,
   type ServerTls,
 } from "../grpc/mod.ts";
-export type { JwtOptions } from "./jwt.ts";
+export type { JwtOptions } from "./auth/jwt.ts";
 export { EtcdServer } from "./server.ts";
-export * from "./server_options.ts";
-export { type OpenTelemetry, type Span, Tracing } from "./tracing.ts";
+export * from "./member/options.ts";
+export { type OpenTelemetry, type Span, Tracing } from "./member/tracing.ts";
 export {
   CertificateError,
   CertificateFiles,

@@ -7,28 +7,33 @@
 
 import { GrpcServer, type Method, type Methods, type ServerTls } from "../grpc/mod.ts";
 import { clientCheck } from "../tls/mod.ts";
-import { AutoCompaction } from "./auto_compaction.ts";
-import { addClusterMethods } from "./cluster_handlers.ts";
-import { DataCheck } from "./data_check.ts";
-import { ListenError } from "./errors.ts";
-import { type AddMethod, ENCODED, unaryMethod, unimplementedMethod } from "./grpc_methods.ts";
-import { EtcdHandlers } from "./handlers.ts";
-import { HEALTH_METHODS } from "./health.ts";
-import { httpHandler, isHostName } from "./http_endpoints.ts";
-import { Lessor } from "./lessor.ts";
-import { METHODS } from "./methods.ts";
-import { RareMethods } from "./rare_methods.ts";
+import { AutoCompaction } from "./member/auto_compaction.ts";
+import { addClusterMethods } from "./services/cluster.ts";
+import { DataCheck } from "./member/corruption_check.ts";
+import { ListenError } from "./api/errors.ts";
+import {
+  type AddMethod,
+  ENCODED,
+  unaryMethod,
+  unimplementedMethod,
+} from "./member/grpc_methods.ts";
+import { EtcdHandlers } from "./services/kv.ts";
+import { HEALTH_METHODS } from "./services/health.ts";
+import { httpHandler, isHostName } from "./http/routes.ts";
+import { Lessor } from "./member/lease_expiry.ts";
+import { METHODS } from "./api/methods.ts";
+import { RareMethods } from "./member/async_methods.ts";
 import {
   type CheckedServerOptions,
   checkServerOptions,
   type EtcdServerOptions,
   FRAME_OVERHEAD_BYTES,
-} from "./server_options.ts";
-import { withTxnLimit } from "./validation.ts";
-import { snapshotMethod } from "./snapshot_stream.ts";
-import { addSessionMethods } from "./session_handlers.ts";
-import { API_METHODS } from "./api_methods.ts";
-import { addStateMethods } from "./state_methods.ts";
+} from "./member/options.ts";
+import { withTxnLimit } from "./services/validation.ts";
+import { snapshotMethod } from "./services/snapshot_stream.ts";
+import { addSessionMethods } from "./services/sessions.ts";
+import { API_METHODS } from "./api/services.ts";
+import { addStateMethods } from "./services/register.ts";
 
 /** Serves the etcd v3 API of one member. */
 export class EtcdServer {

@@ -6,11 +6,11 @@
  * @module
  */
 
-export { addressKey } from "./addresses.ts";
-export * from "./http_messages.ts";
-export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./limits.ts";
-export type { CallCounts, ServerCounts, Traffic } from "./call_counts.ts";
-export type { ServerTls } from "./listener.ts";
-export * from "./methods.ts";
-export { GrpcServer, type GrpcServerOptions } from "./server.ts";
+export { addressKey } from "./server/addresses.ts";
+export * from "./server/http_messages.ts";
+export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./server/limits.ts";
+export type { CallCounts, ServerCounts, Traffic } from "./server/call_counts.ts";
+export type { ServerTls } from "./server/listener.ts";
+export * from "./server/methods.ts";
+export { GrpcServer, type GrpcServerOptions } from "./server/server.ts";
 export * from "./status.ts";

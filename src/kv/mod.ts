@@ -5,18 +5,18 @@
  * @module
  */
 
-export * from "./caller.ts";
-export * from "./command_codec.ts";
-export * from "./kv_store.ts";
-export * from "./messages.ts";
-export type { KvStoreOptions } from "./store_options.ts";
-export { holdsPut, isReadOnly } from "./transaction_reads.ts";
-export type { ReportDamage } from "./check.ts";
-export type { WatchLimits } from "./watch_hub.ts";
-export type { Watch, WatchRequest, WatchSink } from "./watcher.ts";
-export type { KvEvent } from "./event_reader.ts";
-export { isPlainRange } from "./range.ts";
-export type { RangeParts } from "./range_parts.ts";
-export { type Standing, StoreView } from "./store_view.ts";
-export type { Reading } from "./reading.ts";
-export { type StoreReport, verifyStore } from "./verify.ts";
+export * from "./model/caller.ts";
+export * from "./model/command_codec.ts";
+export * from "./store/kv_store.ts";
+export * from "./model/mod.ts";
+export type { KvStoreOptions } from "./store/options.ts";
+export { holdsPut, isReadOnly } from "./mvcc/transaction_reads.ts";
+export type { ReportDamage } from "./verify/consistency.ts";
+export type { WatchLimits } from "./watch/dispatcher.ts";
+export type { Watch, WatchRequest, WatchSink } from "./watch/watcher.ts";
+export type { KvEvent } from "./mvcc/event_reader.ts";
+export { isPlainRange } from "./mvcc/range.ts";
+export type { RangeParts } from "./store/range_chunks.ts";
+export { type Standing, StoreView } from "./store/view.ts";
+export type { Reading } from "./mvcc/range_cursor.ts";
+export { type StoreReport, verifyStore } from "./verify/verify.ts";

@@ -9,13 +9,13 @@
 
 import type { Message } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
-import { InternalError, RequestError } from "./errors.ts";
-import type { PeerEffects, WaitingCaller } from "./events.ts";
-import type { Region } from "./region.ts";
+import { InternalError, RequestError } from "./contract/errors.ts";
+import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
+import type { Region } from "./region/region.ts";
 import { EarlierResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
-import type { NodeMembers } from "./node_members.ts";
-import type { SharedParts } from "./shared_parts.ts";
+import type { NodeMembers } from "./region/node_members.ts";
+import type { SharedParts } from "./region/node_context.ts";
 
 /** How often a region is handled again in one event-loop tick when its work completed at once. */
 const ROUNDS_PER_TICK_MAX = 4;

@@ -29,31 +29,31 @@
  * @module
  */
 
-export * from "./clock.ts";
-export type { CompactionOptions } from "./compaction.ts";
-export * from "./errors.ts";
-export * from "./events.ts";
-export { EPOCH_BOUND } from "./integers.ts";
-export * from "./founding.ts";
-export { restoredFounding, soleFounding } from "./founding_codec.ts";
-export { type CheckedLimits, checkLimits, type PeerLimits } from "./limits.ts";
-export { PROMOTION_LAG_MAX } from "./member_changes.ts";
-export { requestStanding, type Standing } from "./member_requests.ts";
-export { Membership } from "./membership.ts";
-export { MemoryMachine } from "./memory_machine.ts";
+export * from "./contract/clock.ts";
+export type { CompactionOptions } from "./log_compaction/policy.ts";
+export * from "./contract/errors.ts";
+export * from "./contract/events.ts";
+export { EPOCH_BOUND } from "./common/integers.ts";
+export * from "./bootstrap/protocol.ts";
+export { restoredFounding, soleFounding } from "./bootstrap/codec.ts";
+export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
+export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
+export { requestStanding, type Standing } from "./membership/request_codec.ts";
+export { Membership } from "./membership/membership.ts";
+export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
-export * from "./observer.ts";
-export * from "./options.ts";
-export { Peer } from "./peer.ts";
-export type { PeerOptions, PeerStorage } from "./peer_options.ts";
-export { Random, unpredictableSeed } from "./random.ts";
+export * from "./contract/observer.ts";
+export * from "./contract/options.ts";
+export { Peer } from "./peer/peer.ts";
+export type { PeerOptions, PeerStorage } from "./contract/peer_options.ts";
+export { Random, unpredictableSeed } from "./common/random.ts";
 export {
   INITIAL_INDEX,
   INITIAL_TERM,
   openRegion,
   recoverLastApplied,
   type RegionRecovery,
-} from "./recovery.ts";
+} from "./region/recovery.ts";
 export { ClientSession } from "./sessions/client_session.ts";
 export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
@@ -67,7 +67,7 @@ export {
 } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
 export { checkStoredSnapshot } from "./snapshots/store_check.ts";
-export * from "./state_machine.ts";
+export * from "./contract/state_machine.ts";
 export {
   type IncomingSnapshotStatus,
   NodeCounters,
@@ -77,4 +77,4 @@ export {
   type PeerStatus,
   SessionCounters,
   type SessionStatus,
-} from "./status.ts";
+} from "./contract/status.ts";

@@ -12,9 +12,9 @@
  */
 
 import type { RaftError } from "../raft/mod.ts";
-import { type CheckedNodeOptions, checkNodeOptions } from "./checked_options.ts";
-import type { ProposalResult, ReadResult } from "./events.ts";
-import { Membership } from "./membership.ts";
+import { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
+import type { ProposalResult, ReadResult } from "./contract/events.ts";
+import { Membership } from "./membership/membership.ts";
 import type {
   NodeOptions,
   ProposalOptions,
@@ -23,7 +23,7 @@ import type {
   SessionIdOptions,
   SessionOptions,
   StopOptions,
-} from "./options.ts";
+} from "./contract/options.ts";
 import {
   closeParts,
   createParts,
@@ -33,9 +33,9 @@ import {
   openRegions,
   startTicking,
   statusOf,
-} from "./parts.ts";
+} from "./assembly.ts";
 import type { ClientSession } from "./sessions/client_session.ts";
-import type { NodeStatus } from "./status.ts";
+import type { NodeStatus } from "./contract/status.ts";
 
 /**
  * One process of a cluster.

@@ -5,9 +5,9 @@
  * @module
  */
 
-export { type CheckedNodeOptions, checkNodeOptions } from "./checked_options.ts";
-export { encodeChangeContext } from "./member_list.ts";
-export { createParts, endParts, type NodeParts, openRegions, startTicking } from "./parts.ts";
+export { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
+export { encodeChangeContext } from "./common/member_list.ts";
+export { createParts, endParts, type NodeParts, openRegions, startTicking } from "./assembly.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
 export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./snapshots/store.ts";

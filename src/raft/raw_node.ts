@@ -23,11 +23,11 @@ import {
 import { checkMessage } from "./message_check.ts";
 import { Raft } from "./raft.ts";
 import type { Ready } from "./ready.ts";
-import { advanceCommit } from "./roles/committing.ts";
+import { advanceCommit } from "./roles/commit.ts";
 import { ordinaryCampaign, startCampaign } from "./roles/election.ts";
 import { forgetLeader, sendSnapshotRequest } from "./roles/follower.ts";
 import { noteSnapshotSent, noteUnreachable } from "./roles/leader.ts";
-import { applyConfChange } from "./roles/reconfiguring.ts";
+import { applyConfChange } from "./roles/conf_change.ts";
 import { entriesSize } from "./size.ts";
 import { type BasicStatus, basicStatus, type Status, status } from "./status.ts";
 import { step } from "./step.ts";

@@ -9,11 +9,11 @@ import type { RaftError } from "./errors.ts";
 import { messageEventName } from "./events.ts";
 import type { Raft } from "./raft.ts";
 import { stepCandidate } from "./roles/candidate.ts";
-import { noteApplied, noteSnapshotApplied } from "./roles/committing.ts";
+import { noteApplied, noteSnapshotApplied } from "./roles/commit.ts";
 import { handleVoteRequest, isInLease, isTransferVote, refusePreVote } from "./roles/election.ts";
 import { stepFollower } from "./roles/follower.ts";
 import { stepLeader } from "./roles/leader.ts";
-import { becomeFollower } from "./roles/roles.ts";
+import { becomeFollower } from "./roles/transitions.ts";
 import { commandsSize, entriesSize } from "./size.ts";
 import { type Message, NO_PEER } from "./types.ts";
 

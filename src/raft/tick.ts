@@ -7,7 +7,7 @@
 import type { Raft } from "./raft.ts";
 import { ordinaryCampaign, startCampaign } from "./roles/election.ts";
 import { checkQuorum, endTransfer } from "./roles/leader.ts";
-import { broadcastHeartbeat } from "./roles/sending.ts";
+import { broadcastHeartbeat } from "./roles/send.ts";
 
 /** Lets one tick pass. */
 export function tick(raft: Raft): void {

@@ -16,13 +16,13 @@
  * @module
  */
 
-export { Chance } from "./chance.ts";
-export { Coverage, RARE_EVENTS, type RareEvent } from "./coverage.ts";
-export * from "./environment.ts";
+export { Chance } from "./world/random.ts";
+export { Coverage, RARE_EVENTS, type RareEvent } from "./world/coverage.ts";
+export * from "./world/environment.ts";
 export { type Invariant, InvariantViolation } from "./errors.ts";
-export type { StruckFault } from "./faults.ts";
-export { historyFromJson, type HistoryOperation, historyToJson } from "./history.ts";
-export { KvMachine } from "./kv_machine.ts";
+export type { StruckFault } from "./faults/faults.ts";
+export { historyFromJson, type HistoryOperation, historyToJson } from "./checks/history.ts";
+export { KvMachine } from "./workload/kv_machine.ts";
 export {
   KV_HISTORY_REVISIONS,
   type KvCompare,
@@ -33,16 +33,16 @@ export {
   type KvOutput,
   type KvPair,
   type KvState,
-} from "./kv_model.ts";
-export { KvWorkload } from "./kv_workload.ts";
+} from "./workload/kv_model.ts";
+export { KvWorkload } from "./workload/kv_workload.ts";
 export {
   checkLinearizability,
   LINEARIZABILITY_STEPS_MAX,
   type LinearizabilityResult,
-} from "./linearizability.ts";
-export type { Model, Operation, SimStateMachine, Workload } from "./machine.ts";
+} from "./checks/linearizability.ts";
+export type { Model, Operation, SimStateMachine, Workload } from "./workload/machine.ts";
 export { shrink, SHRINK_RUNS_MAX, type Shrunk } from "./shrink.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
-export { simulated, type SimulatedOptions } from "./simulated.ts";
-export { STEERED_KINDS, type SteeredKind } from "./steered/kinds.ts";
-export type { TraceSink } from "./trace.ts";
+export { simulated, type SimulatedOptions } from "./workload/machine_adapter.ts";
+export { STEERED_KINDS, type SteeredKind } from "./faults/targeted/kinds.ts";
+export type { TraceSink } from "./world/trace.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Environment } from "./environment.ts";
+import type { Environment } from "./world/environment.ts";
 import { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 
 /** A failing run and how it fails. */

@@ -5,22 +5,22 @@
  */
 
 import { checkInteger, ConfigError } from "../raft/mod.ts";
-import { Chance } from "./chance.ts";
-import { Cluster, STREAMS } from "./cluster.ts";
-import { converge } from "./convergence.ts";
-import type { Environment, FaultOptions } from "./environment.ts";
-import { drawEnvironment } from "./drawn_environment.ts";
+import { Chance } from "./world/random.ts";
+import { Cluster, STREAMS } from "./cluster/cluster.ts";
+import { converge } from "./checks/convergence.ts";
+import type { Environment, FaultOptions } from "./world/environment.ts";
+import { drawEnvironment } from "./world/random_environment.ts";
 import { InvariantViolation, violated } from "./errors.ts";
-import { Faults, type StruckFault } from "./faults.ts";
-import { traceEnd } from "./fingerprint.ts";
-import type { HistoryOperation } from "./history.ts";
-import { KvMachine } from "./kv_machine.ts";
-import { KvWorkload } from "./kv_workload.ts";
-import { checkLinearizability, isWitness } from "./linearizability.ts";
-import type { Model, Operation, SimStateMachine, Workload } from "./machine.ts";
-import { Membership } from "./membership.ts";
-import type { TraceSink } from "./trace.ts";
-import { World } from "./world.ts";
+import { Faults, type StruckFault } from "./faults/faults.ts";
+import { traceEnd } from "./world/fingerprint.ts";
+import type { HistoryOperation } from "./checks/history.ts";
+import { KvMachine } from "./workload/kv_machine.ts";
+import { KvWorkload } from "./workload/kv_workload.ts";
+import { checkLinearizability, isWitness } from "./checks/linearizability.ts";
+import type { Model, Operation, SimStateMachine, Workload } from "./workload/machine.ts";
+import { Membership } from "./faults/membership.ts";
+import type { TraceSink } from "./world/trace.ts";
+import { World } from "./world/world.ts";
 
 /** The options of a run. The run is a pure function of them. */
 export interface SimulationOptions {

@@ -14,7 +14,7 @@ import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { CertificateError } from "./errors.ts";
 import { endOfCertificates, ExpiryWatch } from "./expiry.ts";
-import { messageOf } from "../base/message_of.ts";
+import { messageOf } from "../base/error_message.ts";
 
 /** Where certificates are, and how often they are looked at. */
 export interface CertificateFilesOptions {

@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import process from "node:process";
 import type { SecureContextOptions } from "node:tls";
-import { messageOf } from "../base/message_of.ts";
+import { messageOf } from "../base/error_message.ts";
 import { CertificateError } from "./errors.ts";
 
 /** Whether a server asks those who connect for a certificate. */

@@ -1,6 +1,6 @@
 /**
  * TLS: certificates that may change while they are used, and the names that they carry. Making them is
- * in `authority.ts`, a face of its own.
+ * in `ca.ts`, a face of its own.
  *
  * @module
  */

@@ -19,7 +19,7 @@ import { NoResponseError, TransportError } from "./errors.ts";
 import { failedTransfer } from "./failed_transfer.ts";
 import { checkBody, withinDeadline } from "./memory_request.ts";
 import { MemorySnapshotTransfer } from "./memory_snapshot.ts";
-import { messageOf } from "../base/message_of.ts";
+import { messageOf } from "../base/error_message.ts";
 
 /** A message on its way. */
 export interface Envelope {

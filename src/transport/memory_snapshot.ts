@@ -13,7 +13,7 @@ import type {
   SnapshotSink,
   SnapshotTransfer,
 } from "./contract.ts";
-import { messageOf } from "../base/message_of.ts";
+import { messageOf } from "../base/error_message.ts";
 
 /** What a transfer asks of its network. */
 export interface MemoryPath {

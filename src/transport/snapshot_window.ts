@@ -11,7 +11,7 @@ import { crc32 } from "node:zlib";
 import { freeBytes } from "../base/free_bytes.ts";
 import { encodeSnapshotFrame, type SnapshotEnd } from "../wire/mod.ts";
 import type { SnapshotChunks } from "./contract.ts";
-import type { SnapshotPace } from "./snapshot_pace.ts";
+import type { SnapshotPace } from "./snapshot_throttle.ts";
 
 /** A piece of a snapshot, as it is sent. */
 export interface SnapshotPiece {

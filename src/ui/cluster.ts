@@ -5,7 +5,7 @@
  */
 
 import { useEffect, useState } from "preact/hooks";
-import type { MemberReport } from "../cli/member_reports.ts";
+import type { MemberReport } from "../cli/start/member_reports.ts";
 import { call, route, send } from "./api.ts";
 import { type Calls, Meter } from "./meter.ts";
 

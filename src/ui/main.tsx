@@ -1,6 +1,6 @@
 /**
  * The page of a node: what is shown around the views, and who is logged in. `deno task ui` builds it into
- * `src/cli/page.js`, which nodes serve.
+ * `src/cli/start/dashboard_bundle.js`, which nodes serve.
  *
  * @module
  */
@@ -8,13 +8,13 @@
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { authenticate, login } from "./api.ts";
-import { Changes } from "./changes.tsx";
+import { Changes } from "./views/changes.tsx";
 import { cluster, useCluster } from "./cluster.ts";
 import { healthOf } from "./health.ts";
-import { Keys } from "./keys.tsx";
-import { Leases } from "./leases.tsx";
+import { Keys } from "./views/keys.tsx";
+import { Leases } from "./views/leases.tsx";
 import { address, current, type ViewName, VIEWS } from "./navigation.ts";
-import { Overview } from "./overview.tsx";
+import { Overview } from "./views/overview.tsx";
 
 function Page() {
   const [{ view, key }, setPlace] = useState(current);

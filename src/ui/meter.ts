@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MemberReport } from "../cli/member_reports.ts";
+import type { MemberReport } from "../cli/start/member_reports.ts";
 
 /** The calls of one kind, of all members together. */
 export interface Calls {

@@ -9,8 +9,8 @@ import {
   parseAddress,
   parseEndpoints,
   parseMembers,
-} from "../../src/cli/addresses.ts";
-import { UsageError } from "../../src/cli/errors.ts";
+} from "../../src/cli/common/addresses.ts";
+import { UsageError } from "../../src/cli/common/errors.ts";
 
 test("addresses are read with and without a scheme, and for IPv6", () => {
   assert.deepEqual(parseAddress("x", "127.0.0.1:2379"), { host: "127.0.0.1", port: 2379 });

@@ -1,9 +1,9 @@
 /** `flaredb user`, `role` and `auth`, and logging in by the options of every client command. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseAuthToken } from "../../src/cli/auth_token.ts";
+import { parseAuthToken } from "../../src/cli/start/auth_token.ts";
 import { EXIT_CODE, runCommandLine } from "../../src/cli/mod.ts";
-import { SecretLine } from "../../src/cli/terminal.ts";
+import { SecretLine } from "../../src/cli/common/terminal.ts";
 import { withServer } from "../etcd/support.ts";
 import { fullTest } from "../tiers.ts";
 import { FakeTerminal } from "./fake_terminal.ts";

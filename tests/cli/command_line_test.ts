@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { COMMANDS } from "../../src/cli/command_line.ts";
 import { EXIT_CODE, runCommandLine, VERSION } from "../../src/cli/mod.ts";
-import { runtimeTooOld, runtimeWarning } from "../../src/cli/runtime.ts";
+import { runtimeTooOld, runtimeWarning } from "../../src/cli/common/runtime.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 import { helpOf, subcommandsIn } from "./help.ts";
 

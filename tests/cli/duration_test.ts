@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseDuration } from "../../src/cli/duration.ts";
+import { parseDuration } from "../../src/cli/common/duration.ts";
 
 test("times are read as etcd's options have them", () => {
   const read = (text: string) => parseDuration("--for", text);

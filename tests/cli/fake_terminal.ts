@@ -1,6 +1,6 @@
 /** A terminal for tests: remembers what is written, and gives what it was told as input. */
 import { Buffer } from "node:buffer";
-import type { Terminal } from "../../src/cli/terminal.ts";
+import type { Terminal } from "../../src/cli/common/terminal.ts";
 
 /** The surroundings of a command under test. */
 export class FakeTerminal implements Terminal {

@@ -1,8 +1,8 @@
 /** How keys, values, tables and log lines are written. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { byteSize, jsonBytes, table } from "../../src/cli/format.ts";
-import { jsonFormat, lineLogger, textFormat } from "../../src/cli/log.ts";
+import { byteSize, jsonBytes, table } from "../../src/cli/common/format.ts";
+import { jsonFormat, lineLogger, textFormat } from "../../src/cli/common/log.ts";
 
 test("bytes are text in JSON when they are UTF-8, and base64 otherwise", () => {
   assert.deepEqual(jsonBytes("key", new TextEncoder().encode("äé\n")), { key: "äé\n" });

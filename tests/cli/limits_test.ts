@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MEMBERS_MAX, parseMembers } from "../../src/cli/addresses.ts";
+import { MEMBERS_MAX, parseMembers } from "../../src/cli/common/addresses.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { LINE_BYTES_MAX, readRecords } from "../../src/cli/load_records.ts";
+import { LINE_BYTES_MAX, readRecords } from "../../src/cli/load/records.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { rangeRequest } from "../../src/kv/mod.ts";
 import { reservePorts } from "../../scripts/reserved_ports.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { livePage } from "../../src/cli/live_page.ts";
+import { livePage } from "../../src/cli/start/dashboard.ts";
 import type { HttpRequest } from "../../src/etcd/mod.ts";
 
 test("the page is packed for those alone who ask for that", async () => {

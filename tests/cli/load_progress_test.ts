@@ -1,8 +1,8 @@
 /** The lines that say how far a load is. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { initialLoadState } from "../../src/cli/load_pump.ts";
-import { count, duration, LoadProgress } from "../../src/cli/load_progress.ts";
+import { initialLoadState } from "../../src/cli/load/batch_writer.ts";
+import { count, duration, LoadProgress } from "../../src/cli/load/progress.ts";
 
 test("a line shows the share, the rate and the remaining time", () => {
   const progress = new LoadProgress(1000, 0);

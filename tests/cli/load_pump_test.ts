@@ -6,9 +6,9 @@ import {
   type LoadPumpOptions,
   type LoadState,
   pumpRecords,
-} from "../../src/cli/load_pump.ts";
-import type { LoadRecord } from "../../src/cli/load_records.ts";
-import { CommandFailedError } from "../../src/cli/errors.ts";
+} from "../../src/cli/load/batch_writer.ts";
+import type { LoadRecord } from "../../src/cli/load/records.ts";
+import { CommandFailedError } from "../../src/cli/common/errors.ts";
 
 async function* recordsOf(keys: string[]): AsyncGenerator<LoadRecord, void, void> {
   const bytes = (text: string) => new TextEncoder().encode(text);

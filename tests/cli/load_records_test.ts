@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { CommandFailedError } from "../../src/cli/errors.ts";
-import { detectFormat, type LoadFormat, readRecords } from "../../src/cli/load_records.ts";
+import { CommandFailedError } from "../../src/cli/common/errors.ts";
+import { detectFormat, type LoadFormat, readRecords } from "../../src/cli/load/records.ts";
 
 async function read(chunks: Uint8Array[], format: LoadFormat): Promise<[string, string][]> {
   const found: [string, string][] = [];

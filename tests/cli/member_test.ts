@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EXIT_CODE, runCommandLine } from "../../src/cli/mod.ts";
-import { commandForPeople } from "../../src/cli/runtime.ts";
+import { commandForPeople } from "../../src/cli/common/runtime.ts";
 import { EtcdServer, formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import type { ClusterMember, ClusterMembership, ReadableStore } from "../../src/etcd/mod.ts";
 import { MembershipError, type MembershipErrorCode } from "../../src/node/mod.ts";

@@ -5,13 +5,13 @@ import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
-import { denoFlags, ownCommand } from "../../src/cli/own_command.ts";
+import { denoFlags, ownCommand } from "../../src/cli/common/self_command.ts";
 import { readSource } from "../../scripts/project_files.ts";
 import { until, withSandbox } from "../process/support.ts";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const WORKER = fileURLToPath(
-  new URL("../../src/storage/sqlite/log_writer_thread.ts", import.meta.url),
+  new URL("../../src/storage/sqlite/writer/log_writer_thread.ts", import.meta.url),
 );
 
 test("a comma in a path is doubled, as a single one separates paths", () => {
@@ -26,7 +26,7 @@ test("a comma in a path is doubled, as a single one separates paths", () => {
 });
 
 test("the thread that writes imports no file but its own", () => {
-  const imports = readSource("src/storage/sqlite/log_writer_thread.ts").matchAll(
+  const imports = readSource("src/storage/sqlite/writer/log_writer_thread.ts").matchAll(
     /\bfrom "([^"]+)"|\bimport\(/g,
   );
   assert.deepEqual([...imports].map(([, name]) => name), ["node:sqlite", "node:worker_threads"]);

@@ -1,7 +1,7 @@
 /** What a command sees of the process around it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { untilAborted } from "../../src/cli/terminal.ts";
+import { untilAborted } from "../../src/cli/common/terminal.ts";
 
 test("an input ends when the user asks to end, also while a read waits for more", async () => {
   const controller = new AbortController();

@@ -1,10 +1,10 @@
 /** Users, roles and permissions: the answers of etcd 3.7.4, and every way around them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { API_METHODS } from "../../src/etcd/api_methods.ts";
+import { API_METHODS } from "../../src/etcd/api/services.ts";
 import { EtcdClient, type EtcdError, memberIdOf } from "../../src/etcd/mod.ts";
 import { encodeCommand, MEMBER, putRequest, withCaller } from "../../src/kv/mod.ts";
-import { AttachedKeys } from "../../src/kv/attached_keys.ts";
+import { AttachedKeys } from "../../src/kv/mvcc/lease_keys.ts";
 import { until } from "../process/support.ts";
 import { type Plain, ReferenceClient } from "./reference_client.ts";
 import { withServer } from "./support.ts";

@@ -9,7 +9,7 @@ import {
   putRequest,
   rangeRequest,
 } from "../../src/kv/mod.ts";
-import { MembershipError, TimedOutError } from "../../src/node/errors.ts";
+import { MembershipError, TimedOutError } from "../../src/node/contract/errors.ts";
 import { withServer } from "./support.ts";
 
 /** An address on which nobody listens. */

@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { DataCheck } from "../../src/etcd/data_check.ts";
+import { DataCheck } from "../../src/etcd/member/corruption_check.ts";
 import { memberIdOf } from "../../src/etcd/mod.ts";
-import type { CheckedServerOptions } from "../../src/etcd/server_options.ts";
+import type { CheckedServerOptions } from "../../src/etcd/member/options.ts";
 import { encodeCommand, KvStore, putRequest } from "../../src/kv/mod.ts";
 import { SingleNode } from "./support.ts";
 

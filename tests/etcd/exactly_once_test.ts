@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError, EtcdSession } from "../../src/etcd/mod.ts";
-import { attemptOnce } from "../../src/etcd/exactly_once.ts";
+import { attemptOnce } from "../../src/etcd/client/exactly_once.ts";
 import { GrpcStatus } from "../../src/grpc/status.ts";
 
 const LATE = new EtcdError({

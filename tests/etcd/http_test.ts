@@ -8,7 +8,7 @@ import { request as httpsRequest } from "node:https";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { TimedOutError } from "../../src/node/errors.ts";
+import { TimedOutError } from "../../src/node/contract/errors.ts";
 import { BareClient, framed, outcomeOf } from "../grpc/support.ts";
 import { issue, newAuthority } from "../tls/support.ts";
 import { until } from "../process/support.ts";

@@ -6,9 +6,14 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
-import { API_METHODS } from "../../src/etcd/api_methods.ts";
-import { fromJson, JSON_DEPTH_MAX, JSON_VALUES_MAX, toJson } from "../../src/etcd/json_codec.ts";
-import { ROUTES } from "../../src/etcd/json_gateway.ts";
+import { API_METHODS } from "../../src/etcd/api/services.ts";
+import {
+  fromJson,
+  JSON_DEPTH_MAX,
+  JSON_VALUES_MAX,
+  toJson,
+} from "../../src/etcd/http/json_codec.ts";
+import { ROUTES } from "../../src/etcd/http/json_gateway.ts";
 import * as pb from "../../src/proto/generated/etcd.ts";
 import { Codec } from "../../src/proto/mod.ts";
 import { until } from "../process/support.ts";

@@ -10,7 +10,7 @@ import {
   verify,
 } from "node:crypto";
 import { test } from "node:test";
-import { JwtTokens, KNOWN_TOKENS_MAX, TOKEN_LENGTH_MAX } from "../../src/etcd/jwt.ts";
+import { JwtTokens, KNOWN_TOKENS_MAX, TOKEN_LENGTH_MAX } from "../../src/etcd/auth/jwt.ts";
 
 function pemOf({ publicKey, privateKey }: { publicKey: KeyObject; privateKey: KeyObject }) {
   return {

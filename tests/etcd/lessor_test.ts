@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Lessor, RENEWALS_MAX } from "../../src/etcd/lessor.ts";
+import { Lessor, RENEWALS_MAX } from "../../src/etcd/member/lease_expiry.ts";
 import { encodeCommand, KvStore, MEMBER, putRequest } from "../../src/kv/mod.ts";
-import { readAll } from "../../src/kv/reading.ts";
+import { readAll } from "../../src/kv/mvcc/range_cursor.ts";
 import { StoppedError, SYSTEM_CLOCK } from "../../src/node/mod.ts";
 import { SingleNode } from "./support.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HeldLease } from "../../src/etcd/held_lease.ts";
+import { HeldLease } from "../../src/etcd/client/lease.ts";
 import { type EtcdClient, EtcdError, GrpcStatus } from "../../src/etcd/mod.ts";
 import { until } from "../process/support.ts";
 import { withServer } from "./support.ts";

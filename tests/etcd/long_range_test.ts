@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { measureRange } from "../../src/etcd/long_range.ts";
+import { measureRange } from "../../src/etcd/services/large_range.ts";
 import {
   encodeCommand,
   MEMBER,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import type protobuf from "protobufjs";
-import { type MessageCodec, METHODS } from "../../src/etcd/methods.ts";
+import { type MessageCodec, METHODS } from "../../src/etcd/api/methods.ts";
 import * as pb from "../../src/proto/generated/etcd.ts";
 import { reflect, reflectMethod, someIds, someLeases } from "../kv/reflection.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DiskSpaceWatch } from "../../src/cli/disk_space.ts";
+import { DiskSpaceWatch } from "../../src/cli/start/disk_space.ts";
 import type { Logger } from "../../src/raft/mod.ts";
 import { until } from "../process/support.ts";
 import { withReference } from "./truth.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RANGE_COMPARISONS_MAX } from "../../src/etcd/range_comparisons.ts";
+import { RANGE_COMPARISONS_MAX } from "../../src/etcd/services/range_comparisons.ts";
 import { CompareResult, CompareTarget, putRequest } from "../../src/kv/mod.ts";
 import { until } from "../process/support.ts";
 import { withServer } from "./support.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { LONG_READS_MAX, ReadScheduler } from "../../src/etcd/read_scheduler.ts";
+import { LONG_READS_MAX, ReadScheduler } from "../../src/etcd/member/read_scheduler.ts";
 import type { Reading } from "../../src/kv/mod.ts";
 
 const LATER = Infinity;

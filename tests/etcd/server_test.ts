@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
-import { METHODS } from "../../src/etcd/methods.ts";
+import { METHODS } from "../../src/etcd/api/methods.ts";
 import { EtcdClient, type EtcdError, memberIdOf, type TxnResponse } from "../../src/etcd/mod.ts";
 import { encodeCommand, putRequest, rangeRequest, type TxnRequest } from "../../src/kv/mod.ts";
 import {
@@ -10,7 +10,7 @@ import {
   OverloadedError,
   StoppedError,
   TimedOutError,
-} from "../../src/node/errors.ts";
+} from "../../src/node/contract/errors.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { type Served, withServer } from "./support.ts";
 import { withReference } from "./truth.ts";

@@ -14,7 +14,7 @@ import {
   EtcdSession,
   type SessionWrite,
 } from "../../src/etcd/mod.ts";
-import { hashPassword } from "../../src/etcd/passwords.ts";
+import { hashPassword } from "../../src/etcd/auth/passwords.ts";
 import {
   encodeCommand,
   KvStore,

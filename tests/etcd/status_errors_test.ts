@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { statusOfError } from "../../src/etcd/status_errors.ts";
+import { statusOfError } from "../../src/etcd/member/status_errors.ts";
 import { GrpcStatus } from "../../src/grpc/status.ts";
-import { MembershipError, type MembershipErrorCode } from "../../src/node/errors.ts";
+import { MembershipError, type MembershipErrorCode } from "../../src/node/contract/errors.ts";
 
 const { FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE } = GrpcStatus;
 

@@ -4,14 +4,14 @@ import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate } from "node:timers";
 import { type Credentials, EtcdClient, type EtcdError } from "../../src/etcd/mod.ts";
-import { JwtTokens } from "../../src/etcd/jwt.ts";
+import { JwtTokens } from "../../src/etcd/auth/jwt.ts";
 import {
   hashPassword,
   isPassword,
   PASSWORDS_AT_ONCE_MAX,
   PASSWORDS_WAITING_MAX,
-} from "../../src/etcd/passwords.ts";
-import { SimpleTokens } from "../../src/etcd/tokens.ts";
+} from "../../src/etcd/auth/passwords.ts";
+import { SimpleTokens } from "../../src/etcd/auth/tokens.ts";
 import { issue, newAuthority, trusting } from "../tls/support.ts";
 import { ReferenceClient } from "./reference_client.ts";
 import { permit, withUsers } from "./users.ts";

@@ -12,7 +12,7 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
-import { serve } from "../../src/cli/serve.ts";
+import { serve } from "../../src/cli/start/serve.ts";
 import { Tracing } from "../../src/etcd/mod.ts";
 import { Node } from "../../src/node/mod.ts";
 import { TraceContexts } from "../../src/proto/generated/raft.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
 import { EtcdStatus } from "../../src/etcd/mod.ts";
-import { checkTxn } from "../../src/etcd/validation.ts";
+import { checkTxn } from "../../src/etcd/services/validation.ts";
 import {
   deleteRangeRequest,
   putRequest,

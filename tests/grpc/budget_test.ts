@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressKey } from "../../src/grpc/addresses.ts";
-import { Budget, Share } from "../../src/grpc/budget.ts";
+import { addressKey } from "../../src/grpc/server/addresses.ts";
+import { Budget, Share } from "../../src/grpc/server/budget.ts";
 
 /** How much an address gets that takes all it can. */
 function takeAll(budget: Budget, share: Share): number {

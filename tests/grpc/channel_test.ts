@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { constants, createServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { EtcdClient } from "../../src/etcd/clients.ts";
+import { EtcdClient } from "../../src/etcd/client/mod.ts";
 import { type CallFailure, Channel } from "../../src/grpc/client/mod.ts";
-import { frameOf } from "../../src/grpc/frame.ts";
+import { frameOf } from "../../src/grpc/server/frame.ts";
 import { GrpcStatus } from "../../src/grpc/status.ts";
 
 type Handler = (stream: ServerHttp2Stream, socket: Socket) => unknown;

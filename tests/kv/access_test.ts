@@ -15,12 +15,12 @@ import {
   rangeRequest,
   withCaller,
 } from "../../src/kv/mod.ts";
-import { Access } from "../../src/kv/access.ts";
-import { AuthTable } from "../../src/kv/auth_table.ts";
-import { ALWAYS } from "../../src/kv/caller.ts";
-import { Database } from "../../src/kv/database.ts";
-import { prepareSchema } from "../../src/kv/schema.ts";
-import { VersionTable } from "../../src/kv/version_table.ts";
+import { Access } from "../../src/kv/auth/access.ts";
+import { AuthTable } from "../../src/kv/auth/table.ts";
+import { ALWAYS } from "../../src/kv/model/caller.ts";
+import { Database } from "../../src/kv/sqlite/database.ts";
+import { prepareSchema } from "../../src/kv/sqlite/schema.ts";
+import { VersionTable } from "../../src/kv/mvcc/version_table.ts";
 import { withDirectory, withStore } from "./support.ts";
 
 const key = (text: string) => new TextEncoder().encode(text);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { SYSTEM_CLOCK } from "../../src/node/clock.ts";
+import { SYSTEM_CLOCK } from "../../src/node/contract/clock.ts";
 import {
   encodeCommand,
   type KvResult,

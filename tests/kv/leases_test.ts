@@ -22,7 +22,7 @@ import {
   withDirectory,
   withStore,
 } from "./support.ts";
-import { readAll } from "../../src/kv/reading.ts";
+import { readAll } from "../../src/kv/mvcc/range_cursor.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });
 

@@ -7,8 +7,8 @@ import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { encodeCommand, KvStorageError, KvStore, putRequest } from "../../src/kv/mod.ts";
-import { databaseError } from "../../src/kv/database.ts";
-import { SNAPSHOT_RECORD_BYTES_MAX } from "../../src/kv/snapshot_codec.ts";
+import { databaseError } from "../../src/kv/sqlite/database.ts";
+import { SNAPSHOT_RECORD_BYTES_MAX } from "../../src/kv/snapshot/codec.ts";
 import { bytes, collect, streamOf, withDirectory, withStore } from "./support.ts";
 
 /** The magic word of a snapshot, which the length of the first record follows. */

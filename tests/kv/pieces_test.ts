@@ -14,7 +14,7 @@ import {
   putRequest,
   rangeRequest,
 } from "../../src/kv/mod.ts";
-import type { Clock } from "../../src/node/clock.ts";
+import type { Clock } from "../../src/node/contract/clock.ts";
 import {
   applyAll,
   bytes,
@@ -25,7 +25,7 @@ import {
   withDirectory,
   withStore,
 } from "./support.ts";
-import { readAll } from "../../src/kv/reading.ts";
+import { readAll } from "../../src/kv/mvcc/range_cursor.ts";
 
 const KEYS = 2_000;
 const LEASE = 7n;

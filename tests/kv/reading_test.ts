@@ -20,8 +20,8 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../../src/kv/mod.ts";
-import { COMPARED_KEYS_MAX } from "../../src/kv/executor.ts";
-import { RESULT_CODEC } from "../../src/kv/result_codec.ts";
+import { COMPARED_KEYS_MAX } from "../../src/kv/store/executor.ts";
+import { RESULT_CODEC } from "../../src/kv/model/result_codec.ts";
 import { fullTest } from "../tiers.ts";
 import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "./support.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { METHODS } from "../../src/etcd/methods.ts";
+import { METHODS } from "../../src/etcd/api/methods.ts";
 import * as pb from "../../src/proto/generated/etcd.ts";
 import { WireError } from "../../src/proto/mod.ts";
 import {

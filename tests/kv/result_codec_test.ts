@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { KvStore } from "../../src/kv/mod.ts";
-import { RESULT_CODEC } from "../../src/kv/result_codec.ts";
+import { RESULT_CODEC } from "../../src/kv/model/result_codec.ts";
 import type { KvOutcome, OutcomeSuccess } from "../../src/kv/mod.ts";
 import { rangeRequests } from "./arbitraries.ts";
 import { withDirectory } from "./support.ts";

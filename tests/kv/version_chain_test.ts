@@ -5,7 +5,7 @@ import {
   type ChainNode,
   jumpAfter,
   versionAt,
-} from "../../src/kv/version_chain.ts";
+} from "../../src/kv/mvcc/version_chain.ts";
 
 interface Row extends ChainLink, ChainNode {
   readonly sequence: number;

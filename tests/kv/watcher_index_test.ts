@@ -1,9 +1,9 @@
 /** The watcher index agrees with a linear scan. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compareBytes } from "../../src/kv/key_range.ts";
-import { type Watched, WatcherIndex } from "../../src/kv/watcher_index.ts";
-import { Random } from "../../src/node/random.ts";
+import { compareBytes } from "../../src/kv/model/key_range.ts";
+import { type Watched, WatcherIndex } from "../../src/kv/watch/watcher_index.ts";
+import { Random } from "../../src/node/common/random.ts";
 
 function covers({ key: start, range }: Watched, key: Uint8Array): boolean {
   if (range === undefined) return compareBytes(start, key) === 0;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AppendQueue } from "../../src/node/append_queue.ts";
+import { AppendQueue } from "../../src/node/peer/append_queue.ts";
 import type { AppendWork } from "../../src/node/mod.ts";
 import { PeerCounters } from "../../src/node/mod.ts";
 import {

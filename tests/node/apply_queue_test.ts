@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ApplyQueue } from "../../src/node/apply_queue.ts";
-import { PeerCounters } from "../../src/node/status.ts";
+import { ApplyQueue } from "../../src/node/peer/apply_queue.ts";
+import { PeerCounters } from "../../src/node/contract/status.ts";
 import { createConfState, createEntry, createMessage, NO_MEMBERS } from "../../src/raft/mod.ts";
 
 const CONF = createConfState({ voters: [1] });

@@ -19,8 +19,8 @@ import {
 import type { Logger } from "../../src/raft/mod.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import type { NodeStorage } from "../../src/storage/contract.ts";
-import { identityOf } from "../../src/node/founding.ts";
-import { decodeFoundingRecord, encodeFoundingRecord } from "../../src/node/founding_codec.ts";
+import { identityOf } from "../../src/node/bootstrap/protocol.ts";
+import { decodeFoundingRecord, encodeFoundingRecord } from "../../src/node/bootstrap/codec.ts";
 import { MemoryNetwork, type RegionMessage, type Transport } from "../../src/transport/mod.ts";
 import { emptyState, ListMachine, type ListState } from "./machines.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommitNews } from "../../src/node/commit_news.ts";
+import { CommitNews } from "../../src/node/peer/commit_notifier.ts";
 import { createMessage, type Message } from "../../src/raft/mod.ts";
 import type { RegionMessage } from "../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "./cluster.ts";

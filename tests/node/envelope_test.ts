@@ -9,7 +9,7 @@ import {
   encodeProposalId,
   encodeReadRound,
   sessionPartOf,
-} from "../../src/node/envelope.ts";
+} from "../../src/node/common/envelope.ts";
 import { EnvelopeError, EPOCH_BOUND, Random, unpredictableSeed } from "../../src/node/mod.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
 

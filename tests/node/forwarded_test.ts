@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeProposalId } from "../../src/node/envelope.ts";
-import { ForwardedProposals } from "../../src/node/forwarded.ts";
+import { encodeProposalId } from "../../src/node/common/envelope.ts";
+import { ForwardedProposals } from "../../src/node/peer/forwarded_proposals.ts";
 import { Random } from "../../src/node/mod.ts";
 import { createEntry, createMessage, type Message } from "../../src/raft/mod.ts";
 

@@ -10,8 +10,8 @@ import {
   type FoundingReport,
   type FoundingStep,
   identityOf,
-} from "../../src/node/founding.ts";
-import { Random } from "../../src/node/random.ts";
+} from "../../src/node/bootstrap/protocol.ts";
+import { Random } from "../../src/node/common/random.ts";
 
 /** A request or an answer on its way. */
 interface Letter {

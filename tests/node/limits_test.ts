@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkLimits, Node, type PeerLimits } from "../../src/node/mod.ts";
-import { INBOX_MESSAGES_MAX } from "../../src/node/inbox.ts";
+import { INBOX_MESSAGES_MAX } from "../../src/node/region/inbox.ts";
 import {
   MEMORY_SNAPSHOT_BYTES_MAX,
   MemorySnapshotStore,

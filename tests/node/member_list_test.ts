@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterChange } from "../../src/node/member_list.ts";
+import { afterChange } from "../../src/node/common/member_list.ts";
 import type { ConfChangeV2, MemberList, MemberRecord } from "../../src/raft/mod.ts";
 
 const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({

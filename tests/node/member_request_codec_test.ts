@@ -18,15 +18,15 @@ import {
   encodeStanding,
   type MemberRequest,
   type Standing,
-} from "../../src/node/member_requests.ts";
+} from "../../src/node/membership/request_codec.ts";
 import type { MemberChange } from "../../src/node/mod.ts";
 import {
   decodeBootstrapRequest,
   decodeBootstrapResponse,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
-} from "../../src/node/founding_codec.ts";
-import { decodeChangeContext, encodeChangeContext } from "../../src/node/member_list.ts";
+} from "../../src/node/bootstrap/codec.ts";
+import { decodeChangeContext, encodeChangeContext } from "../../src/node/common/member_list.ts";
 import * as pb from "../../src/proto/generated/raft.ts";
 
 test("questions survive the round trip", () => {

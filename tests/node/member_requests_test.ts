@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Node, TimedOutError } from "../../src/node/mod.ts";
-import { decodeChangeOutcome, encodeMemberRequest } from "../../src/node/member_requests.ts";
+import {
+  decodeChangeOutcome,
+  encodeMemberRequest,
+} from "../../src/node/membership/request_codec.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { type ClusterOptions, TestCluster, withResource } from "./cluster.ts";
 import { command, emptyState, ListMachine } from "./machines.ts";

@@ -14,7 +14,7 @@ import {
   ProposalRequest,
   type StateMachine,
 } from "../../src/node/mod.ts";
-import { recoverMemory } from "../../src/node/recovery.ts";
+import { recoverMemory } from "../../src/node/region/recovery.ts";
 import { FileSnapshotStore } from "../../src/node/snapshots/file_store.ts";
 import { createConfState, createEntry, createMessage, SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { MemoryStorage } from "../../src/storage/mod.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { createPeerEffects, type Peer, type PeerEvent, SYSTEM_CLOCK } from "../../src/node/mod.ts";
-import { checkCompaction } from "../../src/node/compaction.ts";
-import { Region } from "../../src/node/region.ts";
+import { checkCompaction } from "../../src/node/log_compaction/policy.ts";
+import { Region } from "../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { MemoryStorage } from "../../src/storage/memory.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeStanding, encodeMemberRequest } from "../../src/node/member_requests.ts";
+import { decodeStanding, encodeMemberRequest } from "../../src/node/membership/request_codec.ts";
 import { createMessage, type Message } from "../../src/raft/mod.ts";
 import type { Transport } from "../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "./cluster.ts";

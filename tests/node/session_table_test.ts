@@ -10,7 +10,7 @@ import {
   encodeSessionEntry,
   type SessionEntry,
 } from "../../src/node/sessions/operation.ts";
-import { SessionCounters } from "../../src/node/status.ts";
+import { SessionCounters } from "../../src/node/contract/status.ts";
 import {
   SESSION_RESULT_BYTES_MAX,
   SESSION_WINDOW,

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { MemberReport } from "../../src/cli/member_reports.ts";
+import type { MemberReport } from "../../src/cli/start/member_reports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { fullTest } from "../tiers.ts";

@@ -8,7 +8,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { type RunningServer, serve } from "../../src/cli/serve.ts";
+import { type RunningServer, serve } from "../../src/cli/start/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../../scripts/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";

@@ -9,7 +9,7 @@ import { delimiter, join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { reservePorts } from "../../scripts/reserved_ports.ts";
-import { ownCommand } from "../../src/cli/own_command.ts";
+import { ownCommand } from "../../src/cli/common/self_command.ts";
 
 /** Ports of `flaredb dev`: one for clients and one for the other nodes, of three nodes. */
 const DEV_PORTS = 6;

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { checkServerOptions, type EtcdServerOptions } from "../../src/etcd/mod.ts";
-import { LONG_READS_MAX } from "../../src/etcd/read_scheduler.ts";
+import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
 import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
 

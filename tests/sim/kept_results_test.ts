@@ -3,9 +3,9 @@ import { test } from "node:test";
 import type { ApplyBatch, SessionOperation } from "../../src/node/mod.ts";
 import { type ConfState, createConfState, type RaftLogEntry } from "../../src/raft/mod.ts";
 import { Coverage } from "../../src/sim/mod.ts";
-import { KeptResults } from "../../src/sim/kept_results.ts";
-import { type Attempt, RegionTruth } from "../../src/sim/region_truth.ts";
-import { SessionTruth } from "../../src/sim/session_truth.ts";
+import { KeptResults } from "../../src/sim/checks/retained_results.ts";
+import { type Attempt, RegionTruth } from "../../src/sim/checks/region_oracle.ts";
+import { SessionTruth } from "../../src/sim/checks/session_oracle.ts";
 
 const TEN_BYTES = "12345678";
 const VOTERS: ConfState = createConfState({ voters: [1, 2, 3] });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isWitness } from "../../src/sim/linearizability.ts";
+import { isWitness } from "../../src/sim/checks/linearizability.ts";
 import { history, REGISTER } from "./histories.ts";
 
 const WITNESSES: Readonly<Record<string, string>> = {

@@ -9,9 +9,9 @@ import { createEntry, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../.
 import { StorageError } from "../../src/storage/mod.ts";
 import { SLOW_SYNC_MS, SqliteNodeStorage, STALLED_SYNC_MS } from "../../src/storage/sqlite/mod.ts";
 import { connect, type SqlValue } from "../../src/base/sqlite.ts";
-import { StatementBatch } from "../../src/storage/sqlite/statement_batch.ts";
-import { BatchReader, RUN } from "../../src/storage/sqlite/log_writer_thread.ts";
-import { excessPages, VacuumPlan } from "../../src/storage/sqlite/vacuum.ts";
+import { StatementBatch } from "../../src/storage/sqlite/writer/statement_batch.ts";
+import { BatchReader, RUN } from "../../src/storage/sqlite/writer/log_writer_thread.ts";
+import { excessPages, VacuumPlan } from "../../src/storage/sqlite/tools/vacuum.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
 /** Starts threads: generous where the machine is busy. */

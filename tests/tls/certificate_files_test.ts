@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CertificateAuthority } from "../../src/tls/authority.ts";
+import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { CertificateFiles } from "../../src/tls/mod.ts";
 import { Lines, until } from "../transport/support.ts";
 import { issue, newAuthority, withFolder } from "./support.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { CertificateAuthority } from "../../src/tls/authority.ts";
+import { CertificateAuthority } from "../../src/tls/ca.ts";
 import {
   certificateHasName,
   checkCertificates,

@@ -6,11 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Certificate } from "pkijs";
-import {
-  CertificateAuthority,
-  type CertificateRequest,
-  type KeyPair,
-} from "../../src/tls/authority.ts";
+import { CertificateAuthority, type CertificateRequest, type KeyPair } from "../../src/tls/ca.ts";
 import type { Certificates } from "../../src/tls/mod.ts";
 
 const DAY_MS = 86_400_000;

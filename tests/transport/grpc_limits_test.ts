@@ -11,7 +11,7 @@ import {
   HANDSHAKE_BYTES_MAX,
   MessageMeter,
 } from "../../src/transport/grpc/call_limits.ts";
-import { frameOf } from "../../src/grpc/frame.ts";
+import { frameOf } from "../../src/grpc/server/frame.ts";
 import { encodeFrame, encodeHello } from "../../src/wire/mod.ts";
 import { HELLO, RawClient, refusals, withTransports } from "./grpc_support.ts";
 import { LoopbackProxy } from "./loopback_proxy.ts";

@@ -4,7 +4,7 @@ import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
 import { createMessage } from "../../src/raft/mod.ts";
-import type { CertificateAuthority, KeyPair } from "../../src/tls/authority.ts";
+import type { CertificateAuthority, KeyPair } from "../../src/tls/ca.ts";
 import type { Certificates, CertificateSource } from "../../src/tls/mod.ts";
 import { nodeCertificateName } from "../../src/transport/grpc/mod.ts";
 import { issue, newAuthority, trusting, yesterday } from "../tls/support.ts";

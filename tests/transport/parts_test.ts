@@ -10,7 +10,7 @@ import {
   messageWireSize,
 } from "../../src/wire/mod.ts";
 import type { RegionMessage } from "../../src/wire/mod.ts";
-import { EPISODE_QUIET_MS, EpisodeLog, EPISODES_MAX } from "../../src/transport/episode_log.ts";
+import { EPISODE_QUIET_MS, EpisodeLog, EPISODES_MAX } from "../../src/transport/throttled_log.ts";
 import { freeBytes } from "../../src/base/free_bytes.ts";
 import { SendQueue } from "../../src/transport/send_queue.ts";
 import { Backoff } from "../../src/transport/grpc/backoff.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SnapshotPace } from "../../src/transport/snapshot_pace.ts";
+import { SnapshotPace } from "../../src/transport/snapshot_throttle.ts";
 
 /** A clock that stands still but for what is added to it; rests do not move it. */
 class Clock {

@@ -1,7 +1,7 @@
 /** Calls a second and how long they take, from what members count; and what the page says of the cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberReport } from "../../src/cli/member_reports.ts";
+import type { MemberReport } from "../../src/cli/start/member_reports.ts";
 import type { Cluster } from "../../src/ui/cluster.ts";
 import { lineEndOf, textOf } from "../../src/ui/bytes.ts";
 import { healthOf } from "../../src/ui/health.ts";

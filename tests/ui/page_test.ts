@@ -14,7 +14,7 @@ import { FULL_TIER, fullTest } from "../tiers.ts";
 const PAGE_BYTES_MAX = 100 * 1024;
 
 test("the page that is kept is what its sources give, and small", () => {
-  const kept = readSource("src/cli/page.js");
+  const kept = readSource("src/cli/start/dashboard_bundle.js");
   assert.ok(kept === pageModule(), "run `deno task ui`");
   assert.ok(gzipSync(kept).length < PAGE_BYTES_MAX);
 });

@@ -8,7 +8,7 @@ import { type Rule, rulesOf } from "../../mutation/rule.ts";
 
 /** Files are from `src`. */
 export const NODE_MUTANTS: readonly Rule[] = [
-  ...rulesOf("node/founding.ts", [
+  ...rulesOf("node/bootstrap/protocol.ts", [
     [
       "lets a founder take part again whose disk was lost",
       "founders.length === 0 || own === disk",
@@ -30,7 +30,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("node/append_queue.ts", [
+  ...rulesOf("node/peer/append_queue.ts", [
     [
       "acknowledges before the write is durable",
       "appends.push(this.#start(write, responses));\n    return NO_RESPONSES;",
@@ -49,14 +49,14 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "hardState.currentTerm === this.#handedOut.currentTerm",
     ],
   ]),
-  ...rulesOf("node/compactor.ts", [
+  ...rulesOf("node/log_compaction/compactor.ts", [
     [
       "discards entries that the state machine has not made durable",
       "const index = Math.min(target, this.#state.durableIndex());",
       "const index = target;",
     ],
   ]),
-  ...rulesOf("node/core_output.ts", [
+  ...rulesOf("node/peer/core_output.ts", [
     [
       "asks for votes before its own is durable",
       "of waitForTerm(ready.messages)",
@@ -68,14 +68,14 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("node/peer.ts", [
+  ...rulesOf("node/peer/peer.ts", [
     [
       "believes to know what became of proposals that a snapshot may include",
       "() => this.#proposals.forgetCertainty()",
       "() => {}",
     ],
   ]),
-  ...rulesOf("node/apply_queue.ts", [
+  ...rulesOf("node/peer/apply_queue.ts", [
     [
       "applies the last entry of a batch twice",
       "this.#entries = this.#entries.slice(end);",
@@ -97,7 +97,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "entry.command.length > 20",
     ],
   ]),
-  ...rulesOf("node/forwarded.ts", [
+  ...rulesOf("node/peer/forwarded_proposals.ts", [
     [
       "appends a repeated proposal again",
       "this.#window(id)?.accept(id.sequence) === true;",
@@ -109,7 +109,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "this",
     ],
   ]),
-  ...rulesOf("node/proposals.ts", [
+  ...rulesOf("node/peer/proposals.ts", [
     [
       "gives up a proposal too early",
       "if (proposal.term >= appliedTerm) continue;",
@@ -131,7 +131,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("node/reads.ts", [
+  ...rulesOf("node/peer/reads.ts", [
     [
       "serves reads before the state machine has caught up",
       "if (index > lastApplied) continue;",
@@ -148,56 +148,56 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "if (this.#round !== undefined) this.#round.reads.push(...this.#waiting.splice(0));\n    if (this.#round !== undefined || this.#waiting.length === 0) return;",
     ],
   ]),
-  ...rulesOf("node/reads.ts", [
+  ...rulesOf("node/peer/reads.ts", [
     [
       "never begins a round again that seems lost",
       "if (round.leader === leader && round.term === term && round.ticks < ROUND_TICKS) return;",
       "if (round.ticks >= 0) return;",
     ],
   ]),
-  ...rulesOf("node/peer.ts", [
+  ...rulesOf("node/peer/peer.ts", [
     [
       "describes a snapshot by a configuration that its state does not hold",
       "|| index < this.#applies.confStateIndex",
       "",
     ],
   ]),
-  ...rulesOf("node/core_output.ts", [
+  ...rulesOf("node/peer/core_output.ts", [
     [
       "loses the snapshots that it keeps back while the disk hangs",
       'for (const { to } of kept) core.reportSnapshot(to, "failure");',
       "",
     ],
   ]),
-  ...rulesOf("node/member_list.ts", [
+  ...rulesOf("node/common/member_list.ts", [
     [
       "lets the id of a member that was removed come back",
       '(type === "add-node" || type === "add-learner") && removed.includes(peerId)',
       "removed.includes(peerId) && type.length < 0",
     ],
   ]),
-  ...rulesOf("node/peer.ts", [
+  ...rulesOf("node/peer/peer.ts", [
     [
       "forgets at a restart which ids are used",
       "members: options.storage.members(),",
       "members: { records: [], removed: [] },",
     ],
   ]),
-  ...rulesOf("node/apply_queue.ts", [
+  ...rulesOf("node/peer/apply_queue.ts", [
     [
       "keeps its members when it installs a snapshot",
       "this.#members = members ?? this.#members;",
       "",
     ],
   ]),
-  ...rulesOf("node/member_changes.ts", [
+  ...rulesOf("node/peer/member_changes.ts", [
     [
       "says that a change was made where another entry is",
       "const entry = entries.find(({ index }) => index === pending.index);",
       "const entry = entries[0];",
     ],
   ]),
-  ...rulesOf("node/core_input.ts", [
+  ...rulesOf("node/peer/core_input.ts", [
     [
       "lets a voter without its data take part",
       "this.#hasLog = parts.storage.lastIndex() > 0;",
@@ -228,7 +228,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "context: undefined,",
     ],
   ]),
-  ...rulesOf("node/region.ts", [
+  ...rulesOf("node/region/region.ts", [
     [
       "says more of a snapshot than its state holds",
       "this.peer.snapshotMetadata(this.stateMachine.lastApplied())",
@@ -245,7 +245,7 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "const before = undefined as Promise<void> | undefined;",
     ],
   ]),
-  ...rulesOf("node/snapshots/kept.ts", [
+  ...rulesOf("node/snapshots/retention.ts", [
     [
       "says more of a snapshot that it keeps than its state holds",
       "const metadata = describe(machine.lastApplied());",
@@ -257,14 +257,14 @@ export const NODE_MUTANTS: readonly Rule[] = [
       "this.#parts.machine.lastApplied() : 0",
     ],
   ]),
-  ...rulesOf("node/peer.ts", [
+  ...rulesOf("node/peer/peer.ts", [
     [
       "ends a voter that is being replaced while its vote is needed",
       "return this.isRemoved(peerId) &&\n      !this.#core.status().confState.votersOutgoing.includes(peerId);",
       "return this.isRemoved(peerId);",
     ],
   ]),
-  ...rulesOf("node/recovery.ts", [
+  ...rulesOf("node/region/recovery.ts", [
     [
       "does not finish the installation of a snapshot",
       "if (index === 0 || stateMachine.lastApplied() >= index) return;",

@@ -138,7 +138,7 @@ export const SESSION_MUTANTS: readonly Rule[] = [
       "rows: [...rows].slice(1).map(",
     ],
   ]),
-  ...rulesOf("sim/replicated_state.ts", [
+  ...rulesOf("sim/cluster/replicated_state.ts", [
     [
       "the state machine commits nothing of what sessions keep",
       "this.keepRows(batch.sessionChanges?.(results) ?? []);",

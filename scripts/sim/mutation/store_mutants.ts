@@ -9,7 +9,7 @@ import { type Rule, rulesOf } from "../../mutation/rule.ts";
 
 /** Files are from `src`. */
 export const STORE_MUTANTS: readonly Rule[] = [
-  ...rulesOf("kv/watch_hub.ts", [
+  ...rulesOf("kv/watch/dispatcher.ts", [
     [
       "tells watchers that have no room",
       "if (watcher.sink.isFull) this.#fallBehind(watcher, events[0].pair.modRevision);\n      else ",
@@ -66,7 +66,7 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "const next = meta.revision + 1;",
     ],
   ]),
-  ...rulesOf("kv/watcher.ts", [
+  ...rulesOf("kv/watch/watcher.ts", [
     [
       "tells of changes before the first revision of interest",
       "if (pair.modRevision < this.revision) return false;",
@@ -78,14 +78,14 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "return pair.version > 0 ? !this.request.noPut : true;",
     ],
   ]),
-  ...rulesOf("kv/watcher_index.ts", [
+  ...rulesOf("kv/watch/watcher_index.ts", [
     [
       "finds no ranges that begin at a key",
       "if (interval.high !== name) watchers",
       "if (interval.high !== name && interval.low !== name) watchers",
     ],
   ]),
-  ...rulesOf("kv/event_reader.ts", [
+  ...rulesOf("kv/mvcc/event_reader.ts", [
     [
       "takes an earlier write of the same revision for what was before it",
       "while (before?.revision === modRevision) before = this.#versions.row(before.previous);",
@@ -102,7 +102,7 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "if (link === undefined || link.revision <= revision) return written.reverse();",
     ],
   ]),
-  ...rulesOf("kv/executor.ts", [
+  ...rulesOf("kv/store/executor.ts", [
     [
       "ends a lease that was renewed while its end was on the way",
       "return renewedIndex > index ? this.#done() : yield* this.#endLease(id);",
@@ -129,14 +129,14 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "if (revision > newest + 2) {",
     ],
   ]),
-  ...rulesOf("kv/kv_store.ts", [
+  ...rulesOf("kv/store/kv_store.ts", [
     [
       "does not tell that a snapshot has brought other leases",
       "    this.onLeaseChange?.(undefined);\n",
       "",
     ],
   ]),
-  ...rulesOf("etcd/lessor.ts", [
+  ...rulesOf("etcd/member/lease_expiry.ts", [
     [
       "gives leases no time of their own when it begins to lead",
       "if (ledTerm !== 0) this.#beginAll(GRACE_MS);",
@@ -173,7 +173,7 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("etcd/auto_compaction.ts", [
+  ...rulesOf("etcd/member/auto_compaction.ts", [
     [
       "compacts all but the newest revision",
       "return store.revision - (autoCompaction?.retentionRevisions ?? Infinity);",

@@ -8,7 +8,7 @@ import { type Rule, rulesOf } from "../../mutation/rule.ts";
 
 /** Files are from `src`. */
 export const WORLD_MUTANTS: readonly Rule[] = [
-  ...rulesOf("sim/disk.ts", [
+  ...rulesOf("sim/cluster/disk.ts", [
     [
       "the disk reports writes before they are durable",
       "    this.#waiting.push(write);",
@@ -45,14 +45,14 @@ export const WORLD_MUTANTS: readonly Rule[] = [
       "this.entries.splice(0, next.truncatedIndex - this.truncatedIndex + 1);",
     ],
   ]),
-  ...rulesOf("sim/replica.ts", [
+  ...rulesOf("sim/cluster/replica.ts", [
     [
       "damage of the disk goes unnoticed",
       "if (!this.isIntact || !durable.entries.every((entry) => truth.isIntact(entry))) return false;",
       "",
     ],
   ]),
-  ...rulesOf("sim/kv_machine.ts", [
+  ...rulesOf("sim/workload/kv_machine.ts", [
     [
       "the state machine depends on the batch",
       "this.#lastApplied = batch.lastApplied;\n    return results;",

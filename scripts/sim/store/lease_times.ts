@@ -6,7 +6,7 @@
  */
 
 import { violated } from "../../../src/sim/errors.ts";
-import type { Host } from "../../../src/sim/host.ts";
+import type { Host } from "../../../src/sim/cluster/host.ts";
 
 /** How much faster the time of stores goes than that of the simulator, whose clusters are fast. */
 export const PACE = 10;

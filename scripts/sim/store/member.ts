@@ -5,9 +5,9 @@
  * @module
  */
 
-import { AutoCompaction } from "../../../src/etcd/auto_compaction.ts";
-import { Lessor } from "../../../src/etcd/lessor.ts";
-import type { ReplicatedNode, ReplicatedNodeStatus } from "../../../src/etcd/server_options.ts";
+import { AutoCompaction } from "../../../src/etcd/member/auto_compaction.ts";
+import { Lessor } from "../../../src/etcd/member/lease_expiry.ts";
+import type { ReplicatedNode, ReplicatedNodeStatus } from "../../../src/etcd/member/options.ts";
 import {
   decodeCommand,
   type KvCommand,
@@ -16,9 +16,9 @@ import {
 } from "../../../src/kv/mod.ts";
 import { ProposalRequest, ReadRequest } from "../../../src/node/mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
-import type { Host } from "../../../src/sim/host.ts";
-import { inspectRead } from "../../../src/sim/inspection.ts";
-import type { Replica } from "../../../src/sim/replica.ts";
+import type { Host } from "../../../src/sim/cluster/host.ts";
+import { inspectRead } from "../../../src/sim/checks/effect_checks.ts";
+import type { Replica } from "../../../src/sim/cluster/replica.ts";
 import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
 import type { StoreWorld } from "./store_world.ts";

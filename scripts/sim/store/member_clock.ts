@@ -7,9 +7,9 @@
  */
 
 import type { Clock } from "../../../src/node/mod.ts";
-import type { Chance } from "../../../src/sim/chance.ts";
-import type { Host } from "../../../src/sim/host.ts";
-import type { World } from "../../../src/sim/world.ts";
+import type { Chance } from "../../../src/sim/world/random.ts";
+import type { Host } from "../../../src/sim/cluster/host.ts";
+import type { World } from "../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 
 /** How late the event loop may be, in microseconds. */

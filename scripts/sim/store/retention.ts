@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { AutoCompactionOptions } from "../../../src/etcd/server_options.ts";
+import type { AutoCompactionOptions } from "../../../src/etcd/member/options.ts";
 import { violated } from "../../../src/sim/errors.ts";
-import type { Host } from "../../../src/sim/host.ts";
+import type { Host } from "../../../src/sim/cluster/host.ts";
 import { PACE } from "./lease_times.ts";
 
 /** When each revision was made. */

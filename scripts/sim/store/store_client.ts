@@ -19,9 +19,9 @@ import {
   rangeRequest,
   type TxnOperation,
 } from "../../../src/kv/mod.ts";
-import { KvReadError } from "../../../src/kv/errors.ts";
+import { KvReadError } from "../../../src/kv/model/errors.ts";
 import { RequestError } from "../../../src/node/mod.ts";
-import type { Chance } from "../../../src/sim/chance.ts";
+import type { Chance } from "../../../src/sim/world/random.ts";
 import { violated } from "../../../src/sim/errors.ts";
 import { ConnectionLostError, type Member } from "./member.ts";
 import type { StoreWorld } from "./store_world.ts";

@@ -5,9 +5,9 @@
  */
 
 import type { WatchLimits } from "../../../src/kv/mod.ts";
-import { Cluster, type ClusterParts } from "../../../src/sim/cluster.ts";
-import type { Host } from "../../../src/sim/host.ts";
-import type { Replica } from "../../../src/sim/replica.ts";
+import { Cluster, type ClusterParts } from "../../../src/sim/cluster/cluster.ts";
+import type { Host } from "../../../src/sim/cluster/host.ts";
+import type { Replica } from "../../../src/sim/cluster/replica.ts";
 import { Member } from "./member.ts";
 import { MemberClock } from "./member_clock.ts";
 import type { StoreMachine } from "./store_machine.ts";

@@ -17,8 +17,8 @@ import {
 } from "../../../src/kv/mod.ts";
 import type { ApplyBatch, Clock } from "../../../src/node/mod.ts";
 import { violated } from "../../../src/sim/errors.ts";
-import type { SimStateMachine } from "../../../src/sim/machine.ts";
-import { hashValue, mix } from "../../../src/sim/trace.ts";
+import type { SimStateMachine } from "../../../src/sim/workload/machine.ts";
+import { hashValue, mix } from "../../../src/sim/world/trace.ts";
 import type { StoreWorld } from "./store_world.ts";
 
 /** All pairs are compared at each index that this divides: at all of them it would take too long. */

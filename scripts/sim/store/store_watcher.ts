@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { KvEvent, Watch, WatchRequest } from "../../../src/kv/mod.ts";
-import type { Chance } from "../../../src/sim/chance.ts";
+import type { Chance } from "../../../src/sim/world/random.ts";
 import { violated } from "../../../src/sim/errors.ts";
 import type { Member } from "./member.ts";
 import { type Change, isInRange, nameOf } from "./reference.ts";

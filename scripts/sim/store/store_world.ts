@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Chance } from "../../../src/sim/chance.ts";
-import type { World } from "../../../src/sim/world.ts";
+import type { Chance } from "../../../src/sim/world/random.ts";
+import type { World } from "../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 import type { Member } from "./member.ts";
 import type { StoreTruth } from "./store_truth.ts";

@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { ConnectionOptions } from "node:tls";
 import { Client, type ClientUnaryCall, connectivityState, type ServiceError } from "@grpc/grpc-js";
-import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../client_options.ts";
+import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "./options.ts";
 import {
   type ConnectionProblem,
   dialProblem,

@@ -12,17 +12,17 @@ import {
   SessionError,
   StoppedError,
   TimedOutError,
-} from "../errors.ts";
-import type { ProposalResult } from "../events.ts";
-import { EPOCH_BOUND } from "../integers.ts";
+} from "../contract/errors.ts";
+import type { ProposalResult } from "../contract/events.ts";
+import { EPOCH_BOUND } from "../common/integers.ts";
 import type {
   RequestOptions,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,
   SessionPosition,
-} from "../options.ts";
-import { unpredictableSeed } from "../random.ts";
+} from "../contract/options.ts";
+import { unpredictableSeed } from "../common/random.ts";
 import { SESSION_WINDOW } from "./limits.ts";
 import {
   checkSessionTimeout,

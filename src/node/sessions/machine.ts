@@ -12,15 +12,15 @@
  * @module
  */
 
-import { messageOf } from "../../base/message_of.ts";
-import { resultCountError, SessionError, StateMachineError } from "../errors.ts";
+import { messageOf } from "../../base/error_message.ts";
+import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
 import type {
   ApplyBatch,
   DurableStateMachine,
   ResultCodec,
   SessionRowChanges,
-} from "../state_machine.ts";
-import { SessionCounters, type SessionStatus } from "../status.ts";
+} from "../contract/state_machine.ts";
+import { SessionCounters, type SessionStatus } from "../contract/status.ts";
 import { SESSION_CLOCK_MS_DEFAULT, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
 import { decodeSessionEntry, encodeSessionEntry } from "./operation.ts";
 import type { KeptResult } from "./session.ts";

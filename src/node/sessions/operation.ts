@@ -11,8 +11,8 @@
 import * as pb from "../../proto/generated/raft.ts";
 import type { WireError } from "../../proto/mod.ts";
 import { checkInteger, ConfigError } from "../../raft/mod.ts";
-import { EnvelopeError } from "../errors.ts";
-import { EPOCH_BOUND } from "../integers.ts";
+import { EnvelopeError } from "../contract/errors.ts";
+import { EPOCH_BOUND } from "../common/integers.ts";
 import { SESSION_TIMEOUT_MS_DEFAULT, SESSION_TIMEOUT_MS_MAX } from "./limits.ts";
 
 /** What a node that can apply these entries names in its `Hello` and `Welcome`. */

@@ -6,7 +6,7 @@
  */
 
 import * as pb from "../../proto/generated/raft.ts";
-import { EnvelopeError } from "../errors.ts";
+import { EnvelopeError } from "../contract/errors.ts";
 import type { SessionLimits } from "./limits.ts";
 
 /** A result of a session. */

@@ -12,9 +12,9 @@
  */
 
 import { RaftInvariantError } from "../../raft/mod.ts";
-import { read48, write48 } from "../integers.ts";
-import type { LogCommand, SessionRowChanges } from "../state_machine.ts";
-import type { SessionCounters } from "../status.ts";
+import { read48, write48 } from "../common/integers.ts";
+import type { LogCommand, SessionRowChanges } from "../contract/state_machine.ts";
+import type { SessionCounters } from "../contract/status.ts";
 import { SESSION_LIMITS, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
 import type { SessionCommand, SessionEntry, SessionKey, SessionOpening } from "./operation.ts";
 import {

@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { createPrivateFile, makePrivateFolder, syncDirectory } from "../../base/files.ts";
-import { SnapshotStoreError } from "../errors.ts";
+import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
 import {

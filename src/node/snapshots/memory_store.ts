@@ -5,7 +5,7 @@
  */
 
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { SnapshotStoreError } from "../errors.ts";
+import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
 
 /** Most bytes of one snapshot in memory: 64 MiB. */

@@ -7,8 +7,8 @@
 
 import type { Logger, Message } from "../../raft/mod.ts";
 import type { IncomingSnapshot, SnapshotSink } from "../../transport/contract.ts";
-import { SnapshotStoreError } from "../errors.ts";
-import type { IncomingSnapshotStatus } from "../status.ts";
+import { SnapshotStoreError } from "../contract/errors.ts";
+import type { IncomingSnapshotStatus } from "../contract/status.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot } from "./store.ts";
 
 /** What a receiver of snapshots asks of a region. */

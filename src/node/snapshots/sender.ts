@@ -8,8 +8,8 @@
 import { createMessage, type Logger, type Message, type PeerId } from "../../raft/mod.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks, SnapshotTransfer, Transport } from "../../transport/contract.ts";
-import type { OutgoingSnapshotStatus } from "../status.ts";
-import { messageOf } from "../../base/message_of.ts";
+import type { OutgoingSnapshotStatus } from "../contract/status.ts";
+import { messageOf } from "../../base/error_message.ts";
 
 /** What a sender of snapshots asks of a region. */
 export interface SendingRegion {

@@ -17,9 +17,9 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
-import { messageOf } from "../../base/message_of.ts";
+import { messageOf } from "../../base/error_message.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { SnapshotStoreError } from "../errors.ts";
+import { SnapshotStoreError } from "../contract/errors.ts";
 
 /** The directory of the snapshots in that of the node. */
 export const SNAPSHOT_DIRECTORY = "snapshots";

@@ -10,7 +10,7 @@ import type { Raft } from "../raft.ts";
 import type { Message } from "../types.ts";
 import { handleVoteResponse } from "./election.ts";
 import { handleLeaderMessage } from "./follower.ts";
-import { becomeFollower } from "./roles.ts";
+import { becomeFollower } from "./transitions.ts";
 
 /** Handles a message of the candidate's own term, or of none. */
 export function stepCandidate(raft: Raft, message: Message): RaftError | undefined {

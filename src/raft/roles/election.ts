@@ -9,8 +9,13 @@
 import { INDEX_MAX, type Raft, TERM_MAX } from "../raft.ts";
 import type { Message, MessageType, RaftLogEntry } from "../types.ts";
 import { NO_PEER } from "../types.ts";
-import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from "./roles.ts";
-import { broadcastAppend } from "./sending.ts";
+import {
+  becomeCandidate,
+  becomeFollower,
+  becomeLeader,
+  becomePreCandidate,
+} from "./transitions.ts";
+import { broadcastAppend } from "./send.ts";
 
 /**
  * Why a replica campaigns: to see whether it could win, to win, or because the leader handed over,

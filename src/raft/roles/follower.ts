@@ -9,7 +9,7 @@ import { ProposalDroppedError, type RaftError } from "../errors.ts";
 import type { Raft } from "../raft.ts";
 import { type Message, NO_PEER } from "../types.ts";
 import { startCampaign } from "./election.ts";
-import { handleSnapshot } from "./installing.ts";
+import { handleSnapshot } from "./install_snapshot.ts";
 
 /** Handles a message of the follower's own term, or of none. */
 export function stepFollower(raft: Raft, message: Message): RaftError | undefined {

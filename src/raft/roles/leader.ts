@@ -9,11 +9,11 @@ import type { RaftError } from "../errors.ts";
 import type { Raft } from "../raft.ts";
 import type { ReplicationState } from "../replication/mod.ts";
 import { type Message, NO_PEER, type PeerId } from "../types.ts";
-import { advanceCommit, leaveJointAutomatically } from "./committing.ts";
-import { handleProposal } from "./proposing.ts";
-import { handleReadAck, handleReadRequest } from "./reading.ts";
-import { becomeFollower } from "./roles.ts";
-import { sendAppend } from "./sending.ts";
+import { advanceCommit, leaveJointAutomatically } from "./commit.ts";
+import { handleProposal } from "./propose.ts";
+import { handleReadAck, handleReadRequest } from "./read_index.ts";
+import { becomeFollower } from "./transitions.ts";
+import { sendAppend } from "./send.ts";
 
 /** Handles a message of the leader's own term, or of none. */
 export function stepLeader(raft: Raft, message: Message): RaftError | undefined {

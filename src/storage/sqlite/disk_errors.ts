@@ -4,7 +4,7 @@
  * @module
  */
 
-import { messageOf } from "../../base/message_of.ts";
+import { messageOf } from "../../base/error_message.ts";
 import { type Failure, failureOf } from "../../base/sqlite.ts";
 import { StorageError, type StorageErrorCode } from "../errors.ts";
 

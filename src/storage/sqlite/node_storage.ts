@@ -5,7 +5,7 @@
  * @module
  */
 
-import { messageOf } from "../../base/message_of.ts";
+import { messageOf } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
 import type { Histogram } from "../../base/histogram.ts";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
@@ -27,7 +27,7 @@ import {
   prepareDirectory,
   readFounding,
 } from "./files.ts";
-import { type CommitCounters, GroupCommitter } from "./group_commit.ts";
+import { type CommitCounters, GroupCommitter } from "./writer/group_commit.ts";
 import { DirectoryLock } from "./lock.ts";
 import { LogCache } from "./log_cache.ts";
 import { LogReader } from "./reader.ts";
@@ -35,9 +35,9 @@ import { type SharedDatabase, SqliteRaftStorage } from "./region_storage.ts";
 import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 import { loadRegions } from "./load.ts";
 import type { WalScan } from "./wal.ts";
-import { WorkerWriter } from "./worker_writer.ts";
-import { DirectWriter, type LogWriter } from "./writer.ts";
-import { chooseWriter, type WriterChoice, type WriterOption } from "./writer_choice.ts";
+import { WorkerWriter } from "./writer/worker_writer.ts";
+import { DirectWriter, type LogWriter } from "./writer/writer.ts";
+import { chooseWriter, type WriterChoice, type WriterOption } from "./writer/selection.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
 export interface SqliteStorageOptions {

@@ -26,13 +26,18 @@ import {
   type RegionState,
   snapshotMetadata,
 } from "../region_state.ts";
-import type { GroupCommitter, GroupMember, RegionWrite, WriteGroup } from "./group_commit.ts";
+import type {
+  GroupCommitter,
+  GroupMember,
+  RegionWrite,
+  WriteGroup,
+} from "./writer/group_commit.ts";
 import { LeftoverRows } from "./leftover_rows.ts";
 import type { LogCache } from "./log_cache.ts";
 import type { LogReader } from "./reader.ts";
 import { INDEX_MAX } from "./schema.ts";
 import type { LoadedRegion } from "./load.ts";
-import type { SaveRegionOperation } from "./operations.ts";
+import type { SaveRegionOperation } from "./writer/operations.ts";
 
 /** The most bytes of an entry's command and context together, or of a snapshot's data: 512 MiB. */
 export const VALUE_BYTES_MAX: number = 512 * 1024 * 1024;

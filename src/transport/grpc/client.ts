@@ -6,7 +6,7 @@
 
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
 import type { ConnectionOptions } from "node:tls";
-import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client_options.ts";
+import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client/options.ts";
 import type { StatusError } from "../../grpc/status.ts";
 import { certificateHasName, certificateNames, pemBytes } from "../../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";

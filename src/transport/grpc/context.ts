@@ -8,7 +8,7 @@
 import { setImmediate } from "node:timers";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
-import { EpisodeLog } from "../episode_log.ts";
+import { EpisodeLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../../wire/mod.ts";
 import { ConnectionPlaces } from "./connections.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";

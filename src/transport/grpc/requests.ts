@@ -20,7 +20,7 @@ import { nameOf, noteRefusal, refusalOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
-import { messageOf } from "../../base/message_of.ts";
+import { messageOf } from "../../base/error_message.ts";
 
 /** Sends requests to other nodes. */
 export class RequestClient {

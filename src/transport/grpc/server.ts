@@ -11,7 +11,7 @@ import {
   ServerCredentials,
   type ServerDuplexStream,
 } from "@grpc/grpc-js";
-import { Listener } from "../../grpc/listener.ts";
+import { Listener } from "../../grpc/server/listener.ts";
 import type { StatusError } from "../../grpc/status.ts";
 import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";
 import type { Context } from "./context.ts";

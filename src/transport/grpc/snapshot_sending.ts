@@ -22,7 +22,7 @@ import type {
   SnapshotProgress,
   SnapshotTransfer,
 } from "../contract.ts";
-import { SnapshotPace } from "../snapshot_pace.ts";
+import { SnapshotPace } from "../snapshot_throttle.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
 import { Backoff } from "./backoff.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
@@ -30,7 +30,7 @@ import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
-import { messageOf } from "../../base/message_of.ts";
+import { messageOf } from "../../base/error_message.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 

@@ -1,0 +1,30 @@
+/**
+ * `flaredb del`: deletes keys.
+ *
+ * @module
+ */
+
+import type { Command } from "@commander-js/extra-typings";
+import type { EtcdClient } from "../../etcd/client/mod.ts";
+import { jsonOption, type Output, runCall } from "../common/actions.ts";
+import { examples, nonEmpty } from "../common/command.ts";
+import { addCallOptions } from "../common/endpoints.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** Defines `flaredb del`. */
+export function defineDel(command: Command, terminal: Terminal): void {
+  addCallOptions(command)
+    .description("Delete keys and print how many were deleted. A missing key is not an error.")
+    .argument("<key>", "key to delete", nonEmpty)
+    .option("--prefix", "delete all keys with the prefix <key>")
+    .addOption(jsonOption())
+    .addHelpText("after", examples("flaredb del greeting", "flaredb del user/ --prefix"))
+    .action(async (key, flags) => {
+      const { prefix = false } = flags;
+      const erase = async (client: EtcdClient): Promise<Output> => {
+        const { deleted, header: { revision } } = await client.delete(key, { prefix });
+        return { text: `${deleted}`, revision, deleted };
+      };
+      await runCall(erase, flags, terminal, { writesOnce: true });
+    });
+}

@@ -1,0 +1,57 @@
+/**
+ * `flaredb put`: writes one key.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { Command } from "@commander-js/extra-typings";
+import { jsonOption } from "../common/actions.ts";
+import { examples, nonEmpty } from "../common/command.ts";
+import { addCallOptions, withClient } from "../common/endpoints.ts";
+import { CommandFailedError } from "../common/errors.ts";
+import { jsonBytes } from "../common/format.ts";
+import { parseLeaseId } from "../common/lease_id.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** Defines `flaredb put`. */
+export function definePut(command: Command, terminal: Terminal): void {
+  addCallOptions(command)
+    .description(
+      "Write a key. Exit code 0 means that the write is durable on a quorum. On failure, " +
+        "the error states whether the write may have taken effect.",
+    )
+    .argument("<key>", "key to write", nonEmpty)
+    .argument("[value]", "value to write (default: read from stdin)")
+    .option("--prev-kv", "also print the previous value")
+    .option("--lease <id>", "attach the key to this lease (hexadecimal ID)", parseLeaseId)
+    .addOption(jsonOption())
+    .addHelpText("after", examples("flaredb put greeting hello", "flaredb put photo < photo.jpg"))
+    .action(async (key, text, flags) => {
+      const value = text ?? await readAll(terminal);
+      const { prevKv = false, lease = 0n } = flags;
+      const response = await withClient(
+        flags,
+        terminal,
+        (client) => client.put(key, value, { prevKv, lease }),
+        { writesOnce: true },
+      );
+      const { revision } = response.header;
+      const previous = response.prevKv?.value;
+      if (flags.json) {
+        const before = previous === undefined ? {} : jsonBytes("previousValue", previous);
+        terminal.out(JSON.stringify({ revision, ...before }) + "\n");
+        return;
+      }
+      terminal.out(`OK, revision ${revision}\n`);
+      if (previous !== undefined) terminal.outBytes(Buffer.concat([previous, Uint8Array.of(0x0a)]));
+    });
+}
+
+async function readAll(terminal: Terminal): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of terminal.input()) chunks.push(chunk);
+  // What was read may be a part only.
+  if (terminal.signal.aborted) throw new CommandFailedError("interrupted. Nothing was written.");
+  return Buffer.concat(chunks);
+}

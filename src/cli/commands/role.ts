@@ -1,0 +1,152 @@
+/**
+ * `flaredb role`: manages roles and permissions.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
+import { type Permission, PermissionType, prefixRangeEnd } from "../../kv/model/mod.ts";
+import { type Call, jsonOption, runCall } from "../common/actions.ts";
+import { examples } from "../common/command.ts";
+import { addCallOptions } from "../common/endpoints.ts";
+import { UsageError } from "../common/errors.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** Defines `flaredb role`. */
+export function defineRole(command: Command, terminal: Terminal): void {
+  const group = addCallOptions(command)
+    .description(
+      "Manage roles and permissions. A role grants its users read or write access to ranges " +
+        "of keys.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb role add shop",
+        "flaredb role grant-permission shop readwrite shop/ --prefix",
+      ),
+    );
+  const run = (call: Call) => runCall(call, group.opts(), terminal);
+
+  group.command("add <role>")
+    .description("Create a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        await auth.addRole(role);
+        return { text: `Role ${role} created`, role };
+      })
+    );
+
+  group.command("delete <role>")
+    .description("Delete a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        await auth.deleteRole(role);
+        return { text: `Role ${role} deleted`, role };
+      })
+    );
+
+  group.command("get <role>")
+    .description("Print the permissions of a role")
+    .action((role) =>
+      run(async ({ auth }) => {
+        const found = await auth.permissionsOf(role);
+        const permissions = found.map(({ type, key, rangeEnd }) => {
+          return { type: TYPE_NAMES[type], key: textOf(key), rangeEnd: textOf(rangeEnd) };
+        });
+        return { text: describeRole(role, found), role, permissions };
+      })
+    );
+
+  group.command("list")
+    .description("List all roles")
+    .action(() =>
+      run(async ({ auth }) => {
+        const roles = await auth.roles();
+        return { text: roles.join("\n"), roles };
+      })
+    );
+
+  group.command("grant-permission")
+    .description("Grant a role access to a key or range")
+    .argument("<role>", "role name")
+    .argument("<type>", "read, write or readwrite", parsePermissionType)
+    .argument("<key>", "key, or start of the range")
+    .argument("[end]", "end of the range (exclusive)")
+    .option("--prefix", "select all keys with the prefix <key>")
+    .option("--from-key", "select all keys greater than or equal to <key>")
+    .action((role, type, key, end, flags) => {
+      const range = rangeOf(key, end, flags);
+      return run(async ({ auth }) => {
+        await auth.grantPermission(role, { type, ...range });
+        return { text: `Role ${role} updated`, role };
+      });
+    });
+
+  group.command("revoke-permission")
+    .description("Revoke a permission; the key or range must match the grant")
+    .argument("<role>", "role name")
+    .argument("<key>", "key, or start of the range")
+    .argument("[end]", "end of the range (exclusive)")
+    .option("--prefix", "select all keys with the prefix <key>")
+    .option("--from-key", "select all keys greater than or equal to <key>")
+    .action((role, key, end, flags) => {
+      const range = rangeOf(key, end, flags);
+      return run(async ({ auth }) => {
+        await auth.revokePermission(role, range);
+        const keys = range.rangeEnd.length === 0 ? `key ${key}` : `range ${describeRange(range)}`;
+        return { text: `Permission of ${keys} is revoked from role ${role}`, role };
+      });
+    });
+}
+
+/** By their numbers. */
+const TYPE_NAMES = Object.keys(PermissionType).map((name) => name.toLowerCase());
+
+/** Parses a permission type case-insensitively, like etcdctl. */
+function parsePermissionType(text: string): number {
+  const type = TYPE_NAMES.indexOf(text.toLowerCase());
+  if (type < 0) throw new InvalidArgumentError("Expected read, write or readwrite.");
+  return type;
+}
+
+type Range = Pick<Permission, "key" | "rangeEnd">;
+
+/** The keys that the arguments name, as etcdctl reads them. */
+function rangeOf(
+  key: string,
+  end: string | undefined,
+  flags: { prefix?: boolean; fromKey?: boolean },
+): Range {
+  const { prefix: isPrefix, fromKey: isOpen } = flags;
+  if (isPrefix && isOpen || end !== undefined && (isPrefix || isOpen)) {
+    throw new UsageError("[end], --prefix and --from-key are mutually exclusive");
+  }
+  // The smallest key there is.
+  const first = Buffer.from(key || "\0");
+  if (isPrefix) return { key: first, rangeEnd: prefixRangeEnd(Buffer.from(key)) };
+  return { key: first, rangeEnd: isOpen ? Uint8Array.of(0) : Buffer.from(end ?? "") };
+}
+
+/** What a role permits, in etcdctl's words. */
+export function describeRole(role: string, permissions: readonly Permission[]): string {
+  const lines = (type: number) =>
+    permissions.filter((one) => one.type === type || one.type === PermissionType.readWrite)
+      .map((one) => `\t${one.rangeEnd.length === 0 ? textOf(one.key) : describeRange(one)}`);
+  const read = lines(PermissionType.read);
+  return [`Role ${role}`, "KV Read:", ...read, "KV Write:", ...lines(PermissionType.write)]
+    .join("\n");
+}
+
+function describeRange({ key, rangeEnd }: Range): string {
+  const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  const range = isOpen ? `[${textOf(key)}, <open ended>` : `[${textOf(key)}, ${textOf(rangeEnd)})`;
+  const isPrefix = key.length > 0 && Buffer.compare(prefixRangeEnd(key), rangeEnd) === 0;
+  return isPrefix ? `${range} (prefix ${textOf(key)})` : range;
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}

@@ -1,0 +1,105 @@
+/**
+ * `flaredb status`: prints the status of each endpoint.
+ *
+ * @module
+ */
+
+import type { Command } from "@commander-js/extra-typings";
+import { EtcdClient, EtcdError, formatMemberId } from "../../etcd/client/mod.ts";
+import { jsonOption, type OutputFlags } from "../common/actions.ts";
+import { examples, type SetExitCode } from "../common/command.ts";
+import { addCallOptions, type CallFlags, connectionOf, explain } from "../common/endpoints.ts";
+import { EXIT_CODE } from "../common/errors.ts";
+import { byteSize, table } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** All are shown together, and one that hangs must not keep the others back for long. */
+const TIMEOUT_MS_DEFAULT = 3_000;
+
+/** Defines `flaredb status`. */
+export function defineStatus(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addCallOptions(command, TIMEOUT_MS_DEFAULT)
+    .description(
+      "Print the status of each endpoint. Exits with 1 if any endpoint fails, or 3 if none " +
+        "responds.",
+    )
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples("flaredb status", "flaredb status --endpoints 127.0.0.1:2379,127.0.0.1:2381 --json"),
+    )
+    .action(async (flags) => setExitCode(await runStatus(flags, terminal)));
+}
+
+/** What one endpoint said, or why it said nothing. */
+type EndpointReport = Awaited<ReturnType<typeof ask>>;
+
+async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Promise<number> {
+  const deadlineMs = flags.timeoutMs;
+  const { endpoints, ...how } = await connectionOf(flags, terminal);
+  const reports = await Promise.all(
+    endpoints.map((endpoint) =>
+      ask(endpoint, new EtcdClient({ ...how, endpoints: [endpoint], deadlineMs }))
+    ),
+  );
+  const plain = reports.map((report) =>
+    report.error === undefined ? report : { ...report, error: report.error.message }
+  );
+  terminal.out(flags.json ? JSON.stringify(plain) + "\n" : table(rows(reports)));
+  const failures = reports.flatMap(({ error }) => error ?? []);
+  for (const { message } of failures) terminal.error(`${message}\n`);
+  if (failures.length === 0) return EXIT_CODE.ok;
+  const isReached = failures.length < reports.length ||
+    failures.some(({ exitCode }) => exitCode !== EXIT_CODE.unavailable);
+  return isReached ? EXIT_CODE.failed : EXIT_CODE.unavailable;
+}
+
+/** Asks one endpoint, and closes its client. */
+async function ask(endpoint: string, client: EtcdClient) {
+  try {
+    const { header, leader, ...status } = await client.status();
+    return {
+      endpoint,
+      nodeId: status.nodeId,
+      memberId: formatMemberId(header.memberId),
+      isLeader: leader !== 0n && leader === header.memberId,
+      leaderId: formatMemberId(leader),
+      version: status.version,
+      dbSizeBytes: status.dbSizeBytes,
+      revision: header.revision,
+      raftTerm: status.raftTerm,
+      raftIndex: status.raftIndex,
+      raftAppliedIndex: status.raftAppliedIndex,
+      errors: status.errors,
+    };
+  } catch (error) {
+    if (error instanceof EtcdError) return { endpoint, error: explain(error, false) };
+    throw error;
+  } finally {
+    client.close();
+  }
+}
+
+function rows(reports: readonly EndpointReport[]): string[][] {
+  const heading = "ENDPOINT,NODE,MEMBER,ROLE,VERSION,DB SIZE,REVISION,TERM,INDEX,APPLIED,ERRORS";
+  return [heading.split(","), ...reports.map(row)];
+}
+
+function row(report: EndpointReport): string[] {
+  if ("error" in report) {
+    return [report.endpoint, ..."-".repeat(9).split(""), "gives no status"];
+  }
+  return [
+    report.endpoint,
+    report.nodeId ? String(report.nodeId) : "-",
+    report.memberId,
+    report.isLeader ? "leader" : report.leaderId === "0" ? "no leader" : "follower",
+    report.version || "-",
+    byteSize(report.dbSizeBytes),
+    String(report.revision),
+    String(report.raftTerm),
+    String(report.raftIndex),
+    String(report.raftAppliedIndex),
+    report.errors.join("; ") || "-",
+  ];
+}

@@ -1,0 +1,39 @@
+/**
+ * Credentials of the client commands, from flags, environment variables or a password prompt.
+ *
+ * @module
+ */
+
+import type { Credentials } from "../../etcd/client/mod.ts";
+import { environment } from "./client_tls.ts";
+import { UsageError } from "./errors.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Values of `--user` and `--password`. */
+export interface CredentialFlags {
+  readonly user?: string;
+  readonly password?: string;
+}
+
+/** Who calls; undefined for nobody, or whom the certificate names. @throws UsageError */
+export async function credentialsOf(
+  flags: CredentialFlags,
+  terminal: Terminal,
+): Promise<Credentials | undefined> {
+  const given = flags.user ?? environment("FLAREDB_USER");
+  const password = flags.password ?? environment("FLAREDB_PASSWORD");
+  if (given === undefined) {
+    if (flags.password === undefined) return undefined;
+    throw new UsageError("--password requires --user");
+  }
+  const [user, own] = splitUser(given);
+  if (user === "") throw new UsageError("--user requires a non-empty user name");
+  if (own !== undefined) return { user, password: own };
+  return { user, password: password ?? await terminal.secret(`Password of ${user}: `) };
+}
+
+/** The name of a user, and the password behind it. */
+export function splitUser(text: string): [name: string, password: string | undefined] {
+  const colon = text.indexOf(":");
+  return colon < 0 ? [text, undefined] : [text.slice(0, colon), text.slice(colon + 1)];
+}

@@ -1,0 +1,48 @@
+/**
+ * How keys, values and tables are written: as bytes for pipes, as texts in JSON.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { KeyValue } from "../../kv/model/mod.ts";
+
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** `{[name]: text}` for bytes that are UTF-8, else `{[name + "Base64"]: base64}`. */
+export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
+  try {
+    return { [name]: UTF8.decode(bytes) };
+  } catch {
+    return { [`${name}Base64`]: Buffer.from(bytes).toString("base64") };
+  }
+}
+
+/** A key as JSON shows it. */
+export function jsonPair(pair: KeyValue) {
+  return {
+    ...jsonBytes("key", pair.key),
+    ...jsonBytes("value", pair.value),
+    createRevision: pair.createRevision,
+    modRevision: pair.modRevision,
+    version: pair.version,
+    ...(pair.lease === 0n ? {} : { lease: pair.lease.toString() }),
+  };
+}
+
+/** A table of texts with its columns aligned; the first row is the heading. */
+export function table(rows: readonly (readonly string[])[]): string {
+  const widths = rows[0].map((_, column) => Math.max(...rows.map((row) => row[column].length)));
+  return rows.map((row) =>
+    row.map((cell, column) => cell.padEnd(widths[column])).join("  ").trimEnd() + "\n"
+  ).join("");
+}
+
+/** A number of bytes for people: `512 B`, `1.5 MiB`. */
+export function byteSize(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  let value = bytes;
+  let unit = 0;
+  for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024;
+  return unit === 0 ? `${bytes} B` : `${value.toFixed(1)} ${units[unit]}`;
+}

@@ -1,0 +1,209 @@
+/**
+ * `flaredb load`: bulk loads keys and reports progress.
+ *
+ * @module
+ */
+
+import { closeSync, createReadStream, openSync, statSync, writeFileSync } from "node:fs";
+import { type Command, Option } from "@commander-js/extra-typings";
+import { EtcdClient, EtcdError, EtcdSession, type SessionWrite } from "../../etcd/client/mod.ts";
+import type { OutputFlags } from "../common/actions.ts";
+import { examples, integer, type SetExitCode } from "../common/command.ts";
+import {
+  addConnectionOptions,
+  type Connection,
+  type ConnectionFlags,
+  connectionOf,
+  mayPass,
+  sentenceOf,
+} from "../common/endpoints.ts";
+import { attempt, CommandFailedError, EXIT_CODE, failureOf, messageOf } from "../common/errors.ts";
+import { jsonBytes } from "../common/format.ts";
+import { LoadProgress } from "./progress.ts";
+import { initialLoadState, type LoadState, pumpRecords } from "./batch_writer.ts";
+import { detectFormat, type LoadFormat, type LoadRecord, readRecords } from "./records.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+const IN_FLIGHT_DEFAULT = 64;
+const IN_FLIGHT_MAX = 4096;
+const PATIENCE_MS_DEFAULT = 60_000;
+const ATTEMPT_MS = 10_000;
+const SESSION_END_MS_MAX = 1_000;
+const TERMINAL_INTERVAL_MS = 100;
+const LINE_INTERVAL_MS = 2_000;
+const FAILURES_SHOWN_MAX = 10;
+
+/** Defines `flaredb load`. */
+export function defineLoad(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+  addConnectionOptions(command)
+    .description(
+      "Bulk load keys, one record per line. A TSV record is a key, optionally followed by a " +
+        "tab and a value. A JSON Lines record has the fields key and value, or keyBase64 and " +
+        "valueBase64 for binary data. Writes are distributed across all endpoints and retried " +
+        "after transient failures. Retries are deduplicated, except on etcd servers. Writes " +
+        "to the same key keep their order. Exits with 1 if any write fails.",
+    )
+    .argument("<file>", "input file, or - for stdin")
+    .addOption(
+      new Option(
+        "--format <format>",
+        "input format; defaults to jsonl for *.jsonl, *.ndjson and *.json, otherwise tsv",
+      ).choices(["tsv", "jsonl"]),
+    )
+    .option(
+      "--in-flight <n>",
+      `maximum number of concurrent writes, up to ${IN_FLIGHT_MAX}`,
+      integer(1, IN_FLIGHT_MAX),
+      IN_FLIGHT_DEFAULT,
+    )
+    .option(
+      "--patience-ms <ms>",
+      "abort if no write is acknowledged for this long",
+      integer(1, 86_400_000),
+      PATIENCE_MS_DEFAULT,
+    )
+    .option("--acknowledged <file>", "append each acknowledged record to this JSON Lines file")
+    .option("--json", "print the summary to stdout as one line of JSON")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb load words.tsv",
+        "flaredb load - --format jsonl < dump.jsonl",
+        "flaredb load words.tsv --in-flight 256 --endpoints 127.0.0.1:2379,127.0.0.1:2381",
+      ),
+    )
+    .action(async (file, flags) => setExitCode(await runLoad(file, flags, terminal)));
+}
+
+interface LoadFlags extends ConnectionFlags, OutputFlags {
+  readonly format?: LoadFormat;
+  readonly inFlight: number;
+  readonly patienceMs: number;
+  readonly acknowledged?: string;
+}
+
+async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Promise<number> {
+  const { format = detectFormat(file), inFlight, patienceMs } = flags;
+  const deadlineMs = Math.min(ATTEMPT_MS, patienceMs);
+  const input = openInput(file, terminal);
+  const acknowledgedFile = openAcknowledged(flags.acknowledged);
+  const session = new EtcdSession();
+  const clients = openClients(await connectionOf(flags, terminal), session);
+  const writes = new Map<LoadRecord, SessionWrite>();
+  const describe = (error: unknown): string =>
+    error instanceof EtcdError ? sentenceOf(error) : messageOf(error);
+  const state = initialLoadState();
+  const progress = new LoadProgress(input.totalBytes, performance.now());
+  const stopShowing = showProgress(progress, state, terminal);
+  try {
+    await pumpRecords(readRecords(input.bytes, format), state, {
+      inFlight,
+      patienceMs,
+      signal: terminal.signal,
+      put: async (record, attempt) => {
+        const { key, value, line } = record;
+        const write = attempt === 0 ? await session.begin() : writes.get(record)!;
+        writes.set(record, write);
+        const client = clients[(line + attempt) % clients.length];
+        await client.put(key, value, { deadlineMs, write });
+      },
+      ended: (record) => {
+        writes.get(record)?.end();
+        writes.delete(record);
+      },
+      mayPass,
+      describe,
+      acknowledged: acknowledgedFile.add,
+      failed: (record, error) => showFailure(record, describe(error), state, terminal),
+      now: () => performance.now(),
+    });
+  } catch (error) {
+    throw failureOf(`cannot read ${file}`, error);
+  } finally {
+    stopShowing();
+    terminal.error(progress.summary(state, performance.now()) + "\n");
+    acknowledgedFile.close();
+    await clients[0].endSession({ deadlineMs: SESSION_END_MS_MAX }).catch(() => {});
+    for (const client of clients) client.close();
+  }
+  if (flags.json) terminal.out(JSON.stringify(state) + "\n");
+  if (state.stoppedBecause !== undefined) {
+    throw new CommandFailedError(`stopped before the end of the input: ${state.stoppedBecause}`);
+  }
+  return state.failed === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
+}
+
+/**
+ * One client an endpoint, which starts there and goes on to the others: so the writes are spread
+ * over all members, and leave one that is lost.
+ */
+function openClients({ endpoints, ...how }: Connection, session: EtcdSession): EtcdClient[] {
+  return endpoints.map((_, first) => {
+    const inTurn = [...endpoints.slice(first), ...endpoints.slice(0, first)];
+    return new EtcdClient({ ...how, endpoints: inTurn, session });
+  });
+}
+
+interface Input {
+  readonly bytes: AsyncIterable<Uint8Array>;
+  /** The size, when it is known before it has been read. */
+  readonly totalBytes: number | undefined;
+}
+
+function openInput(file: string, terminal: Terminal): Input {
+  if (file === "-") return { bytes: terminal.input(), totalBytes: undefined };
+  return attempt(`cannot open ${file}`, () => {
+    const stat = statSync(file);
+    if (stat.isDirectory()) throw new CommandFailedError(`${file} is a folder`);
+    // Opened here, so that a file that cannot be read is refused before anything is written.
+    const descriptor = openSync(file, "r");
+    return {
+      bytes: createReadStream(file, { fd: descriptor, highWaterMark: 256 * 1024 }),
+      totalBytes: stat.isFile() ? stat.size : undefined,
+    };
+  });
+}
+
+interface AcknowledgedFile {
+  readonly add: (record: LoadRecord) => void;
+  readonly close: () => void;
+}
+
+/** A record is in the file before it is counted, so that the file is never behind what was said. */
+function openAcknowledged(file: string | undefined): AcknowledgedFile {
+  if (file === undefined) return { add: () => {}, close: () => {} };
+  const descriptor = attempt(`cannot open ${file}`, () => openSync(file, "a"));
+  return {
+    add: ({ key, value }) => {
+      const line = { ...jsonBytes("key", key), ...jsonBytes("value", value) };
+      writeFileSync(descriptor, JSON.stringify(line) + "\n");
+    },
+    close: () => closeSync(descriptor),
+  };
+}
+
+/** Shows the progress until the returned function is called: one line rewritten, or plain lines. */
+function showProgress(progress: LoadProgress, state: LoadState, terminal: Terminal): () => void {
+  const rewrite = terminal.errorIsTerminal;
+  const show = (): void => {
+    const line = progress.line(state, performance.now());
+    terminal.error(rewrite ? `\r\x1b[K${line}` : `${line}\n`);
+  };
+  const timer = setInterval(show, rewrite ? TERMINAL_INTERVAL_MS : LINE_INTERVAL_MS);
+  return () => {
+    clearInterval(timer);
+    if (rewrite) terminal.error("\r\x1b[K");
+  };
+}
+
+function showFailure(
+  record: LoadRecord,
+  reason: string,
+  state: LoadState,
+  terminal: Terminal,
+): void {
+  if (state.failed > FAILURES_SHOWN_MAX) return;
+  const start = terminal.errorIsTerminal ? "\r\x1b[K" : "";
+  terminal.error(`${start}line ${record.line} failed: ${reason}\n`);
+  if (state.failed === FAILURES_SHOWN_MAX) terminal.error("further failures are only counted\n");
+}

@@ -1,0 +1,99 @@
+/**
+ * `flaredb snapshot restore`. Loaded on demand, so that `save` starts without the server modules.
+ *
+ * @module
+ */
+
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { makePrivateFolder } from "../../base/files.ts";
+import { type OpenBackup, openBackup } from "../../etcd/client/mod.ts";
+import { KvStore } from "../../kv/mod.ts";
+import { INITIAL_TERM, restoredFounding } from "../../node/mod.ts";
+import { createConfState } from "../../raft/mod.ts";
+import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import { parseMembers } from "../common/addresses.ts";
+import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
+import { newDataFolder } from "../start/storage_store.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** Creates the data directory of one node from the snapshot in `file`. */
+export async function restore(
+  flags: { id: number; clusterId: string; members: string; data: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const nodeId = flags.id;
+  const clusterId = flags.clusterId;
+  const members = parseMembers(flags.members);
+  if (!members.some((member) => member.nodeId === nodeId)) {
+    throw new UsageError(`--id ${nodeId} is not listed in --members`);
+  }
+  const directory = newDataFolder(flags.data);
+  const identity = { clusterId, nodeId };
+  try {
+    const backup = await openBackup(file);
+    const index = await restoreStore(backup, directory, clusterId);
+    const voters = members.map((member) => member.nodeId).sort((a, b) => a - b);
+    // A node that was told of other members would count another majority.
+    const origin = `${backup.sha256.slice(0, 16)} for ${voters.join(", ")}`;
+    await createLog(directory, identity, voters, index, restoredFounding(origin));
+    terminal.out(
+      `restored node ${nodeId} of cluster ${clusterId} in ${directory}: its log begins after index ` +
+        `${index}\n`,
+    );
+  } catch (error) {
+    for (
+      const name of ["kv.db", "kv.db-wal", "kv.db-shm", "raft.db", "raft.db-wal", "raft.db-shm"]
+    ) {
+      await rm(join(directory, name), { force: true });
+    }
+    throw failureOf("cannot restore", error);
+  }
+}
+
+/**
+ * The store as it was, without what the old cluster's nodes kept in it: that is removed at an index of
+ * its own, one further than the backup.
+ */
+async function restoreStore(
+  backup: OpenBackup,
+  directory: string,
+  clusterId: string,
+): Promise<number> {
+  if (backup.clusterId === clusterId) {
+    throw new CommandFailedError(
+      `the new cluster must not have the name of the old one, "${clusterId}": nodes of the two ` +
+        "could take each other for their own",
+    );
+  }
+  makePrivateFolder(directory);
+  const store = KvStore.open({ directory });
+  try {
+    await store.restore(backup.state(), backup.index);
+    const lastApplied = backup.index + 1;
+    const kept = [...store.sessionRows().keys()].map((key) => [key, undefined] as const);
+    store.apply({ commands: [], lastApplied, sessionChanges: () => kept });
+    store.flush();
+    return lastApplied;
+  } finally {
+    store.close();
+  }
+}
+
+async function createLog(
+  directory: string,
+  identity: { clusterId: string; nodeId: number },
+  voters: readonly number[],
+  index: number,
+  founding: string,
+): Promise<void> {
+  const storage = await SqliteNodeStorage.open({ directory, identity });
+  try {
+    const initial = { index, term: INITIAL_TERM, confState: createConfState({ voters }) };
+    await storage.saveFounding(founding);
+    await storage.createRegion({ regionId: 1, peerId: identity.nodeId, initial });
+  } finally {
+    await storage.close();
+  }
+}

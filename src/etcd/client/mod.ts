@@ -1,0 +1,23 @@
+/**
+ * The client's side of the etcd API alone, for programs that serve nothing: they start faster without the
+ * rest.
+ *
+ * @module
+ */
+
+export type { ConnectionProblem, ConnectionProblemKind } from "../../grpc/client/mod.ts";
+export * from "../../grpc/status.ts";
+export { EtcdAuth } from "./auth.ts";
+export type { ApiMethod, MessageCodec } from "../api/methods.ts";
+export { AUTH_STATUS } from "../api/auth_statuses.ts";
+export * from "../api/backup_format.ts";
+export * from "./client.ts";
+export * from "./options.ts";
+export * from "../api/errors.ts";
+export { ETCD_STATUS_TEXTS, EtcdStatus, type EtcdStatusName } from "../api/statuses.ts";
+export { EtcdLeadership, EtcdLock, type LockOptions } from "./lock.ts";
+export * from "../api/member_id.ts";
+export * from "../api/messages.ts";
+export { EtcdSession, type SessionWrite } from "./session.ts";
+export { EtcdWatch } from "./watch.ts";
+export type { WatchEvent } from "../api/watch_codec.ts";

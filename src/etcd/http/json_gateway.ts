@@ -1,0 +1,294 @@
+/**
+ * The API as JSON over HTTP, at the paths that etcd has, for `curl` and for clients without gRPC. A request
+ * becomes that of the method of gRPC, and is served by it.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import {
+  CallRefusal,
+  GrpcStatus,
+  type HttpRequest,
+  type HttpResponse,
+  type Methods,
+  type StatusError,
+  type StreamCall,
+  type StreamMethod,
+  type UnaryMethod,
+} from "../../grpc/mod.ts";
+import { type Codec, WireError } from "../../proto/mod.ts";
+import { API_METHODS } from "../api/services.ts";
+import { fromJson, JsonError, toJson } from "./json_codec.ts";
+
+/** The methods by their paths, below `/v3/`. */
+export const ROUTES: Readonly<Record<string, string>> = {
+  "kv/range": "etcdserverpb.KV/Range",
+  "kv/put": "etcdserverpb.KV/Put",
+  "kv/deleterange": "etcdserverpb.KV/DeleteRange",
+  "kv/txn": "etcdserverpb.KV/Txn",
+  "kv/compaction": "etcdserverpb.KV/Compact",
+  "watch": "etcdserverpb.Watch/Watch",
+  "lease/grant": "etcdserverpb.Lease/LeaseGrant",
+  "lease/revoke": "etcdserverpb.Lease/LeaseRevoke",
+  "kv/lease/revoke": "etcdserverpb.Lease/LeaseRevoke",
+  "lease/keepalive": "etcdserverpb.Lease/LeaseKeepAlive",
+  "lease/timetolive": "etcdserverpb.Lease/LeaseTimeToLive",
+  "kv/lease/timetolive": "etcdserverpb.Lease/LeaseTimeToLive",
+  "lease/leases": "etcdserverpb.Lease/LeaseLeases",
+  "kv/lease/leases": "etcdserverpb.Lease/LeaseLeases",
+  "cluster/member/add": "etcdserverpb.Cluster/MemberAdd",
+  "cluster/member/remove": "etcdserverpb.Cluster/MemberRemove",
+  "cluster/member/update": "etcdserverpb.Cluster/MemberUpdate",
+  "cluster/member/list": "etcdserverpb.Cluster/MemberList",
+  "cluster/member/promote": "etcdserverpb.Cluster/MemberPromote",
+  "maintenance/alarm": "etcdserverpb.Maintenance/Alarm",
+  "maintenance/status": "etcdserverpb.Maintenance/Status",
+  "maintenance/defragment": "etcdserverpb.Maintenance/Defragment",
+  "maintenance/hash": "etcdserverpb.Maintenance/Hash",
+  "maintenance/hashkv": "etcdserverpb.Maintenance/HashKV",
+  "maintenance/snapshot": "etcdserverpb.Maintenance/Snapshot",
+  "maintenance/transfer-leadership": "etcdserverpb.Maintenance/MoveLeader",
+  "maintenance/downgrade": "etcdserverpb.Maintenance/Downgrade",
+  "auth/enable": "etcdserverpb.Auth/AuthEnable",
+  "auth/disable": "etcdserverpb.Auth/AuthDisable",
+  "auth/status": "etcdserverpb.Auth/AuthStatus",
+  "auth/authenticate": "etcdserverpb.Auth/Authenticate",
+  "auth/user/add": "etcdserverpb.Auth/UserAdd",
+  "auth/user/get": "etcdserverpb.Auth/UserGet",
+  "auth/user/list": "etcdserverpb.Auth/UserList",
+  "auth/user/delete": "etcdserverpb.Auth/UserDelete",
+  "auth/user/changepw": "etcdserverpb.Auth/UserChangePassword",
+  "auth/user/grant": "etcdserverpb.Auth/UserGrantRole",
+  "auth/user/revoke": "etcdserverpb.Auth/UserRevokeRole",
+  "auth/role/add": "etcdserverpb.Auth/RoleAdd",
+  "auth/role/get": "etcdserverpb.Auth/RoleGet",
+  "auth/role/list": "etcdserverpb.Auth/RoleList",
+  "auth/role/delete": "etcdserverpb.Auth/RoleDelete",
+  "auth/role/grant": "etcdserverpb.Auth/RoleGrantPermission",
+  "auth/role/revoke": "etcdserverpb.Auth/RoleRevokePermission",
+  "lock/lock": "v3lockpb.Lock/Lock",
+  "lock/unlock": "v3lockpb.Lock/Unlock",
+  "election/campaign": "v3electionpb.Election/Campaign",
+  "election/proclaim": "v3electionpb.Election/Proclaim",
+  "election/leader": "v3electionpb.Election/Leader",
+  "election/observe": "v3electionpb.Election/Observe",
+  "election/resign": "v3electionpb.Election/Resign",
+};
+
+/** The longest that a timer waits, in milliseconds. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** The statuses of HTTP for those of gRPC, by their numbers. */
+const HTTP_STATUS = [
+  200, // OK
+  499, // CANCELLED
+  500, // UNKNOWN
+  400, // INVALID_ARGUMENT
+  504, // DEADLINE_EXCEEDED
+  404, // NOT_FOUND
+  409, // ALREADY_EXISTS
+  403, // PERMISSION_DENIED
+  429, // RESOURCE_EXHAUSTED
+  400, // FAILED_PRECONDITION
+  409, // ABORTED
+  400, // OUT_OF_RANGE
+  501, // UNIMPLEMENTED
+  500, // INTERNAL
+  503, // UNAVAILABLE
+  500, // DATA_LOSS
+  401, // UNAUTHENTICATED
+];
+
+/** Whether a path is one of this API; `/v3beta/` is its name of old. */
+export function isJsonPath(path: string): boolean {
+  return /^\/v3(beta)?\//.test(path);
+}
+
+/** Why a call failed, as JSON has it. */
+interface Failure {
+  readonly code: number;
+  readonly message: string;
+}
+
+/** The line that ends a stream which failed. */
+function errorLine(failure: Failure): string {
+  return `{"error":${JSON.stringify(failure)}}\n`;
+}
+
+/** Serves the methods of gRPC as JSON. */
+export class JsonGateway {
+  readonly #methods: Methods;
+  readonly #statusOf: (error: unknown) => StatusError;
+
+  /** @param statusOf what a call is answered with that failed so. */
+  constructor(methods: Methods, statusOf: (error: unknown) => StatusError) {
+    this.#methods = methods;
+    this.#statusOf = statusOf;
+  }
+
+  /** Answers a request. */
+  async respond(request: HttpRequest): Promise<HttpResponse> {
+    try {
+      return await this.#serve(request);
+    } catch (error) {
+      const failure = this.#failure(error);
+      return jsonResponse(JSON.stringify(failure), HTTP_STATUS[failure.code]);
+    }
+  }
+
+  #failure(error: unknown): Failure {
+    if (error instanceof JsonError) {
+      return { code: GrpcStatus.INVALID_ARGUMENT, message: `json: ${error.message}` };
+    }
+    const { code, details } = this.#statusOf(error);
+    return { code, message: details };
+  }
+
+  async #serve(request: HttpRequest): Promise<HttpResponse> {
+    const name = ROUTES[request.url.pathname.replace(/^\/v3(beta)?\//, "")];
+    if (name === undefined) throw refusal(GrpcStatus.NOT_FOUND, "Not Found");
+    if (request.method !== "POST") throw refusal(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
+    const api = API_METHODS.get(`/${name}`)!;
+    const { buffer, byteOffset, length } = request.body;
+    const body = Buffer.from(buffer, byteOffset, length).toString();
+    const messages = fromJson(api.request, body, api.requestStream);
+    const method = this.#methods.get(api.path)!;
+    if (method.kind === "unary") {
+      return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
+    }
+    const responses = responsesOf(method, messages, request, api.response);
+    if (!api.responseStream) {
+      return jsonResponse((await responses.next()).value ?? "{}");
+    }
+    try {
+      const first = await responses.next();
+      return jsonResponse(first.done === true ? "" : this.#lines(first.value, responses));
+    } catch (error) {
+      // What fails before there is a response has a status of its own.
+      const failure = this.#failure(error);
+      return jsonResponse(errorLine(failure), HTTP_STATUS[failure.code]);
+    }
+  }
+
+  /** The responses of a stream, a line for each as it comes. */
+  async *#lines(first: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
+    yield `{"result":${first}}\n`;
+    try {
+      for await (const response of rest) yield `{"result":${response}}\n`;
+    } catch (error) {
+      yield errorLine(this.#failure(error));
+    }
+  }
+}
+
+function refusal(code: number, details: string): CallRefusal {
+  return new CallRefusal({ code, details });
+}
+
+function jsonResponse(body: HttpResponse["body"], status = 200): HttpResponse {
+  const headers = { "content-type": "application/json", "x-content-type-options": "nosniff" };
+  return { status, headers, body };
+}
+
+/** Decodes a request. Exceeding a limit of the method's decoder is the client's error. */
+function decode(method: { decode(bytes: Uint8Array): unknown }, message: Uint8Array): unknown {
+  try {
+    return method.decode(message);
+  } catch (error) {
+    throw error instanceof WireError ? new JsonError(error.message) : error;
+  }
+}
+
+type Encoded = Uint8Array | readonly Uint8Array[];
+
+/** A response as JSON. Its bytes may change after the call. */
+async function textOf(
+  codec: Codec<object>,
+  encoded: Encoded,
+  hold: (bytes: number) => void = () => {},
+): Promise<string> {
+  const bytes = Buffer.concat(encoded instanceof Uint8Array ? [encoded] : encoded);
+  hold(bytes.length);
+  return await toJson(codec, bytes);
+}
+
+function callOnce(
+  method: UnaryMethod<unknown, unknown>,
+  message: Uint8Array,
+  request: HttpRequest,
+  codec: Codec<object>,
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    method.handle(decode(method, message), request, (error, response) => {
+      if (error !== null) reject(new CallRefusal(error));
+      else resolve(textOf(codec, method.encode(response), (bytes) => request.hold(bytes)));
+    });
+  });
+}
+
+/** A response that its client has not taken. */
+interface Waiting {
+  readonly encoded: Uint8Array;
+  readonly taken: () => void;
+}
+
+/** The responses as JSON. @throws what the method throws, after the last one */
+async function* responsesOf(
+  method: StreamMethod<unknown, unknown>,
+  messages: readonly Uint8Array[],
+  request: HttpRequest,
+  codec: Codec<object>,
+): AsyncGenerator<string> {
+  const { deadline, peer, metadata, certificate, whenRoom } = request;
+  const signal = signalOf(request);
+  const waiting: Waiting[] = [];
+  let [wake, isOver, failure]: [() => void, boolean, unknown] = [() => {}, false, undefined];
+  const call: StreamCall<unknown, unknown> = {
+    ...{ deadline, peer, metadata, certificate, whenRoom, signal },
+    get isOver() {
+      return signal.aborted;
+    },
+    requests: decoded(method, messages),
+    send(response) {
+      if (signal.aborted) return undefined;
+      const encoded = method.encode(response).slice();
+      return new Promise((taken) => {
+        waiting.push({ encoded, taken });
+        wake();
+      });
+    },
+  };
+  const end = (error?: unknown): void => {
+    // Who has gone is told nothing; whose time is over is told so.
+    failure = signal.aborted ? LATE : error;
+    isOver = true;
+    wake();
+  };
+  // Nobody takes anything any more, and who waits for that goes on.
+  signal.addEventListener("abort", () => waiting.forEach(({ taken }) => taken()));
+  method.handle(call).then(() => end(), end);
+  while (!isOver || waiting.length > 0) {
+    for (; waiting.length > 0; waiting.shift()!.taken()) {
+      yield await textOf(codec, waiting[0].encoded);
+    }
+    if (!isOver) await new Promise<void>((resolve) => wake = resolve);
+  }
+  if (failure !== undefined) throw failure;
+}
+
+const LATE = refusal(GrpcStatus.DEADLINE_EXCEEDED, "context deadline exceeded");
+
+async function* decoded(
+  method: StreamMethod<unknown, unknown>,
+  messages: readonly Uint8Array[],
+): AsyncGenerator<unknown> {
+  for (const message of messages) yield decode(method, message);
+}
+
+/** Aborted when the client is gone or gives the call up. */
+function signalOf({ signal, deadline }: HttpRequest): AbortSignal {
+  if (deadline === Infinity) return signal;
+  const leftMs = Math.max(0, Math.min(deadline - Date.now(), TIMER_MS_MAX));
+  return AbortSignal.any([signal, AbortSignal.timeout(leftMs)]);
+}

@@ -1,0 +1,153 @@
+/**
+ * What the port of the clients answers to plain HTTP, as etcd does: the API as JSON, and `/health`,
+ * `/livez`, `/metrics`, `/readyz` and `/version`, for load balancers, Kubernetes and people.
+ *
+ * @module
+ */
+
+import {
+  type HttpHandler,
+  type HttpResponse,
+  type Methods,
+  type ServerCounts,
+  textResponse,
+} from "../../grpc/mod.ts";
+import { AlarmType, MEMBER, rangeRequest } from "../../kv/mod.ts";
+import { alarmName, type EtcdHandlers } from "../services/kv.ts";
+import { isJsonPath, JsonGateway } from "./json_gateway.ts";
+import { metricsText } from "./metrics.ts";
+import type { CheckedServerOptions } from "../member/options.ts";
+
+/** Finds out whether something works: why it does not, or undefined. It may throw as well. */
+type Check = () => Promise<string | undefined> | string | undefined;
+
+/** Answers the endpoints. */
+export function httpHandler(
+  options: CheckedServerOptions,
+  handlers: EtcdHandlers,
+  methods: Methods,
+  counts: () => ServerCounts,
+): HttpHandler {
+  const checks = checksOf(options);
+  const gateway = new JsonGateway(methods, (error) => handlers.statusOf(error));
+  const run = async (name: string): Promise<string | undefined> => {
+    try {
+      return await checks[name]!();
+    } catch (error) {
+      return handlers.statusOf(error).details;
+    }
+  };
+  return async (request) => {
+    const { method, url } = request;
+    if (isJsonPath(url.pathname)) return await gateway.respond(request);
+    if (Object.hasOwn(options.paths, url.pathname)) return options.paths[url.pathname]!(request);
+    const [, endpoint, check, more] = url.pathname.split("/");
+    const group = more === undefined ? CHECKS_BY_ENDPOINT[endpoint!] : undefined;
+    const names = group?.filter((name) => check === undefined || name === check) ?? [];
+    const isAlone = check === undefined && ALONE.includes(endpoint!);
+    if (names.length === 0 && !isAlone) return textResponse(404, "404 page not found\n");
+    if (method !== "GET") {
+      const response = textResponse(405, "Method Not Allowed\n");
+      return { ...response, headers: { ...response.headers, allow: "GET" } };
+    }
+    if (endpoint === "metrics") {
+      const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
+      return { status: 200, headers, body: await metricsText(options, handlers, counts()) };
+    }
+    if (endpoint === "version") return versionOf(options.version);
+    if (endpoint === "health") return await health(options, run, url.searchParams);
+    return await report(names, run, url.searchParams);
+  };
+}
+
+/** Endpoints with nothing below them. */
+const ALONE: readonly string[] = ["health", "metrics", "version"];
+
+/** The checks behind each endpoint; each has a path of its own below it as well. */
+const CHECKS_BY_ENDPOINT: Readonly<Record<string, readonly string[] | undefined>> = {
+  livez: ["serializable_read"],
+  readyz: ["serializable_read", "linearizable_read", "non_learner", "data_corruption"],
+};
+
+function checksOf({ node, store, requestTimeoutMs }: CheckedServerOptions): Record<string, Check> {
+  return {
+    serializable_read: () => {
+      store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 }));
+      return undefined;
+    },
+    linearizable_read: async () => {
+      await node.read({ deadlineMs: requestTimeoutMs });
+      return undefined;
+    },
+    non_learner: () => {
+      const { learners, peerId } = node.status();
+      return learners.includes(peerId) ? "this member is a learner" : undefined;
+    },
+    data_corruption: () => {
+      const isCorrupt = store.alarms.some(({ type }) => type === AlarmType.corrupt);
+      return isCorrupt ? "alarm activated: CORRUPT" : undefined;
+    },
+  };
+}
+
+type Run = (name: string) => Promise<string | undefined>;
+
+async function health(
+  { node, store }: CheckedServerOptions,
+  run: Run,
+  parameters: URLSearchParams,
+): Promise<HttpResponse> {
+  const isSerializable = parameters.get("serializable") === "true";
+  const excluded = parameters.getAll("exclude");
+  const alarm = store.alarms.map(({ type }) => alarmName(type)).sort()
+    .findLast((name) => !excluded.includes(name));
+  let reason = "";
+  if (alarm !== undefined) reason = `ALARM ${alarm}`;
+  else if (!isSerializable && node.status().leaderNodeId === 0) reason = "RAFT NO LEADER";
+  else {
+    const failure = await run(isSerializable ? "serializable_read" : "linearizable_read");
+    if (failure !== undefined) reason = `RANGE ERROR:${failure}`;
+  }
+  const body = JSON.stringify({ health: String(reason === ""), reason });
+  return textResponse(reason === "" ? 200 : 503, body);
+}
+
+async function report(
+  names: readonly string[],
+  run: Run,
+  parameters: URLSearchParams,
+): Promise<HttpResponse> {
+  const excluded = parameters.getAll("exclude");
+  let text = "";
+  let isWell = true;
+  for (const name of names.filter((name) => !excluded.includes(name))) {
+    const failure = await run(name);
+    isWell &&= failure === undefined;
+    text += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
+  }
+  if (!isWell) return textResponse(503, text);
+  return textResponse(200, parameters.has("verbose") ? `${text}ok\n` : "ok\n");
+}
+
+/**
+ * As etcd: the server's own version, and that of the API and of the files without their patches. Python's
+ * etcd3gw refuses a version that is not three numbers.
+ */
+function versionOf(reported: string): HttpResponse {
+  const [version] = reported.split("+");
+  const minor = `${version.split(".").slice(0, 2).join(".")}.0`;
+  const versions = { etcdserver: version, etcdcluster: minor, storage: minor };
+  return {
+    status: 200,
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(versions),
+  };
+}
+
+/** Whether this is a name that a client may know the server by, in lower case. */
+export function isHostName(name: string, { members, hostNames }: CheckedServerOptions): boolean {
+  if (hostNames.some((known) => known.toLowerCase() === name)) return true;
+  return members().some(({ clientUrls }) =>
+    clientUrls.some((url) => URL.canParse(url) && new URL(url).hostname === name)
+  );
+}

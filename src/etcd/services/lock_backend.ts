@@ -1,0 +1,121 @@
+/**
+ * The way from a call to the store for whoever serves locks and elections: the methods of keys, with the
+ * same checks, limits and permissions as if the client had called them.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { type Call, CallRefusal, type Respond } from "../../grpc/mod.ts";
+import {
+  deleteRangeRequest,
+  type KvEvent,
+  type RangeRequest,
+  type TxnRequest,
+} from "../../kv/mod.ts";
+import { type MessageCodec, METHODS } from "../api/methods.ts";
+import type { Encoded } from "../api/codec.ts";
+import type { EtcdHandlers } from "./kv.ts";
+import type { KeyChange, QueueStore } from "../api/lock_queue.ts";
+import type { RangeResponse, ResponseHeader, TxnResponse } from "../api/messages.ts";
+import type { ReadableStore } from "../member/options.ts";
+
+/**
+ * A call for a client that may be gone before it is answered: what it began must come to an end, or
+ * nobody would know what to undo.
+ */
+export function detached({ peer, metadata, certificate }: Call): Call {
+  const whenRoom = (read: () => void): void => read();
+  return { peer, metadata, certificate, deadline: Infinity, isOver: false, whenRoom };
+}
+
+/** The store as the client of one call may use it. */
+export class ServedQueue implements QueueStore {
+  readonly #handlers: EtcdHandlers;
+  readonly #store: ReadableStore;
+  readonly #call: Call;
+
+  constructor(handlers: EtcdHandlers, store: ReadableStore, call: Call) {
+    this.#handlers = handlers;
+    this.#store = store;
+    this.#call = detached(call);
+  }
+
+  txn(request: TxnRequest): Promise<TxnResponse> {
+    return answered(
+      METHODS.txn.response,
+      (respond) => this.#handlers.txn(request, this.#call, respond),
+    );
+  }
+
+  range(request: RangeRequest): Promise<RangeResponse> {
+    return answered(
+      METHODS.range.response,
+      (respond) => this.#handlers.range(request, this.#call, respond),
+    );
+  }
+
+  /** Deletes a key. */
+  async delete(key: Uint8Array): Promise<ResponseHeader> {
+    const request = deleteRangeRequest({ key });
+    const { header } = await answered(
+      METHODS.deleteRange.response,
+      (respond) => this.#handlers.deleteRange(request, this.#call, respond),
+    );
+    return header;
+  }
+
+  async *watch(
+    key: Uint8Array,
+    rangeEnd: Uint8Array,
+    startRevision: number,
+    signal: AbortSignal,
+  ): AsyncGenerator<KeyChange> {
+    const events: KvEvent[] = [];
+    let [isOver, wake] = [false, () => {}];
+    const end = (): void => {
+      isOver = true;
+      wake();
+    };
+    const request = { key, rangeEnd, startRevision, prevKv: false, noPut: false, noDelete: false };
+    const caller = this.#handlers.callers.of(this.#call);
+    const watch = this.#store.as(caller).watch(request, {
+      get isFull() {
+        return events.length > 0;
+      },
+      take: (more) => {
+        events.push(...more);
+        wake();
+      },
+      compacted: end,
+      denied: end,
+    });
+    signal.addEventListener("abort", end);
+    try {
+      while (!isOver && !signal.aborted) {
+        for (let event = events.shift(); event !== undefined; event = events.shift()) {
+          yield { type: event.pair.version > 0 ? "put" : "delete", kv: event.pair };
+        }
+        if (isOver) return;
+        watch.resume();
+        await new Promise<void>((resolve) => wake = resolve);
+      }
+    } finally {
+      signal.removeEventListener("abort", end);
+      watch.end();
+    }
+  }
+}
+
+/** Calls a method of keys, and reads its response. @throws CallRefusal by rejection */
+function answered<Response>(
+  codec: MessageCodec<Response>,
+  call: (respond: Respond<Encoded>) => void,
+): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    call((error, parts) => {
+      if (error === null) resolve(codec.decode(Buffer.concat(parts!)));
+      else reject(new CallRefusal(error));
+    });
+  });
+}

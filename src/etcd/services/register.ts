@@ -1,0 +1,53 @@
+/**
+ * Registers what goes beyond reading and writing keys: watches, leases, locks, elections,
+ * and what looks after the store.
+ *
+ * @module
+ */
+
+import type { Method } from "../../grpc/mod.ts";
+import { addAuthMethods } from "./auth.ts";
+import { duplexMethod } from "../member/grpc_methods.ts";
+import { LeaderGuard } from "../member/require_leader.ts";
+import { knowsLeader } from "../member/leader_lookup.ts";
+import { addLeaseMethods, serveKeepAlive } from "./lease.ts";
+import type { Lessor } from "../member/lease_expiry.ts";
+import { LockHandlers } from "./lock.ts";
+import { addMaintenanceMethods } from "./maintenance.ts";
+import { rangeStreamMethod } from "./range_stream.ts";
+import type { RareMethods } from "../member/async_methods.ts";
+import { type CheckedServerOptions, FRAME_OVERHEAD_BYTES } from "../member/options.ts";
+import type { ServeDuplex } from "../member/duplex.ts";
+import { WatchHandlers } from "./watch.ts";
+
+/** Registers the methods: those that stream in `served`, the others in `methods`. */
+export function addStateMethods(
+  served: Map<string, Method>,
+  methods: RareMethods,
+  options: CheckedServerOptions,
+  lessor: Lessor,
+): void {
+  const { handlers } = methods;
+  const { node, store, requestBytesMax, watchProgressMs, watchesMax, leaseTtlMin } = options;
+  addMaintenanceMethods(methods, options);
+  addAuthMethods(methods, store, handlers.callers.tokens);
+  addLeaseMethods(methods, store, lessor, leaseTtlMin);
+  served.set("/etcdserverpb.KV/RangeStream", rangeStreamMethod(methods, options));
+  new LockHandlers(methods, store).addTo(served);
+  const watches = new WatchHandlers({
+    store,
+    header: (revision) => handlers.header(undefined, revision),
+    fragmentBytesMax: requestBytesMax + FRAME_OVERHEAD_BYTES,
+    progressIntervalMs: watchProgressMs,
+    watchesMax,
+  });
+  const leaders = new LeaderGuard(() => knowsLeader(node));
+  const addDuplex = (path: string, serve: ServeDuplex): void => {
+    served.set(path, duplexMethod(leaders.guard(serve), handlers.callers));
+  };
+  addDuplex("/etcdserverpb.Watch/Watch", (call) => watches.serve(call));
+  addDuplex(
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    (call) => serveKeepAlive(call, methods, store, lessor),
+  );
+}

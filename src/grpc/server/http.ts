@@ -1,0 +1,228 @@
+/**
+ * Requests of HTTP that are not gRPC, on the same port: by HTTP/1 as a rule, by HTTP/2 where the client
+ * prefers it, as over TLS.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { Readable, Writable } from "node:stream";
+import { clearTimeout, setTimeout } from "node:timers";
+import { stopReading } from "./call.ts";
+import type { Connection } from "./connection.ts";
+import {
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  textResponse,
+} from "./http_messages.ts";
+import { refuseForeign } from "./http_origin.ts";
+import { readTimeoutMs } from "../metadata.ts";
+
+/** A request with the way back, of either version of HTTP. */
+interface Exchange {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly source: Readable;
+  readonly sink: Writable;
+  /** Sends the status and the headers. */
+  readonly begin: (status: number, headers: Readonly<Record<string, string | number>>) => void;
+}
+
+/** Answers requests of either version of HTTP. */
+export class HttpSide {
+  readonly #handler: HttpHandler;
+  readonly #isSecure: boolean;
+  readonly #isKnown: (name: string) => boolean;
+
+  /** @param isKnown whether the server is known by this name, in lower case. */
+  constructor(handler: HttpHandler, isSecure: boolean, isKnown: (name: string) => boolean) {
+    this.#handler = handler;
+    this.#isSecure = isSecure;
+    this.#isKnown = isKnown;
+  }
+
+  /** Serves a request of HTTP/1. */
+  serve(request: IncomingMessage, response: ServerResponse, connection: Connection): void {
+    const { method = "", url = "", headers } = request;
+    const begin: Exchange["begin"] = (status, more) => {
+      // What was not read of the request stands in the way of the next one.
+      const close = request.complete ? {} : { connection: "close" };
+      response.writeHead(status, { ...more, ...close });
+    };
+    const exchange = { method, path: url, headers, source: request, sink: response, begin };
+    void this.#serve(exchange, connection);
+  }
+
+  /** Serves a request of HTTP/2. */
+  serveStream(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    connection: Connection,
+  ): void {
+    const { ":method": method = "", ":path": path = "" } = headers;
+    connection.paceWrites(stream);
+    const begin: Exchange["begin"] = (status, more) => {
+      stream.respond({ ":status": status, ...more });
+      stream.once("finish", () => stopReading(stream));
+    };
+    void this.#serve({ method, path, headers, source: stream, sink: stream, begin }, connection);
+  }
+
+  async #serve(exchange: Exchange, connection: Connection): Promise<void> {
+    const { method, sink, begin } = exchange;
+    const ended = new AbortController();
+    sink.on("error", () => {});
+    sink.once("close", () => ended.abort());
+    const { status, headers, body } = await this.#respond(exchange, connection, ended.signal);
+    if (ended.signal.aborted) return;
+    if (typeof body === "string" || body instanceof Uint8Array) {
+      begin(status, { ...headers, "content-length": Buffer.byteLength(body) });
+      if (method === "HEAD") sink.end();
+      else sendWhole(sink, body, connection);
+    } else {
+      begin(status, { ...headers });
+      await sendParts(sink, body, connection);
+    }
+  }
+
+  async #respond(
+    { method, path, headers, source }: Exchange,
+    connection: Connection,
+    signal: AbortSignal,
+  ): Promise<HttpResponse> {
+    const refusal = refuseForeign(headers, this.#isSecure, this.#isKnown);
+    if (refusal !== undefined) return refusal;
+    // HTTP/1 allows a whole URL as well, as for a proxy.
+    const url = path.startsWith("/") ? `http://localhost${path}` : path;
+    const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
+    if (!URL.canParse(url) || timeoutMs === undefined) return textResponse(400, "Bad Request\n");
+    const body = await readBody(source, connection, signal);
+    if (!(body instanceof Uint8Array)) return body;
+    const request: HttpRequest = {
+      method,
+      url: new URL(url),
+      body,
+      signal,
+      deadline: Date.now() + timeoutMs,
+      peer: connection.peer,
+      metadata: metadataOf(headers),
+      get certificate() {
+        return connection.certificate;
+      },
+      get isOver() {
+        return signal.aborted;
+      },
+      hold: (bytes) => {
+        if (signal.aborted) return;
+        connection.holdResponse(bytes);
+        signal.addEventListener("abort", () => connection.releaseResponse(bytes));
+      },
+      whenRoom: (read) => connection.whenResponsesFit(read, () => signal.aborted),
+    };
+    try {
+      return await this.#handler(request);
+    } catch (error) {
+      return textResponse(500, `${connection.statusOf(error).details}\n`);
+    }
+  }
+}
+
+/** The metadata of a call: the headers, which are named `grpc-metadata-…` where HTTP would not take them. */
+function metadataOf(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  const entries = Object.entries(headers);
+  return Object.fromEntries(
+    entries.map(([name, value]) => [name.replace(/^grpc-metadata-/, ""), value]),
+  );
+}
+
+/** Bytes are a third longer in base64. */
+const BODY_BYTES_PER_MESSAGE_BYTE = 4 / 3;
+
+/** Reads a body within the limits of a message; else what to answer. */
+function readBody(
+  source: Readable,
+  connection: Connection,
+  signal: AbortSignal,
+): Promise<Uint8Array | HttpResponse> {
+  const { messageBytesMax, arrivalTimeoutMs } = connection.limits;
+  const bytesMax = messageBytesMax * BODY_BYTES_PER_MESSAGE_BYTE;
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  signal.addEventListener("abort", () => connection.releaseRequest(bytes));
+  return new Promise((resolve) => {
+    const end = (outcome: Uint8Array | HttpResponse): void => {
+      clearTimeout(timer);
+      source.off("data", take);
+      source.resume();
+      resolve(outcome);
+    };
+    const take = (chunk: Buffer): void => {
+      if (bytes + chunk.length > bytesMax) {
+        return end(textResponse(413, "Payload Too Large\n"));
+      }
+      if (!connection.requestFits(chunk.length)) {
+        return end(textResponse(503, "Service Unavailable\n"));
+      }
+      connection.takeRequest(chunk.length);
+      bytes += chunk.length;
+      chunks.push(chunk);
+    };
+    const timer = setTimeout(() => end(textResponse(408, "Request Timeout\n")), arrivalTimeoutMs);
+    source.on("data", take);
+    source.once("end", () => end(Buffer.concat(chunks)));
+    // After the end this changes nothing; before it, the body is not whole.
+    source.once("close", () => end(textResponse(400, "Bad Request\n")));
+  });
+}
+
+/** Sends a whole body, which the client must take in time. */
+function sendWhole(sink: Writable, body: string | Uint8Array, connection: Connection): void {
+  const bytes = Buffer.byteLength(body);
+  connection.takeResponse(bytes);
+  const timer = setTimeout(() => sink.destroy(), connection.limits.takingTimeoutMs);
+  sink.once("close", () => {
+    clearTimeout(timer);
+    connection.releaseResponse(bytes);
+  });
+  sink.end(body);
+}
+
+/** Sends parts as the client takes them. */
+async function sendParts(
+  sink: Writable,
+  parts: AsyncIterable<string | Uint8Array>,
+  connection: Connection,
+): Promise<void> {
+  try {
+    for await (const part of parts) {
+      if (sink.destroyed) return;
+      const bytes = Buffer.byteLength(part);
+      connection.takeResponse(bytes);
+      if (!sink.write(part)) await drained(sink, connection.limits.takingTimeoutMs);
+      connection.releaseResponse(bytes);
+    }
+    sink.end();
+  } catch {
+    // The status has left: all that can be told is that the body is not whole.
+    sink.destroy();
+  }
+}
+
+/** Resolves when there is room again, or when the client has not made any in time and is given up. */
+function drained(sink: Writable, timeoutMs: number): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      sink.off("drain", end);
+      sink.off("close", end);
+      resolve();
+    };
+    const timer = setTimeout(() => sink.destroy(), timeoutMs);
+    sink.once("drain", end);
+    sink.once("close", end);
+  });
+}

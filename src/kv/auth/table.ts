@@ -1,0 +1,85 @@
+/**
+ * Users and roles as the store keeps them: few, so that they are in memory as well.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { AuthState, Role, User } from "../../proto/generated/etcd.ts";
+import type { Codec, Init } from "../../proto/mod.ts";
+import type { Database, Statement } from "../sqlite/database.ts";
+import { readRecords, recordRow, WRITE_RECORD } from "../sqlite/schema.ts";
+
+const ROLE = Role.with({ copyBytes: true });
+
+const STATE = "state";
+const USERS = "user/";
+const ROLES = "role/";
+
+/** As in etcd the first revision is 1. */
+const NEW_STATE: AuthState = { isEnabled: false, revision: 1, since: 0 };
+
+/** The users and roles of one database. */
+export class AuthTable {
+  readonly #users = new Map<string, User>();
+  readonly #roles = new Map<string, Role>();
+  readonly #write: Statement;
+  readonly #delete: Statement;
+  #state = NEW_STATE;
+
+  /** @throws KvCorruptError when a row is damaged */
+  constructor(database: Database) {
+    this.#write = database.prepare(WRITE_RECORD.auth);
+    this.#delete = database.prepare("DELETE FROM auth WHERE key = ?");
+    for (const [key, value] of readRecords(database, "auth")) {
+      if (key.startsWith(USERS)) this.#users.set(key.slice(USERS.length), User.decode(value));
+      else if (key.startsWith(ROLES)) this.#roles.set(key.slice(ROLES.length), ROLE.decode(value));
+      else this.#state = AuthState.decode(value);
+    }
+  }
+
+  /** Whether users count, and their revision. */
+  get state(): AuthState {
+    return this.#state;
+  }
+
+  /** By their names. */
+  get users(): ReadonlyMap<string, User> {
+    return this.#users;
+  }
+
+  /** By their names. */
+  get roles(): ReadonlyMap<string, Role> {
+    return this.#roles;
+  }
+
+  /** Replaces what concerns all. */
+  writeState(state: AuthState): void {
+    this.#store(STATE, AuthState, state);
+    this.#state = state;
+  }
+
+  /** Adds a user, replaces one, or removes it. */
+  writeUser(name: string, user: User | undefined): void {
+    this.#store(USERS + name, User, user);
+    if (user === undefined) this.#users.delete(name);
+    else this.#users.set(name, user);
+  }
+
+  /** Adds a role, replaces one, or removes it. */
+  writeRole(name: string, role: Role | undefined): void {
+    this.#store(ROLES + name, Role, role);
+    if (role === undefined) this.#roles.delete(name);
+    else this.#roles.set(name, role);
+  }
+
+  #store<Record>(key: string, codec: Codec<Record>, record: Init<Record> | undefined): void {
+    if (record === undefined) return this.#delete.run(key);
+    this.#write.run(...recordRow(key, codec.encode(record)));
+  }
+}
+
+/** The names in the order of their bytes, as etcd lists them. */
+export function inOrder(names: Iterable<string>): string[] {
+  return [...names].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+}

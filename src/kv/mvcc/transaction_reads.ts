@@ -1,0 +1,159 @@
+/**
+ * What is read for callers beyond plain ranges: transactions that only read, and the pairs that the
+ * outcome of a write names.
+ *
+ * @module
+ */
+
+import { ComparisonLimit, holds } from "./comparison.ts";
+import { KvReadError } from "../model/errors.ts";
+import { readRange, type ReadState } from "./range.ts";
+import { type Reading, responseBytes, type ResponseSize } from "./range_cursor.ts";
+import type {
+  DeleteRangeOutcome,
+  DeleteRangeResult,
+  KvOutcome,
+  KvResult,
+  KvSuccess,
+  OutcomeSuccess,
+  PutOutcome,
+  PutResult,
+  RangeResult,
+  TxnOperation,
+  TxnRequest,
+  TxnResult,
+} from "../model/types.ts";
+import { pairOf } from "./version_rows.ts";
+import type { VersionTable } from "./version_table.ts";
+
+/** Whether a transaction changes nothing, whichever branches it takes. */
+export function isReadOnly({ success, failure }: TxnRequest): boolean {
+  return success.every(onlyReads) && failure.every(onlyReads);
+}
+
+function onlyReads(operation: TxnOperation): boolean {
+  return operation.kind === "range" || operation.kind === "none" ||
+    operation.kind === "txn" && isReadOnly(operation.request);
+}
+
+/** Whether a transaction may put a key, on whichever branch. */
+export function holdsPut({ success, failure }: TxnRequest): boolean {
+  return [...success, ...failure].some((operation) =>
+    operation.kind === "put" || operation.kind === "txn" && holdsPut(operation.request)
+  );
+}
+
+/** The oldest revision that a transaction may read; 0 for the newest. */
+export function oldestRevision({ success, failure }: TxnRequest): number {
+  const revisions = [...success, ...failure].map((operation) => {
+    if (operation.kind === "range") return operation.request.revision;
+    return operation.kind === "txn" ? oldestRevision(operation.request) : 0;
+  });
+  const past = revisions.filter((revision) => revision > 0);
+  return past.length === 0 ? 0 : Math.min(...past);
+}
+
+/**
+ * Carries out a transaction that only reads.
+ *
+ * @throws KvReadError when a revision cannot be read, or the response is too large
+ */
+export function* readTransaction(
+  versions: VersionTable,
+  request: TxnRequest,
+  state: ReadState,
+  size: ResponseSize,
+): Reading<TxnResult> {
+  let succeeded = true;
+  const unlimited = new ComparisonLimit(Infinity);
+  for (const compare of request.compare) {
+    succeeded = yield* holds(versions, compare, state.sequence, unlimited);
+    if (!succeeded) break;
+    yield;
+  }
+  const results: KvSuccess[] = [];
+  for (const operation of succeeded ? request.success : request.failure) {
+    if (operation.kind === "range") {
+      results.push(yield* readRange(versions, operation.request, state, size));
+    } else if (operation.kind === "txn") {
+      results.push(yield* readTransaction(versions, operation.request, state, size));
+    } else {
+      results.push({ kind: "none" });
+    }
+    yield;
+  }
+  return { kind: "txn", revision: state.revision, succeeded, results };
+}
+
+/**
+ * The result of a command, with the pairs that its outcome names.
+ *
+ * @param compactedRevision the oldest revision that may be read now.
+ * @throws KvReadError when the result is too large, or some of it was compacted since
+ */
+export function* readOutcome(
+  versions: VersionTable,
+  outcome: KvOutcome,
+  compactedRevision: number,
+  size: ResponseSize,
+): Reading<KvResult> {
+  return outcome.kind === "failure" || outcome.kind === "done"
+    ? outcome
+    : yield* new OutcomeReader(versions, compactedRevision, size).read(outcome);
+}
+
+class OutcomeReader {
+  readonly #versions: VersionTable;
+  readonly #compactedRevision: number;
+  readonly #size: ResponseSize;
+
+  constructor(versions: VersionTable, compactedRevision: number, size: ResponseSize) {
+    this.#versions = versions;
+    this.#compactedRevision = compactedRevision;
+    this.#size = size;
+  }
+
+  *read(outcome: OutcomeSuccess): Reading<KvSuccess> {
+    switch (outcome.kind) {
+      case "put":
+        return this.#put(outcome);
+      case "delete-range":
+        return yield* this.#deletion(outcome);
+      case "range": {
+        this.#checkBase(outcome.base);
+        const state = { ...outcome, compactedRevision: this.#compactedRevision };
+        return yield* readRange(this.#versions, outcome.request, state, this.#size);
+      }
+      case "txn": {
+        const results: KvSuccess[] = [];
+        for (const nested of outcome.outcomes) results.push(yield* this.read(nested));
+        const { revision, succeeded } = outcome;
+        return { kind: "txn", revision, succeeded, results };
+      }
+      case "none":
+        return outcome;
+    }
+  }
+
+  #put({ revision, previous }: PutOutcome): PutResult {
+    if (previous === 0) return { kind: "put", revision, previous: undefined };
+    this.#checkBase(revision - 1);
+    const version = this.#versions.existing(previous);
+    this.#versions.loadValue(version);
+    this.#size.add(responseBytes(version));
+    return { kind: "put", revision, previous: pairOf(version) };
+  }
+
+  /** What was there before a command is there until a later revision is compacted. */
+  #checkBase(base: number): void {
+    if (base >= this.#compactedRevision) return;
+    throw new KvReadError("KV_COMPACTED", base, this.#compactedRevision);
+  }
+
+  *#deletion(outcome: DeleteRangeOutcome): Reading<DeleteRangeResult> {
+    const { kind, revision, deleted, previous } = outcome;
+    if (previous === undefined) return { kind, revision, deleted, previous: [] };
+    const { pairs } = yield* this.read({ kind: "range", ...previous }) as Reading<RangeResult>;
+    return { kind, revision, deleted, previous: pairs };
+  }
+}

@@ -1,0 +1,129 @@
+/**
+ * Bootstrap encodings: protobuf reports between nodes, and a versioned JSON record on disk.
+ *
+ * @module
+ */
+
+import { randomBytes } from "node:crypto";
+import * as pb from "../../proto/generated/raft.ts";
+import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
+import type { FoundingDisks, FoundingRecord, FoundingReport } from "./protocol.ts";
+import { decodePayload, isId } from "../common/payloads.ts";
+
+const DISK = /^[0-9a-f]{32}$/;
+const RECORD_VERSION = 1;
+
+/** Encodes a report as a `PeerRequest`. */
+export function encodeBootstrapRequest(report: FoundingReport): Uint8Array {
+  return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
+}
+
+/**
+ * Decodes a `PeerRequest`; returns undefined if it is not a bootstrap request.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
+export function decodeBootstrapRequest(bytes: Uint8Array): FoundingReport | undefined {
+  const { bootstrap } = decodePayload(pb.PeerRequest, bytes);
+  return bootstrap && fromMessage(bootstrap);
+}
+
+/** Encodes a report as a `BootstrapReport`. */
+export function encodeBootstrapResponse(report: FoundingReport): Uint8Array {
+  return pb.BootstrapReport.encode(toMessage(report));
+}
+
+/**
+ * Decodes a `BootstrapReport`.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
+export function decodeBootstrapResponse(bytes: Uint8Array): FoundingReport {
+  return fromMessage(decodePayload(pb.BootstrapReport, bytes));
+}
+
+function toMessage(report: FoundingReport): pb.BootstrapReport {
+  return {
+    diskId: report.disk,
+    origin: report.origin,
+    initialNodes: report.founders,
+    disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
+    complete: report.isFounded,
+  };
+}
+
+function fromMessage(message: pb.BootstrapReport): FoundingReport {
+  const { diskId, origin, initialNodes, complete } = message;
+  const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
+  if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
+    throw new NodeRequestError(
+      "invalid BootstrapReport: node IDs must be >= 1, disk IDs 32 lowercase hexadecimal digits",
+    );
+  }
+  if (complete && disks.length === 0) {
+    throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
+  }
+  return { disk: diskId, origin, founders: initialNodes, disks, isFounded: complete };
+}
+
+/** Encodes the stored bootstrap record. */
+export function encodeFoundingRecord(record: FoundingRecord): string {
+  const { disk, origin, disks, isFounded } = record;
+  return JSON.stringify({ version: RECORD_VERSION, disk, origin, disks, isFounded });
+}
+
+/**
+ * Decodes the stored bootstrap record.
+ *
+ * @throws RecoveryError if its format is unknown.
+ */
+export function decodeFoundingRecord(text: string): FoundingRecord {
+  const { version, disk, origin, disks, isFounded } = parseObject(text);
+  const isKnown = version === RECORD_VERSION && isDisk(disk) && isDisks(disks);
+  if (isKnown && typeof origin === "string" && typeof isFounded === "boolean") {
+    return { disk, origin, disks, isFounded };
+  }
+  throw new RecoveryError(
+    "what the data says of the founding of the cluster cannot be read: a newer version wrote it",
+  );
+}
+
+/**
+ * What `NodeStorage.saveFounding` takes beside a region that was restored, as from a backup, before the
+ * first start. The founders found the cluster when all of them run, as always, and only with the same origin.
+ *
+ * @param origin names what was restored, such as by a hash, and for which members: the same on all founders.
+ */
+export function restoredFounding(origin: string): string {
+  return encodeFoundingRecord({ disk: randomDisk(), origin, disks: [], isFounded: false });
+}
+
+/**
+ * What `NodeStorage.saveFounding` takes on a node that goes on alone, as the first one of a new cluster:
+ * nodes of the old one are refused from then on, whatever the two are called.
+ */
+export function soleFounding(nodeId: number): string {
+  const disk = randomDisk();
+  return encodeFoundingRecord({ disk, origin: "", disks: [[nodeId, disk]], isFounded: true });
+}
+
+function parseObject(text: string): Record<string, unknown> {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+function randomDisk(): string {
+  return randomBytes(16).toString("hex");
+}
+
+function isDisk(value: unknown): value is string {
+  return typeof value === "string" && DISK.test(value);
+}
+
+function isDisks(value: unknown): value is FoundingDisks {
+  return Array.isArray(value) &&
+    value.every((pair) => Array.isArray(pair) && isId(pair[0]) && isDisk(pair[1]));
+}

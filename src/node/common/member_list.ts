@@ -1,0 +1,96 @@
+/**
+ * The members of a region as its log has made them: where each lives, and which ids are used up. The
+ * storage keeps the list beside the configuration and snapshots carry it, so every member has the same
+ * one at the same index. Configuration changes carry member addresses in a `ConfChangeContext`.
+ *
+ * @module
+ */
+
+import * as pb from "../../proto/generated/raft.ts";
+import { WireError } from "../../proto/mod.ts";
+import {
+  type ConfChangeV2,
+  type MemberList,
+  type MemberRecord,
+  NO_PEER,
+  type PeerId,
+} from "../../raft/mod.ts";
+import { isAddress } from "../../transport/address.ts";
+import { isId } from "./payloads.ts";
+
+/** What the context of a configuration change says. */
+export interface ChangeContext {
+  /** Identifies the request: the peer that proposed it, its incarnation, a number. */
+  readonly id: readonly [origin: PeerId, epoch: number, sequence: number];
+  /** Members whose whereabouts are recorded with the change. */
+  readonly members: readonly MemberRecord[];
+}
+
+/**
+ * The list once a change has taken effect. Who is removed in two steps votes until the second, so that
+ * the others must know until then where it lives.
+ */
+export function afterChange(list: MemberList, change: ConfChangeV2): MemberList {
+  const removed = new Set(list.removed);
+  const isFirstStep = change.changes.length > 1 || change.transition !== "auto";
+  for (const { type, peerId } of change.changes) {
+    if (peerId === NO_PEER) continue;
+    if (type === "remove-node") removed.add(peerId);
+    else if (type !== "update-node") removed.delete(peerId);
+  }
+  const records = new Map(list.records.map((record) => [record.peerId, record]));
+  for (const record of decodeChangeContext(change.context)?.members ?? []) {
+    records.set(record.peerId, record);
+  }
+  return {
+    records: [...records.values()]
+      .filter(({ peerId }) => isFirstStep || !removed.has(peerId))
+      .sort((a, b) => a.peerId - b.peerId),
+    removed: [...removed].sort((a, b) => a - b),
+  };
+}
+
+/** The id of a removed member that a change would use again; undefined when there is none. */
+export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId | undefined {
+  return change.changes.find(({ type, peerId }) =>
+    (type === "add-node" || type === "add-learner") && removed.includes(peerId)
+  )?.peerId;
+}
+
+/** Encodes the context of a configuration change. */
+export function encodeChangeContext({ id, members }: ChangeContext): Uint8Array {
+  const [proposer, epoch, sequence] = id;
+  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, members });
+}
+
+/** Decodes the context of a configuration change; returns undefined if absent or malformed. */
+export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
+  if (context === undefined) return undefined;
+  try {
+    const { proposer, epoch, sequence, members } = pb.ConfChangeContext.decode(context);
+    if (!members.every(hasIds)) return undefined;
+    return { id: [proposer, epoch, sequence], members: members.map(fromMember) };
+  } catch (error) {
+    // A committed change takes effect regardless of its context.
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
+}
+
+/** Converts `eraftpb.Member` to a record, omitting default values and invalid addresses. */
+export function fromMember(member: pb.Member): MemberRecord {
+  const { peerId, nodeId, address, clientAddress, becomesVoter, replaces } = member;
+  return {
+    peerId,
+    nodeId,
+    ...(isAddress(address) && { address }),
+    ...(isAddress(clientAddress) && { clientAddress }),
+    ...(becomesVoter && { becomesVoter }),
+    ...(isId(replaces) && { replaces }),
+  };
+}
+
+/** Returns whether a member has a valid peer ID and node ID. */
+export function hasIds(member: pb.Member): boolean {
+  return isId(member.peerId) && isId(member.nodeId);
+}

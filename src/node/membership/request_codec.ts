@@ -1,0 +1,209 @@
+/**
+ * Membership requests between nodes (`proto/peer.proto`). A follower forwards changes to the
+ * leader, and a replica without a leader queries the others for its role.
+ *
+ * @module
+ */
+
+import * as pb from "../../proto/generated/raft.ts";
+import type { Init } from "../../proto/mod.ts";
+import type { MemberRecord, PeerId, RaftError } from "../../raft/mod.ts";
+import {
+  MembershipError,
+  type MembershipErrorCode,
+  NodeRequestError,
+  NotLeaderError,
+  RequestError,
+  TimedOutError,
+} from "../contract/errors.ts";
+import { isAddress } from "../../transport/address.ts";
+import type { Transport } from "../../transport/contract.ts";
+import type { MemberChange, MemberChangeResult } from "../contract/events.ts";
+import { decodePayload, isId } from "../common/payloads.ts";
+import { fromMember, hasIds } from "../common/member_list.ts";
+
+/** Indexed by `MemberRoleResponse.Role`. */
+const ROLES = [undefined, "voter", "learner", "none", "removed"] as const;
+
+/** What a replica is to its region, as another member sees it. */
+export interface Standing {
+  /** Its role in the configuration; `removed` when its id is used up, `none` when it is not known. */
+  readonly role: "voter" | "learner" | "none" | "removed";
+  /** Where the members live, as the one that was asked has it. */
+  readonly members: readonly MemberRecord[];
+}
+
+/**
+ * Asks a node what a replica is to its region.
+ *
+ * @param deadlineMs how long the response may take, in milliseconds.
+ * @param address where the replica lives, for a member that may have moved.
+ * @throws NoResponseError by rejection, when there is no response; NodeRequestError when it cannot
+ *   be read.
+ */
+export async function requestStanding(
+  transport: Pick<Transport, "request">,
+  nodeId: number,
+  regionId: number,
+  peerId: PeerId,
+  deadlineMs: number,
+  address?: string,
+): Promise<Standing> {
+  const request = encodeMemberRequest({ ask: "standing", regionId, peerId, address });
+  return decodeStanding(await transport.request(nodeId, request, deadlineMs));
+}
+
+/** What is asked. */
+export type MemberRequest =
+  | {
+    readonly ask: "change";
+    readonly regionId: number;
+    readonly change: MemberChange;
+    /** How long the change may take, in milliseconds. */
+    readonly deadlineMs: number;
+  }
+  | {
+    readonly ask: "standing";
+    readonly regionId: number;
+    readonly peerId: PeerId;
+    /** Where the replica says that it lives. */
+    readonly address?: string;
+  };
+
+/** Encodes a `PeerRequest`. */
+export function encodeMemberRequest(request: MemberRequest): Uint8Array {
+  if (request.ask === "standing") return pb.PeerRequest.encode({ memberRole: request });
+  const { regionId, deadlineMs, change } = request;
+  const timeoutMs = Math.min(deadlineMs, Number.MAX_SAFE_INTEGER);
+  return pb.PeerRequest.encode({ memberChange: { regionId, timeoutMs, ...changeField(change) } });
+}
+
+/**
+ * Decodes a `PeerRequest` about members.
+ *
+ * @throws NodeRequestError if it is malformed or of another kind.
+ */
+export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
+  const { request, memberRole, memberChange } = decodePayload(pb.PeerRequest, bytes);
+  if (request === "memberRole") {
+    const { regionId, peerId, address } = memberRole!;
+    return {
+      ask: "standing",
+      ...positive({ regionId, peerId }),
+      ...(isAddress(address) && { address }),
+    };
+  }
+  if (request === "memberChange") {
+    const { regionId, timeoutMs } = memberChange!;
+    positive({ regionId, timeoutMs });
+    return { ask: "change", regionId, deadlineMs: timeoutMs, change: readChange(memberChange!) };
+  }
+  throw new NodeRequestError(`unsupported kind of PeerRequest: ${request ?? "unknown"}`);
+}
+
+/** Encodes a `MemberChangeResponse`. */
+export function encodeChangeOutcome(outcome: MemberChangeResult | RequestError): Uint8Array {
+  if (!(outcome instanceof RequestError)) {
+    return pb.MemberChangeResponse.encode({ result: outcome });
+  }
+  const { code, message, mayHaveTakenEffect } = outcome;
+  const leader = outcome instanceof NotLeaderError
+    ? { leaderPeerId: outcome.leaderPeerId, leaderNodeId: outcome.leaderNodeId }
+    : {};
+  const error = { code, message, noEffect: !mayHaveTakenEffect, ...leader };
+  return pb.MemberChangeResponse.encode({ error });
+}
+
+/**
+ * Decodes a `MemberChangeResponse`.
+ *
+ * @throws the error that it carries, or NodeRequestError if it is malformed.
+ */
+export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
+  const { outcome, result, error } = decodePayload(pb.MemberChangeResponse, bytes);
+  if (outcome === "error") throw readError(error!);
+  const { index = 0, voters = [], learners = [] } = result ?? {};
+  if (voters.length > 0 && [index, ...voters, ...learners].every(isId)) {
+    return { index, voters, learners };
+  }
+  throw new NodeRequestError("invalid MemberChangeResponse: it needs an index and voters >= 1");
+}
+
+/** Encodes a `MemberRoleResponse`. */
+export function encodeStanding({ role, members }: Standing): Uint8Array {
+  return pb.MemberRoleResponse.encode({
+    role: ROLES.indexOf(role),
+    members,
+  });
+}
+
+/**
+ * Decodes a `MemberRoleResponse`.
+ *
+ * @throws NodeRequestError if it is malformed.
+ */
+export function decodeStanding(bytes: Uint8Array): Standing {
+  const response = decodePayload(pb.MemberRoleResponse, bytes);
+  const role = ROLES[response.role];
+  if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
+  return { role, members: response.members.map(readMember) };
+}
+
+function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
+  switch (change.kind) {
+    case "add-learner":
+      return { addLearner: change.member };
+    case "update":
+      return { update: change.member };
+    case "promote":
+      return { promote: change };
+    case "remove":
+      return { remove: change };
+    case "swap":
+      return { swap: change };
+  }
+}
+
+function readChange(request: pb.MemberChangeRequest): MemberChange {
+  switch (request.change) {
+    case "addLearner":
+      return { kind: "add-learner", member: readChangedMember(request.addLearner!) };
+    case "update":
+      return { kind: "update", member: readChangedMember(request.update!) };
+    case "promote":
+      return { kind: "promote", ...positive(request.promote!) };
+    case "remove":
+      return { kind: "remove", ...positive(request.remove!) };
+    case "swap":
+      return { kind: "swap", ...positive(request.swap!) };
+    default:
+      throw new NodeRequestError("unsupported kind of membership change");
+  }
+}
+
+function readMember(member: pb.Member): MemberRecord {
+  if (hasIds(member)) return fromMember(member);
+  throw new NodeRequestError("a member's peer ID and node ID must be >= 1");
+}
+
+function readChangedMember(member: pb.Member): MemberRecord {
+  if ([member.address, member.clientAddress].some((text) => text !== "" && !isAddress(text))) {
+    throw new NodeRequestError("a member's addresses must be host:port");
+  }
+  return readMember(member);
+}
+
+function readError(error: pb.MemberChangeError): RaftError {
+  const { code, message, noEffect } = error;
+  if (code === "NOT_LEADER") return new NotLeaderError(error.leaderPeerId, error.leaderNodeId);
+  if (code === "TIMED_OUT") return new TimedOutError("change of members", !noEffect);
+  return new MembershipError(code as MembershipErrorCode, message, !noEffect);
+}
+
+/** Returns `fields` after checking that none of its unsigned integers is missing. */
+function positive<Fields extends object>(fields: Fields): Fields {
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === 0) throw new NodeRequestError(`${name} must be >= 1: current value is 0`);
+  }
+  return fields;
+}

@@ -1,0 +1,245 @@
+/**
+ * The calls of a node's callers: which region each is for, and until when it may take. They wait while the
+ * cluster is not founded, and are rejected once the node ends.
+ *
+ * @module
+ */
+
+import { ConfigError, type PeerId } from "../../raft/mod.ts";
+import {
+  CancelledError,
+  SessionError,
+  StoppedError,
+  UnknownRegionError,
+} from "../contract/errors.ts";
+import {
+  type MemberChange,
+  type MemberChangeResult,
+  ProposalRequest,
+  type ProposalResult,
+  ReadRequest,
+  type ReadResult,
+  type WaitingCaller,
+} from "../contract/events.ts";
+import type { RequestOptions } from "../contract/options.ts";
+import type { Region } from "./region.ts";
+import {
+  encodeSessionOperation,
+  type SessionOperation,
+  SESSIONS_FEATURE,
+} from "../sessions/operation.ts";
+import type { NodeMembers } from "./node_members.ts";
+import type { SharedParts } from "./node_context.ts";
+
+const NO_COMMAND = new Uint8Array(0);
+
+/** Interval between checks for a member's handshake, in milliseconds. */
+const HANDSHAKE_POLL_MS = 20;
+
+/** What calls are carried out with. */
+export interface CallParts extends SharedParts {
+  readonly regions: ReadonlyMap<number, Region>;
+  readonly members: NodeMembers;
+  readonly founding: {
+    readonly isComplete: boolean;
+    wait(what: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
+  };
+  /** How long a call may take that does not say so, in milliseconds. */
+  readonly requestTimeoutMs: number;
+  /** Maximum wait for the members' features before a region's first session, in milliseconds. */
+  readonly handshakeWaitMs: number;
+  /** Changes the members of a region, wherever its leader is. */
+  readonly change: (
+    region: Region,
+    change: MemberChange,
+    deadline: number,
+    isPatient?: boolean,
+  ) => Promise<MemberChangeResult>;
+}
+
+/** Begins a call on its region. */
+type Begin<Result> = (region: Region, deadline: number) => Promise<Result>;
+
+/** The calls of a node. What they throw is told at the methods of `Node`. */
+export class Calls {
+  readonly #parts: CallParts;
+  #ended: { readonly cause: unknown } | undefined;
+
+  constructor(parts: CallParts) {
+    this.#parts = parts;
+  }
+
+  /** The monotonic clock, in milliseconds. */
+  now(): number {
+    return this.#parts.clock.now();
+  }
+
+  /** When a call gives up, on that clock. @throws ConfigError when it says nothing that can be meant */
+  deadline({ deadlineMs = this.#parts.requestTimeoutMs }: RequestOptions): number {
+    if (typeof deadlineMs === "number" && deadlineMs >= 0) return this.now() + deadlineMs;
+    throw new ConfigError(
+      `deadlineMs must be a number of milliseconds >= 0: current value is ${String(deadlineMs)}`,
+    );
+  }
+
+  /** The region of this id, or the first one. @throws UnknownRegionError, StoppedError */
+  region(regionId: number | undefined): Region {
+    if (this.#ended !== undefined) throw new StoppedError(false, this.#ended);
+    const { regions } = this.#parts;
+    const region = regionId === undefined ? regions.values().next().value : regions.get(regionId);
+    if (region === undefined) throw new UnknownRegionError(regionId ?? 0);
+    return region;
+  }
+
+  /** Proposes a command, or what an operation does to client sessions. */
+  propose<Result>(
+    command: unknown,
+    options: RequestOptions,
+    operation?: SessionOperation,
+  ): Promise<ProposalResult<Result>> {
+    return this.#run("proposal", options, (region, deadline) => {
+      const isCommand = operation === undefined || operation.kind === "command";
+      const bytes = isCommand ? region.encode(command) : NO_COMMAND;
+      const session = operation && encodeSessionOperation(operation);
+      const submit = () =>
+        ask<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
+          const told = caller as WaitingCaller<ProposalResult>;
+          const proposal = new ProposalRequest(bytes, deadline, session, told);
+          region.inbox.propose(proposal);
+          return proposal;
+        });
+      if (operation === undefined || this.#unconfirmedNode(region, operation) === undefined) {
+        return submit();
+      }
+      return this.#whenSessionsConfirmed(operation, options, deadline, submit);
+    });
+  }
+
+  /** Resolves once the local state machine may answer a linearizable read. */
+  read(options: RequestOptions): Promise<ReadResult> {
+    return this.#run(
+      "read",
+      options,
+      (region, deadline) =>
+        ask<ReadResult>("read", options.signal, region, (caller) => {
+          const read = new ReadRequest(deadline, caller);
+          region.inbox.read(read);
+          return read;
+        }),
+    );
+  }
+
+  /** Resolves once `to` leads, as this node sees it. */
+  transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
+    return this.#run("transfer of leadership", options, (region, deadline) => {
+      if (region.peer.leader === to) return Promise.resolve();
+      region.inbox.push({ type: "transfer-leader", to });
+      return this.#parts.transfers.wait(region.regionId, to, deadline);
+    });
+  }
+
+  /** Starts an election, if the node takes part. */
+  campaign(regionId: number | undefined): void {
+    const region = this.region(regionId);
+    if (this.#parts.founding.isComplete) region.inbox.push({ type: "campaign" });
+  }
+
+  /** Changes the members. @param isPatient see `MemberForwarding.change`. */
+  changeMembers(
+    change: MemberChange,
+    options: RequestOptions,
+    isPatient = false,
+  ): Promise<MemberChangeResult> {
+    const { change: begin } = this.#parts;
+    return this.#run(
+      "change of members",
+      options,
+      (region, deadline) => begin(region, change, deadline, isPatient),
+    );
+  }
+
+  /** The node ends: calls are rejected from here on. */
+  stop(cause: unknown): void {
+    this.#ended = { cause };
+  }
+
+  #run<Result>(what: string, options: RequestOptions, begin: Begin<Result>): Promise<Result> {
+    const { founding } = this.#parts;
+    try {
+      const region = this.region(options.regionId);
+      const deadline = this.deadline(options);
+      if (founding.isComplete) return begin(region, deadline);
+      return founding.wait(what, deadline, options.signal).then(() => {
+        const deadlineMs = Math.max(0, deadline - this.now());
+        return this.#run(what, { ...options, deadlineMs }, begin);
+      });
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /**
+   * Returns a node that must confirm session support before `operation` is proposed. Any session
+   * entry permanently stops a member without support, so a region's first one needs confirmation
+   * from all members. Later ones do not: sessions must stay available while a member is down.
+   *
+   * @throws SessionError if a member is known to lack support.
+   */
+  #unconfirmedNode({ sessions, peer }: Region, operation: SessionOperation): number | undefined {
+    if (sessions === undefined) {
+      const text = "the state machine supports no client sessions: it has no resultCodec";
+      throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+    }
+    if (sessions.wasUsed && operation.kind !== "open") return undefined;
+    const { lacking, unknown } = this.#parts.members.support(peer, SESSIONS_FEATURE);
+    if (lacking === undefined) return sessions.wasUsed ? undefined : unknown;
+    const text = `node ${lacking} does not support client sessions: upgrade or remove it`;
+    throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+  }
+
+  /** Calls `submit` once session support is confirmed, allowing time for handshakes in flight. */
+  async #whenSessionsConfirmed<Result>(
+    operation: SessionOperation,
+    options: RequestOptions,
+    deadline: number,
+    submit: () => Promise<Result>,
+  ): Promise<Result> {
+    const { clock, handshakeWaitMs } = this.#parts;
+    // This replica may not have applied an earlier session or the member's removal yet.
+    await this.read(options);
+    // Leave the caller half of its remaining time to write without a session.
+    const end = this.now() + Math.min(handshakeWaitMs, (deadline - this.now()) / 2);
+    for (;;) {
+      const nodeId = this.#unconfirmedNode(this.region(options.regionId), operation);
+      // `submit` rejects a cancelled call without proposing it.
+      if (nodeId === undefined || options.signal?.aborted) return await submit();
+      if (this.now() >= end) {
+        const text = `node ${nodeId} is unreachable and may not support client sessions: ` +
+          "start or remove it before opening the first session";
+        throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+      }
+      await new Promise<void>((resolve) => clock.after(HANDSHAKE_POLL_MS, resolve));
+    }
+  }
+}
+
+/** A promise that a region answers, unless its caller's signal is aborted before. */
+function ask<Value>(
+  what: string,
+  signal: AbortSignal | undefined,
+  region: Region,
+  submit: (caller: WaitingCaller<Value>) => ProposalRequest | ReadRequest,
+): Promise<Value> {
+  if (signal?.aborted) {
+    return Promise.reject(new CancelledError(what, false, { cause: signal.reason }));
+  }
+  return new Promise((resolve, reject) => {
+    const caller: WaitingCaller<Value> = { resolve, reject };
+    const request = submit(caller);
+    if (signal === undefined) return;
+    const cancel = (): void =>
+      region.inbox.push({ type: "cancel", request, reason: signal.reason });
+    signal.addEventListener("abort", cancel, { once: true });
+    caller.unwatch = () => signal.removeEventListener("abort", cancel);
+  });
+}

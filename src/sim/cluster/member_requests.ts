@@ -1,0 +1,50 @@
+/**
+ * Requests to change the members, as `Node` hands them to a peer. Each carries its number in the records of
+ * members, by which its entry is known.
+ *
+ * @module
+ */
+
+import { type MemberChange, MemberChangeRequest } from "../../node/mod.ts";
+import type { MemberRecord, PeerId } from "../../raft/mod.ts";
+import type { Coverage } from "../world/coverage.ts";
+import { violated } from "../errors.ts";
+import type { RegionTruth } from "../checks/region_oracle.ts";
+import { RequestTruth } from "../checks/membership_oracle.ts";
+
+/** A request of the operator. */
+export function operatorRequest(
+  change: MemberChange,
+  truth: RegionTruth,
+  coverage: Coverage,
+  nodeOf: (peerId: PeerId) => number,
+  deadline: number,
+): MemberChangeRequest {
+  const { voters, learners } = truth.configuration;
+  const ids = [...voters, ...learners].filter((peerId) => nodeOf(peerId) !== 0);
+  const number = truth.requests.add();
+  const address = RequestTruth.addressOf(number);
+  const members: MemberRecord[] = ids.map((peerId) => ({
+    peerId,
+    nodeId: nodeOf(peerId),
+    address,
+  }));
+  if (change.kind === "add-learner") members.push(change.member);
+  let isAnswered = false;
+  const answerOnce = (): void => {
+    if (isAnswered) violated("exactly-once", "a request to change members has two answers");
+    isAnswered = true;
+  };
+  return new MemberChangeRequest(change, members, deadline, {
+    resolve({ index }) {
+      answerOnce();
+      coverage.add("requests to change members carried out");
+      truth.requests.answered(number, index);
+    },
+    reject({ mayHaveTakenEffect }) {
+      answerOnce();
+      coverage.add("requests to change members refused");
+      if (!mayHaveTakenEffect) truth.requests.answered(number, 0);
+    },
+  });
+}

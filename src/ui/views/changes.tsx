@@ -1,0 +1,105 @@
+/**
+ * The changes of keys as they happen, the newest first.
+ *
+ * @module
+ */
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { WatchEvent } from "../api.ts";
+import { bytesOf, endOf, keyText, textOf } from "../bytes.ts";
+import { cluster } from "../cluster.ts";
+import { follow } from "../feed.ts";
+import { clock } from "../format.ts";
+import { address } from "../navigation.ts";
+
+const ROWS_MAX = 200;
+const PREVIEW_LENGTH = 120;
+/** How many revisions back the feed begins. */
+const PAST_REVISIONS = 30;
+
+interface Row {
+  readonly id: number;
+  /** When it came; undefined for a change from before this view was opened. */
+  readonly at: number | undefined;
+  /** Undefined for a gap. */
+  readonly event: WatchEvent | undefined;
+}
+
+/** The view. */
+export function Changes() {
+  const [rows, setRows] = useState<readonly Row[]>([]);
+  const [prefix, setPrefix] = useState("");
+  const [isPaused, setPaused] = useState(false);
+  const ids = useRef(0);
+  useEffect(() => {
+    if (isPaused) return;
+    const ended = new AbortController();
+    const key = bytesOf(prefix);
+    const { revision = 0 } = cluster.members.find(({ nodeId }) =>
+      nodeId === cluster.nodeId
+    )?.report ?? {};
+    void follow(key || "\0", endOf(key), ended.signal, (events, isCut) => {
+      const row = (event: WatchEvent | undefined): Row => {
+        const isOld = Number(event?.kv.mod_revision) <= revision;
+        return { id: ids.current++, at: isOld ? undefined : Date.now(), event };
+      };
+      setRows((before) => {
+        const gap = isCut && before.length > 0 && before[0]!.event !== undefined;
+        return [...events.map(row).reverse(), ...gap ? [row(undefined)] : [], ...before]
+          .slice(0, ROWS_MAX);
+      });
+    }, revision && Math.max(1, revision - PAST_REVISIONS));
+    return () => ended.abort();
+  }, [prefix, isPaused]);
+  return (
+    <section aria-labelledby="changes">
+      <header>
+        <h2 id="changes">Changes</h2>
+        <input
+          type="search"
+          id="search"
+          placeholder="Keys that begin with…"
+          aria-label="Keys that begin with"
+          value={prefix}
+          onInput={(event) => (setRows([]), setPrefix(event.currentTarget.value))}
+        />
+        <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
+          {isPaused ? "Resume" : "Pause"}
+        </button>
+      </header>
+      {rows.length === 0
+        ? <p class="empty">Changes of keys appear here as they happen.</p>
+        : (
+          <ol class="changes" aria-label="Changes">
+            {rows.map(({ id, at, event }) =>
+              event === undefined
+                ? <li class="gap" key={id}>Some changes are not shown.</li>
+                : <Change key={id} at={at} event={event} />
+            )}
+          </ol>
+        )}
+    </section>
+  );
+}
+
+function Change({ at, event: { type, kv } }: { at: number | undefined; event: WatchEvent }) {
+  const key = atob(kv.key);
+  const value = atob(kv.value ?? "");
+  const kind = type === "DELETE" ? "deleted" : kv.version === "1" ? "created" : "changed";
+  const text = textOf(value.slice(0, 4 * PREVIEW_LENGTH).replace(/[\x80-\xff]{1,3}$/, ""));
+  return (
+    <li class={kind}>
+      <time>{at === undefined ? "earlier" : clock(at)}</time>
+      <span class="revision">{kv.mod_revision}</span>
+      <span class="kind">{kind}</span>
+      <a href={address("keys", key)}>{keyText(key)}</a>
+      <span class="preview">
+        {type === "DELETE"
+          ? ""
+          : text === undefined
+          ? `${value.length} bytes`
+          : text.replaceAll(/\s+/g, " ").slice(0, PREVIEW_LENGTH)}
+      </span>
+    </li>
+  );
+}

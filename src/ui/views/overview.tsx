@@ -1,0 +1,259 @@
+/**
+ * The first view: the health of the cluster in one sentence, its members with their positions in the log,
+ * reads and writes, and the last events.
+ *
+ * @module
+ */
+
+import { useEffect, useState } from "preact/hooks";
+import { Chart, type Line } from "./chart.tsx";
+import { cluster, type MemberView, type Sample, useCluster } from "../cluster.ts";
+import { clock, count, duration, size, span } from "../format.ts";
+import { healthOf, lagOf } from "../health.ts";
+import { quantile } from "../meter.ts";
+import { Traffic } from "../traffic.ts";
+
+const EVENTS_SHOWN = 8;
+
+/** The view. */
+export function Overview() {
+  const { members, control, events, nodeId, addresses } = useCluster();
+  const health = healthOf(cluster);
+  return (
+    <>
+      <section class={`health ${health.kind}`} role="status">
+        <h1>{health.title}</h1>
+        <p>
+          {health.text}
+          {nodeId === 0 && control === undefined &&
+            addresses.filter((url) => new URL(url).origin !== location.origin)
+              .map((url) => <a key={url} href={url}>{new URL(url).host}</a>)}
+        </p>
+      </section>
+      <section aria-labelledby="members">
+        <header>
+          <h2 id="members">Members</h2>
+          {control !== undefined && <TrafficButton />}
+        </header>
+        <ul class="members">
+          {members.map((member) => <Member key={member.nodeId} member={member} />)}
+        </ul>
+      </section>
+      <div class="charts">
+        <CallPanel kind="writes" title="Writes" about="puts, deletes and transactions" />
+        <CallPanel kind="reads" title="Reads" about="gets of keys and ranges" />
+      </div>
+      <div class="charts">
+        <section aria-labelledby="events">
+          <header>
+            <h2 id="events">Events</h2>
+            <span class="about">elections and failures</span>
+          </header>
+          <ol class="events">
+            {events.slice(0, EVENTS_SHOWN).map(({ at, text, kind }) => (
+              <li class={kind} key={`${at}${text}`}>
+                <time>{clock(at)}</time> <span>{text}</span>
+              </li>
+            ))}
+          </ol>
+        </section>
+        <Store />
+      </div>
+    </>
+  );
+}
+
+function Member({ member }: { member: MemberView }) {
+  const { nodeId, report, responds, process } = member;
+  const lag = lagOf(cluster, member);
+  // Entries that are on their way to a member are no lag.
+  const isLate = lag > Math.max(5, cluster.growth);
+  const isLeader = responds && cluster.leaderId === nodeId;
+  const isLearner = !cluster.voters.includes(nodeId);
+  const role = responds === undefined
+    ? "connecting"
+    : !responds
+    ? process === "paused" || process === "stopped" ? process : "unreachable"
+    : isLeader
+    ? "leader"
+    : isLearner
+    ? "learner"
+    : report!.role === "follower" || report!.role === "leader"
+    ? "follower"
+    : "candidate";
+  return (
+    <li class={`member ${role}`}>
+      <div class="who">
+        <strong>Node {nodeId}</strong>
+        <span class="role">{role}</span>
+      </div>
+      <Log lag={lag} />
+      <div class="position">
+        <span title="The last entry of its log">index {count(cluster.lastIndex - lag)}</span>
+        <span class={isLate ? "lag late" : "lag"}>
+          {isLate ? `${count(lag)} behind` : "up to date"}
+        </span>
+      </div>
+      <Facts member={member} />
+      {process !== undefined && <Controls nodeId={nodeId} process={process} />}
+    </li>
+  );
+}
+
+/** The log of a member as a bar, which moves as the log grows and ends earlier where the member lags. */
+function Log({ lag }: { lag: number }) {
+  const { members, lastIndex } = cluster;
+  const [first] = useState(lastIndex);
+  const most = Math.max(100, ...members.map((member) => lagOf(cluster, member)));
+  return (
+    <div class="log" aria-hidden="true">
+      <div
+        style={{
+          transform: `translateX(${-80 * lag / most}%)`,
+          backgroundPositionX: `${-4 * (lastIndex - lag - first)}px`,
+        }}
+      />
+    </div>
+  );
+}
+
+function Facts({ member: { report, responds } }: { member: MemberView }) {
+  if (report === undefined || !responds) return <div class="facts" />;
+  const sync = quantile(report.syncs, 0.99);
+  return (
+    <div class="facts">
+      <span title="Time to write and sync the log, 99th percentile">
+        sync {sync === undefined ? "–" : duration(sync)}
+      </span>
+      <span title="Memory">{size(report.memoryBytes)}</span>
+      <span title="Time since its start">up {span((Date.now() - report.startedAt) / 1000)}</span>
+    </div>
+  );
+}
+
+/** On `flaredb dev`. */
+function Controls({ nodeId, process }: { nodeId: number; process: string }) {
+  const [isBusy, setBusy] = useState(false);
+  const button = (what: "stop" | "pause" | "start", text: string) => (
+    <button
+      type="button"
+      disabled={isBusy}
+      aria-label={`${text} node ${nodeId}`}
+      onClick={async () => {
+        setBusy(true);
+        await cluster.command(nodeId, what).finally(() => setBusy(false));
+      }}
+    >
+      {text}
+    </button>
+  );
+  return (
+    <div class="controls">
+      {process === "running"
+        ? [button("pause", "Pause"), button("stop", "Stop")]
+        : button("start", process === "paused" ? "Resume" : "Start")}
+    </div>
+  );
+}
+
+/** Writes and reads a little, so that the charts have something to show. */
+function TrafficButton() {
+  const [traffic, setTraffic] = useState<Traffic>();
+  useEffect(() => () => traffic?.stop(), [traffic]);
+  return (
+    <button
+      type="button"
+      aria-pressed={traffic !== undefined}
+      title="Writes and reads keys below demo/"
+      onClick={() => setTraffic(traffic === undefined ? new Traffic() : undefined)}
+    >
+      {traffic === undefined ? "Generate traffic" : "Stop traffic"}
+    </button>
+  );
+}
+
+function CallPanel({ kind, title, about }: {
+  kind: "reads" | "writes";
+  title: string;
+  about: string;
+}) {
+  const { samples, events } = useCluster();
+  const [at, setAt] = useState<number>();
+  const shown: Sample | undefined = samples[at ?? samples.length - 1];
+  const { perSecond = 0, median, p99 } = shown?.[kind] ?? {};
+  const times = samples.map((sample) => sample.at);
+  const of = (field: "perSecond" | "median" | "p99"): Line["values"] =>
+    samples.map((sample) => sample[kind][field]);
+  const marks = events.filter((one) => one.kind === "leader")
+    .map(({ at, text }) => ({ at, text: text.replace(/,.*/, "") }));
+  const common = { times, marks, at, onPoint: setAt };
+  return (
+    <section class={`calls ${kind}`} aria-labelledby={kind}>
+      <header>
+        <h2 id={kind}>{title}</h2>
+        <span class="about">{about}</span>
+        <span class="when">{at !== undefined && shown !== undefined && clock(shown.at)}</span>
+      </header>
+      <p class="figure">
+        <span class="number">{count(perSecond)}</span> a second
+      </p>
+      <Chart
+        {...common}
+        label={`${title} a second, over two minutes`}
+        lines={[{ name: "rate", values: of("perSecond"), isFilled: true }]}
+        format={(value) => `${count(value)}/s`}
+        least={10}
+      />
+      <p class="figure small">
+        {median === undefined ? <span class="about">latency</span> : (
+          <>
+            <span class="median">median {duration(median)}</span>
+            <span title="99 % take no longer">p99 {duration(p99!)}</span>
+          </>
+        )}
+      </p>
+      <Chart
+        {...common}
+        label={`Latency of ${kind}, over two minutes`}
+        lines={[{ name: "p99", values: of("p99") }, { name: "median", values: of("median") }]}
+        format={duration}
+        least={5}
+      />
+      <p class="axis" aria-hidden="true">
+        <span>2 min ago</span>
+        <span>1 min</span>
+        <span>now</span>
+      </p>
+    </section>
+  );
+}
+
+function Store() {
+  const { members, nodeId, quotaBytes, clusterId } = useCluster();
+  const report = members.find((member) => member.nodeId === nodeId)?.report;
+  if (report === undefined) return null;
+  const facts: readonly (readonly [string, string])[] = [
+    ["Cluster", clusterId],
+    ["Revision", count(report.revision)],
+    ["Size", size(report.bytes) + (quotaBytes > 0 ? ` of ${size(quotaBytes)}` : "")],
+    ["In use", size(report.inUseBytes)],
+    ["Term", count(report.term)],
+    ["Version", report.version],
+  ];
+  return (
+    <section aria-labelledby="store">
+      <header>
+        <h2 id="store">Store</h2>
+        <span class="about">on node {nodeId}</span>
+      </header>
+      <dl class="store">
+        {facts.map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+    </section>
+  );
+}
