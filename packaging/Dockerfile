@@ -11,7 +11,7 @@ WORKDIR /source
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
-RUN node scripts/build_npm.ts ../flaredb
+RUN node scripts/npm/main.ts ../flaredb
 RUN npm prune --omit=dev --ignore-scripts && mv node_modules ../flaredb/ && mkdir ../data
 
 FROM gcr.io/distroless/cc-debian13:nonroot

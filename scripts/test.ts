@@ -11,7 +11,7 @@ import { resolve } from "node:path";
 import process from "node:process";
 import { InvalidArgumentError } from "commander";
 import { task } from "./options.ts";
-import { currentRuntime, findRuntime, type Runtime, RUNTIMES } from "./package/runtimes.ts";
+import { currentRuntime, findRuntime, type Runtime, RUNTIMES } from "./npm/runtimes.ts";
 
 const DEFAULTS = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
 

@@ -6,7 +6,7 @@
  */
 
 import process from "node:process";
-import { openBrowser } from "../tests/chromium.ts";
+import { openBrowser } from "../tests/harness/chromium.ts";
 import { withSandbox } from "../tests/process/support.ts";
 
 const MEASURED_MS = 12_000;

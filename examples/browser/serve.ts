@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { compile } from "../../scripts/package/compile.ts";
+import { compile } from "../../scripts/npm/compile.ts";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const HOST = "127.0.0.1";

@@ -6,7 +6,7 @@
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { buildGo } from "../clients/programs.ts";
+import { buildGo } from "../../tests/harness/compat/clients/programs.ts";
 
 let built: { readonly path?: string } | undefined;
 

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Measurement, SystemResult } from "../../scripts/bench_cluster/benchmark.ts";
-import { chart } from "../../scripts/bench_cluster/chart.ts";
-import { figuresOf, ratioTable, withFigures } from "../../scripts/bench_cluster/figures.ts";
-import { headingLine, measurementLine, systemTable } from "../../scripts/bench_cluster/report.ts";
+import type { Measurement, SystemResult } from "../../scripts/bench/cluster/benchmark.ts";
+import { chart } from "../../scripts/bench/cluster/chart.ts";
+import { figuresOf, ratioTable, withFigures } from "../../scripts/bench/cluster/statistics.ts";
+import { headingLine, measurementLine, systemTable } from "../../scripts/bench/cluster/report.ts";
 
 function measured(operation: "put" | "get", rate: number, more: Partial<Measurement> = {}) {
   return {

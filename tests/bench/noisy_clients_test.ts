@@ -1,10 +1,10 @@
 /** The requests that `deno task noisy:clients` plays are ones that a server takes, and it goes on. */
 
 import assert from "node:assert/strict";
-import { NOISES } from "../../scripts/noisy_clients/noise.ts";
+import { NOISES } from "../../scripts/bench/noisy_clients/noise.ts";
 import { EtcdError } from "../../src/etcd/mod.ts";
 import { withServer } from "../etcd/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 fullTest(
   "a server answers or refuses the worst requests, and then serves others",

@@ -5,7 +5,7 @@ import { parseAuthToken } from "../../src/cli/start/auth_token.ts";
 import { EXIT_CODE, runCommandLine } from "../../src/cli/mod.ts";
 import { SecretLine } from "../../src/cli/common/terminal.ts";
 import { withServer } from "../etcd/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
 fullTest(

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { COMMANDS } from "../../src/cli/command_line.ts";
 import { EXIT_CODE, runCommandLine, VERSION } from "../../src/cli/mod.ts";
 import { runtimeTooOld, runtimeWarning } from "../../src/cli/common/runtime.ts";

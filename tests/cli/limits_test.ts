@@ -5,7 +5,7 @@ import { runCommandLine } from "../../src/cli/command_line.ts";
 import { LINE_BYTES_MAX, readRecords } from "../../src/cli/load/records.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { rangeRequest } from "../../src/kv/mod.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { ReferenceClient } from "../etcd/reference_client.ts";
 import { withDirectory } from "../kv/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { denoFlags, ownCommand } from "../../src/cli/common/self_command.ts";
 import { readSource } from "../../scripts/project_files.ts";
 import { until, withSandbox } from "../process/support.ts";

@@ -1,6 +1,6 @@
 /** A member that is alone in its cluster "shop", as the command serves it. */
 
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { serve } from "../../src/cli/start/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 

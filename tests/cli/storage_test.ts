@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { KvStore } from "../../src/kv/mod.ts";
 import { FileSnapshotStore } from "../../src/node/snapshots/file_store.ts";

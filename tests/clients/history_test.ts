@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Change, findProblems, type Journal } from "../../scripts/clients/history.ts";
+import { type Change, findProblems, type Journal } from "../harness/compat/clients/history.ts";
 
 type Told = [type: Change["type"], key: string, value: string, revision: number, seenMs?: number];
 

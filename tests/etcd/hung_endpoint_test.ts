@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { EtcdClient, type EtcdError, EtcdSession } from "../../src/etcd/mod.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { LoopbackProxy } from "../transport/loopback_proxy.ts";
 import { withListener } from "./listener.ts";
 import { withServer } from "./support.ts";

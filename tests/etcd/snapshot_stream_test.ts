@@ -11,7 +11,7 @@ import { SnapshotPace } from "../../src/etcd/services/snapshot_deadline.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { until } from "../process/support.ts";
 import { LoopbackProxy } from "../transport/loopback_proxy.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withServer } from "./support.ts";
 import { withReference } from "./truth.ts";
 

@@ -11,7 +11,7 @@ import {
   NodeTracerProvider,
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { serve } from "../../src/cli/start/serve.ts";
 import { Tracing } from "../../src/etcd/mod.ts";
 import { Node } from "../../src/node/mod.ts";

@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { servePage } from "../../examples/browser/serve.ts";
-import { documentAt, IN_CHROMIUM } from "../chromium.ts";
+import { documentAt, IN_CHROMIUM } from "../harness/chromium.ts";
 import { until } from "../process/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 function resultIn(html: string) {
   const [, attribute] = /data-result="([^"]*)"/.exec(html)!;

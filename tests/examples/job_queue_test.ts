@@ -4,13 +4,13 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { JobClient } from "../../examples/job_queue/client.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { json, type LogCommand } from "../../mod.ts";
 import { type Chance, simulate, simulated } from "../../src/sim/mod.ts";
 import { type Command, JobQueue, type Result } from "../../examples/job_queue/queue.ts";
 import { type TestProcess, until, withSandbox } from "../process/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 /** Long enough for a call on a machine that does much else. */
 const LIMIT_MS = 3_600_000;

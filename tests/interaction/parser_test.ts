@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Arguments } from "../../scripts/conformance/arguments.ts";
-import { fromBytes, fromText, toBytes } from "../../scripts/conformance/byte_string.ts";
+import { Arguments } from "../harness/compat/conformance/arguments.ts";
+import { fromBytes, fromText, toBytes } from "../harness/compat/conformance/byte_string.ts";
 import {
   type Block,
   parseTrace,
   parseWords,
   TraceFormatError,
-} from "../../scripts/conformance/parser.ts";
+} from "../harness/compat/conformance/parser.ts";
 
 function onlyBlock(content: string): Block {
   const { blocks } = parseTrace(content);

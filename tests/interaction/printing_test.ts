@@ -10,7 +10,7 @@ import {
   describeReady,
   MESSAGE_NAMES,
   messageTypeNamed,
-} from "../../scripts/conformance/printing.ts";
+} from "../harness/compat/conformance/printing.ts";
 import { encodeConfChange, encodeConfChangeV2 } from "../../src/raft/mod.ts";
 import {
   APPEND_THREAD,

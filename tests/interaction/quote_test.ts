@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toText } from "../../scripts/conformance/byte_string.ts";
-import { quote } from "../../scripts/conformance/quote.ts";
+import { toText } from "../harness/compat/conformance/byte_string.ts";
+import { quote } from "../harness/compat/conformance/quote.ts";
 
 function quoted(data: string | readonly number[]): string {
   const bytes = typeof data === "string" ? new TextEncoder().encode(data) : Uint8Array.from(data);

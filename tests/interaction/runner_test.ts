@@ -5,8 +5,8 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { main } from "../../scripts/conformance/main.ts";
-import { fullTest } from "../tiers.ts";
+import { main } from "../harness/compat/conformance/main.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const INTERACTION = `# A lone voter commits what it proposes.
 add-nodes 1 voters=(1) index=3

@@ -8,9 +8,9 @@ import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { STORAGE_KINDS, type StorageKind } from "../../scripts/conformance/disks.ts";
-import { describeFailure, findTraces } from "../../scripts/conformance/main.ts";
-import { runFile } from "../../scripts/conformance/runner.ts";
+import { STORAGE_KINDS, type StorageKind } from "../harness/compat/conformance/disks.ts";
+import { describeFailure, findTraces } from "../harness/compat/conformance/main.ts";
+import { runFile } from "../harness/compat/conformance/runner.ts";
 
 const OWN_SCENARIOS = fileURLToPath(new URL(".", import.meta.url));
 const SHARED_TRACES = fileURLToPath(new URL("../../../shared/conformance", import.meta.url));

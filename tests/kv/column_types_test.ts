@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AlarmAction, AlarmType, encodeCommand, KvStore, verifyStore } from "../../src/kv/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { applyAll, bytes, put, remove, withDirectory } from "./support.ts";
 
 const PAGE_BYTES = 4096;

@@ -15,7 +15,7 @@ import {
   rangeRequest,
   verifyStore,
 } from "../../src/kv/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import {
   applyAll,
   bytes,

@@ -10,7 +10,7 @@ import {
   putRequest,
   rangeRequest,
 } from "../../src/kv/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { bytes, collect, Model, streamOf, withDirectory } from "./support.ts";
 
 const keys = fc.constantFrom("a", "aa", "ab", "b", "ba", "c", "\0", "~");

@@ -22,7 +22,7 @@ import {
 } from "../../src/kv/mod.ts";
 import { COMPARED_KEYS_MAX } from "../../src/kv/store/executor.ts";
 import { RESULT_CODEC } from "../../src/kv/model/result_codec.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "./support.ts";
 
 const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { test } from "node:test";
 import { KvStore, MEMBER, rangeRequest } from "../../src/kv/mod.ts";
 import type { SnapshotChunks } from "../../src/node/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import {
   applyAll,
   bytes,

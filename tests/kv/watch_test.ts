@@ -16,7 +16,7 @@ import {
   type WatchRequest,
   type WatchSink,
 } from "../../src/kv/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import {
   applyAll,
   bytes,

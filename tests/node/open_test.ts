@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, open } from "../../mod.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 
 const LONG = { deadlineMs: 60_000 };
 

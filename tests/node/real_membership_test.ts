@@ -11,8 +11,8 @@ import {
   put,
   type RunningMember,
   startMember,
-} from "../../scripts/snapshot_large/member.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+} from "../harness/torture/large_snapshot/member.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import type { MemberStatus } from "../../src/node/mod.ts";
 
 const DEADLINE_MS = 60_000;

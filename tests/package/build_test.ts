@@ -5,13 +5,13 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { builtFiles, cachedBuild } from "../../scripts/package/cached_build.ts";
-import { compileConsumer, linkPackage, writeConsumer } from "../../scripts/package/consumer.ts";
-import { builtFile, projectManifest } from "../../scripts/package/manifest.ts";
-import { moduleGraph } from "../../scripts/package/module_graph.ts";
+import { builtFiles, cachedBuild } from "../../scripts/npm/cached_build.ts";
+import { compileConsumer, linkPackage, writeConsumer } from "../../scripts/npm/consumer.ts";
+import { builtFile, projectManifest } from "../../scripts/npm/manifest.ts";
+import { moduleGraph } from "../../scripts/npm/module_graph.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { withDirectory } from "../storage/temporary_directory.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const LONG = { timeout: 300_000 };
 

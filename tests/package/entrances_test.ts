@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { buildSync } from "esbuild";
-import { projectManifest } from "../../scripts/package/manifest.ts";
+import { projectManifest } from "../../scripts/npm/manifest.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 /** What only programs that ask for it get. */
 const APART = ["cli", "sim", "kv", "etcd", "storage/conformance"];

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
-import { cachedBuild } from "../../scripts/package/cached_build.ts";
-import { linkPackage, THREE_NODES_LINES, writeConsumer } from "../../scripts/package/consumer.ts";
-import { currentRuntime, runArguments } from "../../scripts/package/runtimes.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { cachedBuild } from "../../scripts/npm/cached_build.ts";
+import { linkPackage, THREE_NODES_LINES, writeConsumer } from "../../scripts/npm/consumer.ts";
+import { currentRuntime, runArguments } from "../../scripts/npm/runtimes.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { createConfState, createEntry } from "../../src/raft/mod.ts";
 import type * as Sqlite from "../../src/storage/sqlite/mod.ts";
 import { withSandbox } from "../process/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 fullTest("the package elects and replicates over gRPC and SQLite on this runtime", {
   timeout: 300_000,

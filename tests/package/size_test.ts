@@ -1,7 +1,7 @@
 /** When a growth of the core's bundle is refused. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { growthProblem } from "../../scripts/size.ts";
+import { growthProblem } from "../../scripts/npm/size.ts";
 
 const SILENT =
   "# Changelog\n\n## Unreleased\n\n- Faster.\n\n## 0.1.0\n\n- The core's bundle grew.\n";

@@ -7,7 +7,7 @@ import { Buffer } from "node:buffer";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { type DevNode, killPid, until, within, withSandbox } from "./support.ts";
 
 const RECORD_COUNT = 40_000;

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
 
 interface OneNode {

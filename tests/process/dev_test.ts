@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { MemberReport } from "../../src/cli/start/member_reports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { isAlive, killPid, type Outcome, until, withSandbox } from "./support.ts";
 
 /** Runs a client command without a process of its own, which is quicker. */

@@ -1,8 +1,8 @@
 /** A short run of what `deno task endurance` does for very long. */
 
 import assert from "node:assert/strict";
-import { watchThroughKills } from "../../scripts/endurance/watch.ts";
-import { fullTest } from "../tiers.ts";
+import { watchThroughKills } from "../harness/torture/endurance/watch.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
 
 fullTest(

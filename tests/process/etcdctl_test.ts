@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, killPid, type Outcome, until, withSandbox } from "./support.ts";
 
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";

@@ -7,7 +7,7 @@ import {
   History,
   type List,
   type Write,
-} from "../../scripts/kubernetes/history.ts";
+} from "../harness/compat/kubernetes/history.ts";
 
 const WRITES: readonly Write[] = [
   { type: "ADDED", name: "a", state: "1", revision: 10 },

@@ -1,7 +1,7 @@
 /** The bounds that `deno task snapshot:large` holds a run against. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BoundedReport, exceededBounds } from "../../scripts/snapshot_large/bounds.ts";
+import { type BoundedReport, exceededBounds } from "../harness/torture/large_snapshot/bounds.ts";
 
 const process = {
   aboveIdleMib: 0,

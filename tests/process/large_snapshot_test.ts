@@ -5,10 +5,12 @@ import { execFile } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type { LargeSnapshotReport } from "../../scripts/snapshot_large/run.ts";
-import { fullTest } from "../tiers.ts";
+import type { LargeSnapshotReport } from "../harness/torture/large_snapshot/run.ts";
+import { fullTest } from "../harness/tiers.ts";
 
-const PROGRAM = fileURLToPath(new URL("../../scripts/snapshot_large.ts", import.meta.url));
+const PROGRAM = fileURLToPath(
+  new URL("../harness/torture/large_snapshot/main.ts", import.meta.url),
+);
 const TIMEOUT_MS = 280_000;
 
 /**

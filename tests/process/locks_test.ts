@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { killPid, until, withSandbox } from "./support.ts";
 
 fullTest(

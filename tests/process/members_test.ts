@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdError, formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { assertHolds, CLUSTER, HOST, listOf, Nodes, withClient, Writer } from "./nodes.ts";
 import { hasProgram, until, withSandbox } from "./support.ts";
 

@@ -6,15 +6,10 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import {
-  findRuntime,
-  runArguments,
-  type Runtime,
-  RUNTIMES,
-} from "../../scripts/package/runtimes.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { findRuntime, runArguments, type Runtime, RUNTIMES } from "../../scripts/npm/runtimes.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient, EtcdError, type Member } from "../../src/etcd/mod.ts";
 import { type Sandbox, type TestProcess, until } from "./support.ts";
 

@@ -1,7 +1,7 @@
 /** The way back from a lost quorum, with real processes: a new cluster begins with what one member has. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { assertHolds, listOf, Nodes, Writer } from "./nodes.ts";
 import { until, withSandbox } from "./support.ts";
 

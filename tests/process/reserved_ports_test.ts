@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { test } from "node:test";
-import { reservePorts, systemFirstPort } from "../../scripts/reserved_ports.ts";
+import { reservePorts, systemFirstPort } from "../harness/reserved_ports.ts";
 import { isPortFree } from "../../src/cli/common/addresses.ts";
 
 async function listenAnywhere(): Promise<Server> {

@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
 import { type RunningServer, serve } from "../../src/cli/start/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { commandOf, runProcess, straceMissing } from "../../scripts/sweeps/sweep.ts";
+import { commandOf, runProcess, straceMissing } from "../harness/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };

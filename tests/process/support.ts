@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { ownCommand } from "../../src/cli/common/self_command.ts";
 
 /** Ports of `flaredb dev`: one for clients and one for the other nodes, of three nodes. */

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { ownCommand } from "../../src/cli/common/self_command.ts";
 import { CertificateAuthority } from "../../src/tls/ca.ts";
@@ -13,7 +13,7 @@ import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/gr
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { issue, newAuthority, trusting, yesterday } from "../tls/support.ts";
 import { heartbeat, Recorder } from "../transport/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import {
   hasProgram,
   type Outcome,

@@ -7,10 +7,10 @@ import {
   type KeyCompare,
   type KeyInput,
   type KeyOutput,
-} from "../../scripts/torture/model.ts";
-import type { Answer } from "../../scripts/torture/operation.ts";
-import { type OpenCall, Recorder } from "../../scripts/torture/recorder.ts";
-import type { SeenVersion } from "../../scripts/torture/revisions.ts";
+} from "../harness/torture/model.ts";
+import type { Answer } from "../harness/torture/operation.ts";
+import { type OpenCall, Recorder } from "../harness/torture/recorder.ts";
+import type { SeenVersion } from "../harness/torture/revisions.ts";
 import { Chance } from "../../src/sim/mod.ts";
 
 const put = (value: number): KeyAction => ({ type: "put", value });

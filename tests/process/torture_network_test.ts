@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
-import { held } from "../../scripts/torture/faults.ts";
-import { TortureNetwork } from "../../scripts/torture/network.ts";
+import { held } from "../harness/torture/faults.ts";
+import { TortureNetwork } from "../harness/torture/network.ts";
 import { SocketEnd } from "../transport/socket_end.ts";
 import { until } from "./support.ts";
 

@@ -3,15 +3,15 @@
  * proof that the check would notice a stale read. `deno task torture` does the same for an hour.
  */
 import assert from "node:assert/strict";
-import { TortureCluster } from "../../scripts/torture/cluster.ts";
-import { untilAllServe } from "../../scripts/torture/convergence.ts";
-import { FAULT_KINDS, held } from "../../scripts/torture/faults.ts";
-import { GET, type KeyInput } from "../../scripts/torture/model.ts";
-import { perform, readVersion } from "../../scripts/torture/operation.ts";
-import { Recorder } from "../../scripts/torture/recorder.ts";
-import { torture } from "../../scripts/torture/run.ts";
+import { TortureCluster } from "../harness/torture/cluster.ts";
+import { untilAllServe } from "../harness/torture/convergence.ts";
+import { FAULT_KINDS, held } from "../harness/torture/faults.ts";
+import { GET, type KeyInput } from "../harness/torture/model.ts";
+import { perform, readVersion } from "../harness/torture/operation.ts";
+import { Recorder } from "../harness/torture/recorder.ts";
+import { torture } from "../harness/torture/run.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { DEADLINE_MS, until, withSandbox } from "./support.ts";
 
 const LONG = { timeout: 300_000 };

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { integer } from "../../scripts/options.ts";
-import { commandOf } from "../../scripts/sweeps/sweep.ts";
+import { commandOf } from "../harness/sweeps/sweep.ts";
 
 function fuzz(...args: string[]) {
   const [program, ...rest] = commandOf("../fuzz_core.ts", args);

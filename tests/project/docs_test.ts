@@ -1,7 +1,7 @@
 /** The sources are documented, and the check that says so can see what is not. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allDocViolations, docViolations } from "../../scripts/check_docs.ts";
+import { allDocViolations, docViolations } from "../../scripts/check/docs.ts";
 
 test("every source file opens with a paragraph and documents what it exports", () => {
   assert.deepEqual(allDocViolations(), []);

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { cruise, type IConfiguration, type ICruiseResult } from "dependency-cruiser";
 import configuration from "../../.dependency-cruiser.js";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 async function violationsIn(baseDir: string) {
   const { options, ...rules } = configuration as IConfiguration;

@@ -1,8 +1,13 @@
 /** The page for operators explains every error code and every line of the log. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errorCodes, errorCodeTable, PAGE, tableInPage } from "../../scripts/error_codes.ts";
-import { logLines } from "../../scripts/log_lines.ts";
+import {
+  errorCodes,
+  errorCodeTable,
+  PAGE,
+  tableInPage,
+} from "../../scripts/generate/error_codes.ts";
+import { logLines } from "../harness/log_lines.ts";
 import { readSource } from "../../scripts/project_files.ts";
 
 const page = readSource(PAGE);

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { hasProgram, type TestProcess, until, withSandbox } from "../process/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const IDS = [1, 2, 3];
 

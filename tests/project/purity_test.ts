@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { purityViolations, typeErrors } from "../../scripts/check_purity.ts";
-import { fullTest } from "../tiers.ts";
+import { purityViolations, typeErrors } from "../../scripts/check/purity.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 fullTest("the core type-checks alone with the ES library only", () => {
   assert.deepEqual(purityViolations(), []);

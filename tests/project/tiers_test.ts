@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { commandOf, runProcess, withDirectory } from "../../scripts/sweeps/sweep.ts";
+import { commandOf, runProcess, withDirectory } from "../harness/sweeps/sweep.ts";
 
 /** Unsets the variable that makes a nested `node --test` skip its files. */
 function run(...args: string[]) {
@@ -16,7 +16,7 @@ test("a full-tier test runs only with --full, and its failure fails the task", (
     writeFileSync(
       join(directory, "sample_test.ts"),
       `import { test } from "node:test";
-      import { fullTest } from "${new URL("../tiers.ts", import.meta.url)}";
+      import { fullTest } from "${new URL("../harness/tiers.ts", import.meta.url)}";
       test("fast", () => console.log("fast ran"));
       fullTest("slow", () => { throw new Error("slow ran"); });`,
     );

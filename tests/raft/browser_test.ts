@@ -8,8 +8,8 @@ import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
-import { documentAt, IN_CHROMIUM } from "../chromium.ts";
-import { fullTest } from "../tiers.ts";
+import { documentAt, IN_CHROMIUM } from "../harness/chromium.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = `<!doctype html><meta charset="utf-8"><body>

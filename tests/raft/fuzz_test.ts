@@ -1,7 +1,7 @@
 /** A short run of the fuzz task, of a fixed seed. The long one is `deno task fuzz`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fuzz } from "../../scripts/fuzz_core.ts";
+import { fuzz } from "../harness/sim/fuzz/main.ts";
 
 test("20,000 real, mutated and made-up messages break no replica in any role", () => {
   const report = fuzz(1, 20_000);

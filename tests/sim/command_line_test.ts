@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { commandOf, parseSimArguments, runOfSeed } from "../../scripts/sim/arguments.ts";
-import { main } from "../../scripts/sim/main.ts";
-import { oneRun } from "../../scripts/sim/one_run.ts";
-import { shortcomings } from "../../scripts/sim/report.ts";
-import { emptySummary, type Summary } from "../../scripts/sim/seeds.ts";
-import { writeSummary } from "../../scripts/sim/summary_files.ts";
+import { commandOf, parseSimArguments, runOfSeed } from "../harness/sim/arguments.ts";
+import { main } from "../harness/sim/main.ts";
+import { oneRun } from "../harness/sim/one_run.ts";
+import { shortcomings } from "../harness/sim/report.ts";
+import { emptySummary, type Summary } from "../harness/sim/seeds.ts";
+import { writeSummary } from "../harness/sim/summary_files.ts";
 import {
   type KvInput,
   type KvOutput,

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { runOfSeed } from "../../scripts/sim/arguments.ts";
+import { runOfSeed } from "../harness/sim/arguments.ts";
 import {
   type Chance,
   type KvInput,
@@ -13,7 +13,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const SCRIPT = fileURLToPath(new URL("./print_hashes.ts", import.meta.url));
 const RUNTIMES: readonly (readonly [command: string, ...args: string[]])[] = [

@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseSimArguments, runOfSeed } from "../../scripts/sim/arguments.ts";
-import { oneRun } from "../../scripts/sim/one_run.ts";
+import { parseSimArguments, runOfSeed } from "../harness/sim/arguments.ts";
+import { oneRun } from "../harness/sim/one_run.ts";
 import {
   checkLinearizability,
   historyFromJson,

@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkRules } from "../../scripts/mutation/workspace.ts";
-import { MUTANTS, tryRules } from "../../scripts/sim/mutation.ts";
-import { type TrialLimits, tryRule } from "../../scripts/sim/mutation/trial.ts";
-import { fullTest } from "../tiers.ts";
+import { checkRules } from "../harness/mutation/workspace.ts";
+import { MUTANTS, tryRules } from "../harness/mutation/simulation.ts";
+import { type TrialLimits, tryRule } from "../harness/mutation/trial.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const LIMITS: TrialLimits = { seedsMax: 8, silenceMsMax: 240_000 };
 const LONG = { timeout: 300_000 };

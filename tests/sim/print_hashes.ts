@@ -4,7 +4,7 @@
  * @module
  */
 
-import { runOfSeed } from "../../scripts/sim/arguments.ts";
+import { runOfSeed } from "../harness/sim/arguments.ts";
 import { simulate } from "../../src/sim/mod.ts";
 
 for (let seed = 0; seed < 12; seed++) {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runOfSeed } from "../../scripts/sim/arguments.ts";
-import { emptySummary } from "../../scripts/sim/seeds.ts";
-import { fullReport, missedEvents } from "../../scripts/sim/report.ts";
+import { runOfSeed } from "../harness/sim/arguments.ts";
+import { emptySummary } from "../harness/sim/seeds.ts";
+import { fullReport, missedEvents } from "../harness/sim/report.ts";
 import type { ApplyBatch } from "../../src/node/mod.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
 import {
@@ -18,7 +18,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 /** A counter that answers each increment with its new value. */
 class CounterMachine implements SimStateMachine<number> {

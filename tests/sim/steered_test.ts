@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Coverage, type Environment, type RareEvent, simulate } from "../../src/sim/mod.ts";
 import { STEERED_KINDS, type SteeredKind } from "../../src/sim/faults/targeted/kinds.ts";
 import { THEMES } from "../../src/sim/world/profiles.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 10;
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { missedEvents } from "../../scripts/sim/report.ts";
-import { runStoreSeeds } from "../../scripts/sim/store/seeds.ts";
-import { simulateStore } from "../../scripts/sim/store/simulate_store.ts";
-import { STORE_EVENTS } from "../../scripts/sim/store/store_world.ts";
-import { fullTest } from "../tiers.ts";
+import { missedEvents } from "../harness/sim/report.ts";
+import { runStoreSeeds } from "../harness/sim/store/seeds.ts";
+import { simulateStore } from "../harness/sim/store/simulate_store.ts";
+import { STORE_EVENTS } from "../harness/sim/store/store_world.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 80;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runSeeds } from "../../scripts/sim/seeds.ts";
+import { runSeeds } from "../harness/sim/seeds.ts";
 import { Coverage, RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 500;
 /** What 500 seeds reach for certain, as they reach each many times over. */

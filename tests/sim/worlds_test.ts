@@ -7,7 +7,7 @@ import {
   simulate,
   type SimulationOptions,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 30;
 

@@ -8,7 +8,7 @@ import { createRegionState } from "../../src/storage/region_state.ts";
 import { connect } from "../../src/base/sqlite.ts";
 import { checkLimits } from "../../src/storage/sqlite/region_storage.ts";
 import { encodeRegion, REGION_COLUMNS } from "../../src/storage/sqlite/rows.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
 const identity = { clusterId: "tests", nodeId: 1 };

@@ -18,7 +18,7 @@ import {
   type RaftStorage,
 } from "../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
 const identity = { clusterId: "tests", nodeId: 1 };

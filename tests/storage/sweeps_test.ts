@@ -6,16 +6,16 @@
  */
 
 import assert from "node:assert/strict";
-import { corruptionSweep } from "../../scripts/sweeps/corruption_sweep.ts";
-import { crashSweep } from "../../scripts/sweeps/crash_sweep.ts";
-import { diskSweep, followerDiskSweep, restartDiskSweep } from "../../scripts/sweeps/disk_sweep.ts";
-import { faultSweep, hiddenFaults } from "../../scripts/sweeps/fault_sweep.ts";
-import { fullDiskSweep, fullStoreSweep } from "../../scripts/sweeps/full_disk_sweep.ts";
-import { installSweep } from "../../scripts/sweeps/install_sweep.ts";
-import { snapshotSweep } from "../../scripts/sweeps/snapshot_sweep.ts";
-import { storeSweep } from "../../scripts/sweeps/store_sweep.ts";
-import { straceMissing } from "../../scripts/sweeps/sweep.ts";
-import { fullTest } from "../tiers.ts";
+import { corruptionSweep } from "../harness/sweeps/corruption_sweep.ts";
+import { crashSweep } from "../harness/sweeps/crash_sweep.ts";
+import { diskSweep, followerDiskSweep, restartDiskSweep } from "../harness/sweeps/disk_sweep.ts";
+import { faultSweep, hiddenFaults } from "../harness/sweeps/fault_sweep.ts";
+import { fullDiskSweep, fullStoreSweep } from "../harness/sweeps/full_disk_sweep.ts";
+import { installSweep } from "../harness/sweeps/install_sweep.ts";
+import { snapshotSweep } from "../harness/sweeps/snapshot_sweep.ts";
+import { storeSweep } from "../harness/sweeps/store_sweep.ts";
+import { straceMissing } from "../harness/sweeps/sweep.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 /** They start many processes: generous where the machine is busy. */
 const SLOW = { timeout: 300_000 };

@@ -11,7 +11,7 @@ import type { ServerStream } from "../../src/transport/grpc/server.ts";
 import { RAFT_SERVICE } from "../../src/transport/grpc/service.ts";
 import { nodeCertificateName } from "../../src/tls/mod.ts";
 import { issue, newAuthority, trusting } from "../tls/support.ts";
-import { fullTest } from "../tiers.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withTransports } from "./grpc_support.ts";
 import { LoopbackProxy } from "./loopback_proxy.ts";
 import { heartbeat, Lines, until } from "./support.ts";

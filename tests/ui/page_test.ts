@@ -5,11 +5,11 @@ import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { readSource } from "../../scripts/project_files.ts";
-import { reservePorts } from "../../scripts/reserved_ports.ts";
-import { pageModule } from "../../scripts/ui.ts";
-import { IN_CHROMIUM, openBrowser } from "../chromium.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
+import { pageModule } from "../../scripts/generate/dashboard.ts";
+import { IN_CHROMIUM, openBrowser } from "../harness/chromium.ts";
 import { DEADLINE_MS, type DevCluster, Sandbox, until, withSandbox } from "../process/support.ts";
-import { FULL_TIER, fullTest } from "../tiers.ts";
+import { FULL_TIER, fullTest } from "../harness/tiers.ts";
 
 const PAGE_BYTES_MAX = 100 * 1024;
 

@@ -14,7 +14,7 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { json, type Node, open } from "../../../../mod.ts";
-import { reservePorts } from "../../../../scripts/reserved_ports.ts";
+import { reservePorts } from "../../reserved_ports.ts";
 import { until } from "../../../process/support.ts";
 import { temporaryDirectory } from "../../../storage/temporary_directory.ts";
 

@@ -1,0 +1,67 @@
+/**
+ * The picture of the README: bars of puts and gets a second. Its colours can be read on white as on
+ * black, as a page does not tell a picture which of them it has.
+ *
+ * @module
+ */
+
+import { count } from "../../markdown_table.ts";
+import type { Measurement } from "./benchmark.ts";
+import { isEtcd, type SystemFigures } from "./statistics.ts";
+
+const CLIENTS = 64;
+const NAME_WIDTH = 170;
+const BAR_WIDTH = 210;
+const PANEL_WIDTH = BAR_WIDTH + 70;
+const ROW_HEIGHT = 26;
+const TOP = 34;
+
+/** Draws what 64 clients reached, or as many as were measured first. */
+export function chart(systems: readonly SystemFigures[]): string {
+  const clients = systems[0].measurements.some((one) => one.clients === CLIENTS)
+    ? CLIENTS
+    : systems[0].measurements[0].clients;
+  const width = NAME_WIDTH + 2 * PANEL_WIDTH;
+  const height = TOP + systems.length * ROW_HEIGHT + 4;
+  const names = systems.map(({ system }, row) =>
+    `<text x="${NAME_WIDTH - 10}" y="${middle(row)}" text-anchor="end">${system}</text>`
+  );
+  const panels = (["put", "get"] as const).flatMap((operation, at) => {
+    const left = NAME_WIDTH + at * PANEL_WIDTH;
+    const rates = systems.map(({ measurements }) => rateOf(measurements, operation, clients));
+    const most = Math.max(...rates);
+    const title = `<text class="title" x="${left}" y="18">${operation}s a second</text>`;
+    return [
+      title,
+      ...systems.map((one, row) => bar(left, row, rates[row] / most, isEtcd(one), rates[row])),
+    ];
+  });
+  const label = `Puts and gets a second, ${clients} clients`;
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${label}">
+<title>${label}</title>
+<style>text{font:13px system-ui,sans-serif;fill:#768390}.title{font-weight:600}.own{fill:#3b82f6}.etcd{fill:#8b949e}</style>
+${[...names, ...panels].join("\n")}
+</svg>
+`;
+}
+
+function bar(left: number, row: number, share: number, etcd: boolean, rate: number): string {
+  const length = Math.round(BAR_WIDTH * share);
+  const [top, style] = [TOP + row * ROW_HEIGHT, etcd ? "etcd" : "own"];
+  return `<rect class="${style}" x="${left}" y="${top}" width="${length}" height="18" rx="3"/>` +
+    `<text x="${left + length + 6}" y="${middle(row)}">${count(rate)}</text>`;
+}
+
+function middle(row: number): number {
+  return TOP + row * ROW_HEIGHT + 14;
+}
+
+function rateOf(
+  measurements: readonly Measurement[],
+  operation: Measurement["operation"],
+  clients: number,
+): number {
+  return measurements.find((one) =>
+    one.loader === "own" && one.operation === operation && one.clients === clients
+  )?.callsPerSecond ?? 0;
+}

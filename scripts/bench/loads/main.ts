@@ -1,0 +1,52 @@
+/**
+ * `deno task bench:loads`: loads that people have, on FlareDB with each runtime and on etcd, in one
+ * table. Every cluster is three processes on loopback. Run it on an idle machine.
+ *
+ * @module
+ */
+
+import { tmpdir } from "node:os";
+import process from "node:process";
+import { integer, list, subset, task } from "../../options.ts";
+import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
+import { findSystems } from "../cluster/systems.ts";
+import { LOADS, type Rows } from "./loads.ts";
+import { markdownTable } from "../../markdown_table.ts";
+
+const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } = task(
+  "bench:loads",
+)
+  .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
+  .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
+  .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
+  .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
+  .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
+  .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
+  .option("--no-etcd", "do not measure etcd")
+  .parse().opts();
+const systems = findSystems({ runtimes, runtimeFlags: [], etcd: etcd ? "found" : "never" });
+const options = { seconds, keys, watchers, directory: tmpdir() };
+
+// So that the members end as well.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+const rows = [["", ...systems.map(({ name }) => name)]];
+for (const name of names) {
+  const columns: Rows[][] = systems.map(() => []);
+  for (let round = 1; round <= rounds; round++) {
+    for (const [at, system] of systems.entries()) {
+      console.error(`${name} on ${system.name}, round ${round}`);
+      columns[at].push(await LOADS[name](system, options));
+    }
+  }
+  for (const row of Object.keys(columns[0]?.[0] ?? {})) {
+    rows.push([row, ...columns.map((column) => medianCell(column.map((one) => one[row])))]);
+  }
+}
+console.log(markdownTable(rows));
+process.exit();
+
+/** The cell in the middle, by the number that each begins with. */
+function medianCell(cells: string[]): string {
+  const numberOf = (cell: string): number => parseFloat(cell.replaceAll(",", ""));
+  return cells.sort((a, b) => numberOf(a) - numberOf(b))[Math.floor(cells.length / 2)];
+}

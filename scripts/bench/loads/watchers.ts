@@ -1,0 +1,103 @@
+/**
+ * Events to watchers: how many a second, and how long each takes from the put to the watcher.
+ * Every watcher must see every event.
+ *
+ * @module
+ */
+
+import { setTimeout } from "node:timers/promises";
+import { EtcdClient } from "../../../src/etcd/client/mod.ts";
+import { Cluster, type System } from "../cluster/cluster.ts";
+import { percentile } from "../cluster/measurements.ts";
+import { count, fixed } from "../../markdown_table.ts";
+import type { LoadOptions, Rows } from "./loads.ts";
+
+/** Writes under way at a time. */
+const WRITERS = 16;
+
+/** Connections that the watches are spread over. */
+const CONNECTIONS = 12;
+
+/**
+ * How long a new cluster is loaded before, in seconds: runtimes compile what runs often, in the members and
+ * in this process. Of equal clusters one was a fifth faster than the other after 10 s, and no more after 40.
+ */
+const WARMUP_SECONDS = 30;
+
+/** How long an event may take before it counts as lost, in milliseconds. */
+const LATE_MS = 60_000;
+
+const decoder = new TextDecoder();
+
+/** Measures watchers of one key, and of as many keys as there are watchers. */
+export async function watchers(system: System, options: LoadOptions): Promise<Rows> {
+  const cluster = await Cluster.start(system, options.directory);
+  const rows: Record<string, string> = {};
+  try {
+    await measure({ cluster, watchers: 1, seconds: WARMUP_SECONDS }, "warm-up", () => "key");
+    for (const watchers of options.watchers) {
+      const load = { cluster, watchers, seconds: options.seconds };
+      Object.assign(rows, await measure(load, "one key", () => "key"));
+      if (watchers === 1) continue;
+      Object.assign(rows, await measure(load, "a key each", (number) => `key ${number}`));
+    }
+    return rows;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/** How many watch a cluster, and for how long. */
+interface WatchLoad {
+  readonly cluster: Cluster;
+  readonly watchers: number;
+  readonly seconds: number;
+}
+
+async function measure(
+  { cluster: { endpoints }, watchers, seconds }: WatchLoad,
+  what: string,
+  keyOf: (number: number) => string,
+): Promise<Rows> {
+  const clients = Array.from({ length: Math.min(CONNECTIONS, watchers) }, (_, at) => {
+    const first = at % endpoints.length;
+    return new EtcdClient({
+      endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
+      deadlineMs: LATE_MS,
+    });
+  });
+  const writer = new EtcdClient({ endpoints, deadlineMs: LATE_MS });
+  const watches = Array.from(
+    { length: watchers },
+    (_, at) => clients[at % clients.length].watch(keyOf(at)),
+  );
+  await Promise.all(watches.map((watch) => watch.begun));
+  const delays: number[] = [];
+  const reading = Promise.all(watches.map(async (watch) => {
+    for await (const { kv } of watch) {
+      delays.push(performance.now() - Number(decoder.decode(kv.value)));
+    }
+  }));
+  const begun = performance.now();
+  let puts = 0;
+  await Promise.all(Array.from({ length: WRITERS }, async () => {
+    while (performance.now() < begun + seconds * 1000) {
+      await writer.put(keyOf(puts++ % watchers), String(performance.now()));
+    }
+  }));
+  const expected = keyOf(0) === keyOf(1) ? puts * watchers : puts;
+  for (const late = performance.now() + LATE_MS; delays.length < expected; await setTimeout(10)) {
+    if (performance.now() > late) throw new Error(`${expected - delays.length} events are missing`);
+  }
+  const tookSeconds = (performance.now() - begun) / 1000;
+  for (const watch of watches) watch.end();
+  await reading;
+  for (const client of [...clients, writer]) client.close();
+  const sorted = Float64Array.from(delays).sort();
+  const title = `${count(watchers)} ${watchers === 1 ? "watcher" : "watchers"} of ${what}`;
+  return {
+    [`${title}: events a second`]: count(expected / tookSeconds),
+    [`${title}: 50 % ms`]: fixed(percentile(sorted, 0.5), 1),
+    [`${title}: 99 % ms`]: fixed(percentile(sorted, 0.99), 1),
+  };
+}

@@ -1,0 +1,286 @@
+/**
+ * The process that `main.ts` measures: `process.ts loop <seconds>`,
+ * `process.ts heartbeats <seconds> <auto | direct | worker>` or
+ * `process.ts checkpoint <MiB>`. Ends with 1 where a bound is not kept.
+ *
+ * @module
+ */
+
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
+import { Node } from "../../../src/node/mod.ts";
+import { SqliteNodeStorage, type WriterOption } from "../../../src/storage/sqlite/mod.ts";
+import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
+
+const VALUE_BYTES = 256;
+const TARGET_MS = 5;
+
+/** The ticks of the nodes whose heartbeats are measured: one a tick. */
+const HEARTBEAT_MS = 20;
+
+/** After how many of them without one a follower campaigns. */
+const ELECTION_TICKS = 20;
+
+/**
+ * The rows between two checkpoints of the leader's store while heartbeats are measured: few, so that some
+ * fall into that time, and not so many that what a slow disk does to one heartbeat in hundreds is taken for
+ * what it does to all.
+ */
+const CHECKPOINT_ROWS = 1024;
+
+const MIB = 1024 * 1024;
+
+/** Says that a bound is not kept, which ends the process with 1. */
+function exceeded(what: string): void {
+  console.error(what);
+  process.exitCode = 1;
+}
+
+/** How late timers are called. */
+class LoopProbe {
+  #delays: number[] = [];
+  #running = true;
+
+  constructor() {
+    let last = performance.now();
+    const tick = (): void => {
+      const now = performance.now();
+      this.#delays.push(Math.max(0, now - last - 1));
+      last = now;
+      if (this.#running) setTimeout(tick, 1);
+    };
+    setTimeout(tick, 1);
+  }
+
+  /** The delays since the last call, in ascending order. */
+  take(): number[] {
+    const delays = this.#delays.sort((a, b) => a - b);
+    this.#delays = [];
+    return delays;
+  }
+
+  stop(): void {
+    this.#running = false;
+  }
+}
+
+function quantile(sorted: readonly number[], part: number): number {
+  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? NaN;
+}
+
+function describe(sorted: readonly number[]): string {
+  const [p50, p99, p999] = [0.5, 0.99, 0.999].map((part) => quantile(sorted, part).toFixed(2));
+  return `50 % ${p50} ms, 99 % ${p99} ms, 99.9 % ${p999} ms, longest ${
+    quantile(sorted, 1).toFixed(2)
+  } ms`;
+}
+
+function sleep(timeMs: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, timeMs));
+}
+
+/** Proposes at a steady rate; returns how long each took, in ascending order. */
+async function propose(node: Node, rate: number, seconds: number): Promise<number[]> {
+  const times: number[] = [];
+  const pending: Promise<void>[] = [];
+  const value = new Uint8Array(VALUE_BYTES);
+  const start = performance.now();
+  for (let sent = 0; sent < rate * seconds;) {
+    const due = Math.min(rate * seconds, Math.ceil((performance.now() - start) / 1000 * rate));
+    for (; sent < due; sent++) {
+      const key = new TextEncoder().encode(`key-${sent % 1000}`);
+      const before = performance.now();
+      const proposal = node.propose(
+        encodeCommand("put", putRequest({ key, value })),
+      );
+      pending.push(proposal.then(() => void times.push(performance.now() - before)));
+    }
+    await sleep(1);
+  }
+  await Promise.all(pending);
+  return times.sort((a, b) => a - b);
+}
+
+/** A node, and what it writes to. */
+interface OpenNode {
+  readonly node: Node;
+  readonly storage: SqliteNodeStorage;
+  readonly store: KvStore;
+}
+
+async function openNode(
+  nodeId: number,
+  parent: string,
+  members: number[],
+  transport: Transport,
+  tickMs: number,
+  writer: WriterOption,
+  checkpointRows?: number,
+): Promise<OpenNode> {
+  const directory = join(parent, String(nodeId));
+  const identity = { clusterId: "bench", nodeId };
+  const storage = await SqliteNodeStorage.open({ directory, identity, writer });
+  const store = KvStore.open({ directory, checkpointRows });
+  const node = await Node.open({
+    nodeId,
+    storage,
+    transport,
+    regions: [{
+      stateMachine: store,
+      members: members.map((peerId) => ({ peerId, address: `node-${peerId}:1` })),
+    }],
+    tickMs,
+    electionTick: ELECTION_TICKS,
+    requestTimeoutMs: 60_000,
+  });
+  return { node, storage, store };
+}
+
+async function measureLoop(parent: string, seconds: number): Promise<void> {
+  const transport = new MemoryNetwork().transport(1);
+  const { node, storage } = await openNode(1, parent, [1], transport, 100, "auto");
+  await node.read({ deadlineMs: 60_000 });
+  const probe = new LoopProbe();
+  await sleep(300);
+  const idle = probe.take();
+  const end = performance.now() + 50;
+  while (performance.now() < end);
+  await sleep(50);
+  const seen = quantile(probe.take(), 1);
+  if (!(seen > 40)) throw new Error(`the probe saw ${seen} ms of a block of 50 ms`);
+  console.log(`the probe sees a block of 50 ms as ${seen.toFixed(1)} ms; idle: ${describe(idle)}`);
+  await propose(node, 1000, 1);
+  probe.take();
+  const times = await propose(node, 1000, seconds);
+  const delays = probe.take();
+  probe.stop();
+  const p99 = quantile(delays, 0.99);
+  console.log(`writer ${storage.writer.mode} (${storage.writer.reason})`);
+  console.log(`1,000 proposals a second take ${describe(times)}`);
+  console.log(
+    `the loop is late by ${describe(delays)}: ` +
+      `${p99 < TARGET_MS ? "within" : "BEYOND"} the target of 99 % below ${TARGET_MS} ms`,
+  );
+  if (!(p99 < TARGET_MS)) exceeded(`the loop is late by more than ${TARGET_MS} ms`);
+  await node.stop();
+}
+
+/** Notes when heartbeats leave for each node. */
+function watchHeartbeats(transport: Transport, gaps: number[]): Transport {
+  const last = new Map<number, number>();
+  return {
+    start: (handler) => transport.start(handler),
+    identify: (identity) => transport.identify(identity),
+    featuresOf: (nodeId) => transport.featuresOf(nodeId),
+    addNode: (nodeId, address) => transport.addNode(nodeId, address),
+    removeNode: (nodeId) => transport.removeNode(nodeId),
+    send: (nodeId, batch) => {
+      if (batch.some(({ message }) => message.type === "heartbeat")) {
+        const now = performance.now();
+        const before = last.get(nodeId);
+        if (before !== undefined) gaps.push(now - before);
+        last.set(nodeId, now);
+      }
+      transport.send(nodeId, batch);
+    },
+    sendSnapshot: (nodeId, snapshot) => transport.sendSnapshot(nodeId, snapshot),
+    request: (nodeId, question, deadlineMs) => transport.request(nodeId, question, deadlineMs),
+    counters: () => transport.counters(),
+    close: () => transport.close(),
+  };
+}
+
+async function measureHeartbeats(
+  parent: string,
+  seconds: number,
+  writer: WriterOption,
+): Promise<void> {
+  const network = new MemoryNetwork();
+  const ids = [1, 2, 3];
+  const gaps: number[] = [];
+  const opened = [];
+  for (const id of ids) {
+    const transport = watchHeartbeats(network.transport(id), gaps);
+    const checkpointRows = id === ids[0] ? CHECKPOINT_ROWS : undefined;
+    opened.push(await openNode(id, parent, ids, transport, HEARTBEAT_MS, writer, checkpointRows));
+  }
+  const { node, storage, store } = opened[0];
+  node.campaign();
+  await node.read({ deadlineMs: 60_000 });
+  await propose(node, 200, 1);
+  const [term] = opened.map(({ node }) => node.status().term);
+  gaps.length = 0;
+  const durable = new Set([store.durableIndex()]);
+  const watch = setInterval(() => durable.add(store.durableIndex()), HEARTBEAT_MS);
+  const times = await propose(node, 200, seconds);
+  clearInterval(watch);
+  const sorted = [...gaps].sort((a, b) => a - b);
+  // No follower may come near to missing its leader, whatever the store does meanwhile.
+  const onTime = quantile(sorted, 0.99) < 2 * HEARTBEAT_MS &&
+    quantile(sorted, 1) < ELECTION_TICKS * HEARTBEAT_MS / 2;
+  const kept = opened.every(({ node }) => node.status().term === term);
+  console.log(
+    `20 ms a sync, writer ${storage.writer.mode}: heartbeats every ${HEARTBEAT_MS} ms leave with ` +
+      `gaps of ${describe(sorted)}: ${onTime ? "on time" : "LATE"}; ${
+        kept ? "no election" : "LEADERSHIP WAS LOST"
+      }; ${durable.size - 1} checkpoints of the store; ` +
+      `200 proposals a second take ${describe(times)}`,
+  );
+  await Promise.all(opened.map(({ node }) => node.stop()));
+  // Whoever asks to write in the loop has it wait for the disk.
+  if (writer === "direct") return;
+  if (!onTime) exceeded("heartbeats leave late");
+  if (!kept) exceeded("leadership was lost");
+}
+
+/**
+ * Lets the store's write-ahead log grow while a snapshot is read, and measures the first checkpoint after
+ * that, which the event loop waits for.
+ */
+async function measureCheckpoint(directory: string, mib: number): Promise<void> {
+  const store = KvStore.open({ directory });
+  const logMib = (): number => Math.round(statSync(`${store.path}-wal`).size / MIB);
+  const value = new Uint8Array(VALUE_BYTES);
+  let puts = 0;
+  const putMany = (): void => {
+    const commands = Array.from({ length: 256 }, () => {
+      const key = new TextEncoder().encode(`key-${puts++ % 100_000}`);
+      return {
+        index: puts,
+        term: 1,
+        bytes: encodeCommand("put", putRequest({ key, value })),
+      };
+    });
+    store.apply({ commands, lastApplied: puts });
+  };
+  putMany();
+  const snapshot = store.snapshot()[Symbol.asyncIterator]();
+  await snapshot.next();
+  while (logMib() < mib) putMany();
+  const grownMib = logMib();
+  await snapshot.return!();
+  const start = performance.now();
+  store.flush();
+  const tookMs = performance.now() - start;
+  putMany();
+  store.flush();
+  console.log(
+    `${puts} puts while a snapshot is read leave a write-ahead log of ${grownMib} MiB; its checkpoint ` +
+      `keeps the loop for ${tookMs.toFixed(0)} ms, and the log has ${logMib()} MiB afterwards`,
+  );
+  store.close();
+}
+
+const [mode, amount, writer] = process.argv.slice(2);
+const parent = mkdtempSync(join(tmpdir(), "flaredb-loop-"));
+try {
+  if (mode === "loop") await measureLoop(parent, Number(amount));
+  else if (mode === "checkpoint") await measureCheckpoint(parent, Number(amount));
+  else await measureHeartbeats(parent, Number(amount), writer as WriterOption);
+} finally {
+  rmSync(parent, { recursive: true, force: true });
+}
+process.exit();

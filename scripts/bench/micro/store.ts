@@ -1,0 +1,89 @@
+/**
+ * What the key-value store costs, beside a table of SQLite with nothing but keys and values that is
+ * committed and checkpointed as often.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { connect, writeSettings } from "../../../src/base/sqlite.ts";
+import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/kv/mod.ts";
+import { rangeRequest } from "../../../src/kv/model/requests.ts";
+import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
+import { compare, type Comparison, processorTime } from "./measure.ts";
+
+const KEYS = 10_000;
+const VALUE = new Uint8Array(256).fill(0x61);
+const COMMANDS = 64;
+const COMMIT_ROWS = 4096;
+const CHECKPOINT_ROWS = 16_384;
+
+const keys = Array.from(
+  { length: KEYS },
+  (_, at) => new TextEncoder().encode(`bench/${at * 7919 % KEYS}`),
+);
+
+/** A function that returns one key after the other. */
+function keyAfterKey(): () => Uint8Array {
+  let at = 0;
+  return () => keys[at++ % KEYS];
+}
+
+function openStore(directory: string) {
+  const store = KvStore.open({ directory });
+  const [written, read] = [keyAfterKey(), keyAfterKey()];
+  const put = async (times: number): Promise<void> => {
+    for (let done = 0; done < times; done += COMMANDS) {
+      const first = store.lastApplied() + 1;
+      const commands = Array.from({ length: COMMANDS }, (_, at) => {
+        const bytes = encodeCommand("put", putRequest({ key: written(), value: VALUE }));
+        return { index: first + at, term: 1, bytes };
+      });
+      await store.apply({ commands, lastApplied: first + COMMANDS - 1 });
+    }
+  };
+  const get = (times: number): void => {
+    for (let done = 0; done < times; done++) store.as(MEMBER).range(rangeRequest({ key: read() }));
+  };
+  return { put, get, close: () => store.close() };
+}
+
+function openTable(directory: string) {
+  const table = connect(join(directory, "plain.db"));
+  table.run("PRAGMA journal_mode = wal");
+  const cacheBytes = 64 * 1024 * 1024;
+  for (const sql of writeSettings({ synchronous: "normal", cacheBytes })) table.run(sql);
+  table.run("CREATE TABLE pairs (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID");
+  const write = table.prepare("INSERT OR REPLACE INTO pairs VALUES (?, ?)");
+  const select = table.prepare("SELECT value FROM pairs WHERE key = ?");
+  const [written, read] = [keyAfterKey(), keyAfterKey()];
+  let rows = 0;
+  const put = (times: number): void => {
+    for (let done = 0; done < times; done++) {
+      if (rows % COMMIT_ROWS === 0) table.run("BEGIN");
+      write.run(written(), VALUE);
+      if (++rows % COMMIT_ROWS > 0) continue;
+      table.run("COMMIT");
+      if (rows % CHECKPOINT_ROWS === 0) table.run("PRAGMA wal_checkpoint(PASSIVE)");
+    }
+  };
+  const get = (times: number): void => {
+    for (let done = 0; done < times; done++) select.first(read());
+  };
+  return { put, get, close: () => table.close() };
+}
+
+/** Measures the store. */
+export function benchStore(): Promise<Comparison[]> {
+  return withDirectory(async (directory) => {
+    const [store, table] = [openStore(directory), openTable(directory)];
+    const measured: Comparison[] = [];
+    for (const call of ["put", "get"] as const) {
+      const [own, other] = [processorTime(store[call]), processorTime(table[call])];
+      measured.push(await compare(`store: a ${call}`, own, "a bare table of SQLite", other));
+    }
+    store.close();
+    table.close();
+    return measured;
+  });
+}

@@ -1,0 +1,95 @@
+/**
+ * The other clients: they put small values at a steady pace, at every member, and note how long that
+ * takes, who leads, and how much memory the members have.
+ *
+ * @module
+ */
+
+import { setTimeout } from "node:timers/promises";
+import { EtcdClient } from "../../../src/etcd/mod.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { percentile, residentMib } from "../cluster/measurements.ts";
+
+const PUTS_PER_SECOND = 10;
+const REPORT_SECONDS = 10;
+const VALUE_BYTES = 2_048;
+
+/** What the others noticed. Times are in milliseconds. */
+export interface Observation {
+  readonly second: number;
+  readonly puts: number;
+  readonly failed: number;
+  readonly p50: number;
+  readonly p99: number;
+  readonly longest: number;
+  readonly term: number;
+  /** Of each member, resident. */
+  readonly memoryMib: readonly number[];
+}
+
+/** Stores so many keys. */
+export async function fill(endpoints: readonly string[], keys: number): Promise<void> {
+  const client = new EtcdClient({ endpoints });
+  for (let at = 0; at < keys; at += 100) {
+    await Promise.all(Array.from({ length: Math.min(100, keys - at) }, (_, i) => {
+      return client.put(`key-${at + i}`, new Uint8Array(VALUE_BYTES).fill(at + i));
+    }));
+  }
+  client.close();
+}
+
+/** Puts for some seconds; a put that fails counts with the time that it took. */
+export async function observe(
+  cluster: Cluster,
+  seconds: number,
+  report: (observation: Observation) => void,
+): Promise<{ first: Observation; all: Observation }> {
+  const { endpoints, pids } = cluster;
+  const clients = endpoints.map((endpoint) => new EtcdClient({ endpoints: [endpoint] }));
+  const status = new EtcdClient({ endpoints, deadlineMs: 60_000 });
+  const all: number[] = [];
+  const [start, underWay] = [performance.now(), new Set<Promise<void>>()];
+  let [recent, failed, recentFailed, term]: [number[], number, number, number] = [[], 0, 0, 0];
+  const put = async (client: EtcdClient, number: number): Promise<void> => {
+    const before = performance.now();
+    await client.put(`other-${number % 50}`, "value").catch(() => {
+      failed++;
+      recentFailed++;
+    });
+    recent.push(performance.now() - before);
+  };
+  const look = async (times: readonly number[], failures: number): Promise<Observation> => {
+    cluster.checkRunning();
+    term = Math.max(term, (await status.status()).raftTerm);
+    const sorted = Float64Array.from(times).sort();
+    return {
+      second: Math.round((performance.now() - start) / 1_000),
+      puts: times.length,
+      failed: failures,
+      p50: percentile(sorted, 0.5),
+      p99: percentile(sorted, 0.99),
+      longest: sorted.at(-1) ?? NaN,
+      term,
+      memoryMib: pids.map(residentMib),
+    };
+  };
+  try {
+    const first = await look([], 0);
+    for (let number = 1; number <= seconds * PUTS_PER_SECOND; number++) {
+      const one = put(clients[number % clients.length], number);
+      underWay.add(one);
+      one.finally(() => underWay.delete(one));
+      await setTimeout(Math.max(0, start + number * 1_000 / PUTS_PER_SECOND - performance.now()));
+      if (number % (REPORT_SECONDS * PUTS_PER_SECOND) !== 0) continue;
+      const [times, failures] = [recent, recentFailed];
+      [recent, recentFailed] = [[], 0];
+      all.push(...times);
+      report(await look(times, failures));
+    }
+    await Promise.all(underWay);
+    all.push(...recent);
+    return { first, all: await look(all, failed) };
+  } finally {
+    for (const client of [...clients, status]) client.close();
+  }
+}

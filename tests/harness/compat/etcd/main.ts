@@ -1,0 +1,152 @@
+/**
+ * Sends the same random requests to a real etcd and to this server, and prints where the answers
+ * differ. What stays different for a reason is in `docs/etcd.md`.
+ *
+ * @module
+ */
+
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { setTimeout } from "node:timers/promises";
+import { integer, task } from "../../../../scripts/options.ts";
+import { type Plain, ReferenceClient, type Stream } from "../../../etcd/reference_client.ts";
+import { withServer } from "../../../etcd/support.ts";
+import { randomRequest } from "./requests.ts";
+import { Users, WITNESS } from "./users.ts";
+
+/** Fields that say who answered, or when: `TTL` is the time that a lease still has. */
+const OWN = new Set(["clusterId", "memberId", "raftTerm", "TTL"]);
+
+/** An answer in one line, in which only what must be equal is left. */
+function comparable(answer: Plain): string {
+  return JSON.stringify(answer, (name, value) => OWN.has(name) ? undefined : value);
+}
+
+async function answerTo(client: ReferenceClient, method: string, request: Plain): Promise<string> {
+  try {
+    if (method === "KV/RangeStream") return comparable(await client.collect(method, request));
+    return comparable(await client.call(method, request));
+  } catch (refusal) {
+    return comparable(refusal);
+  }
+}
+
+/** The events of a watch, whatever responses they came in. */
+async function eventsOf(stream: Stream, isLast: (event: Plain) => boolean): Promise<string[]> {
+  const events: string[] = [];
+  for (;;) {
+    for (const event of (await stream.next()).events ?? []) {
+      if (isLast(event)) return events;
+      // etcd leaves out what was before an event when it is late and that was compacted meanwhile.
+      delete event.prevKv;
+      events.push(comparable(event));
+    }
+  }
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await new Promise((resolve) => server.once("listening", resolve));
+  const { port } = server.address() as { port: number };
+  await new Promise((resolve) => server.close(resolve));
+  return port;
+}
+
+/** Runs `action` with the address of a new etcd. */
+async function withEtcd<T>(path: string, action: (address: string) => Promise<T>): Promise<T> {
+  const data = mkdtempSync(join(tmpdir(), "flaredb-compare-"));
+  const [client, peer] = [await freePort(), await freePort()].map((port) =>
+    `http://127.0.0.1:${port}`
+  );
+  const etcd = spawn(path, [
+    ...["--data-dir", data, "--log-level", "panic"],
+    ...["--listen-client-urls", client, "--advertise-client-urls", client],
+    ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
+    ...["--initial-cluster", `default=${peer}`],
+  ], { stdio: ["ignore", "inherit", "inherit"] });
+  const ended = new Promise((resolve) => etcd.once("close", resolve));
+  try {
+    return await action(client.replace("http://", ""));
+  } finally {
+    etcd.kill("SIGKILL");
+    await ended;
+    rmSync(data, { recursive: true, force: true });
+  }
+}
+
+async function untilReady(client: ReferenceClient): Promise<void> {
+  for (let attempt = 0;; attempt++) {
+    try {
+      return void await client.call("KV/Range", { key: "a" });
+    } catch (error) {
+      if (attempt === 100) throw error;
+      await setTimeout(100);
+    }
+  }
+}
+
+/** Compares the answers to `count` requests, and returns how many differ. */
+async function compare(
+  addresses: string[],
+  seed: number,
+  count: number,
+  withUsers: boolean,
+): Promise<number> {
+  const clients = addresses.map((address) => new ReferenceClient(address));
+  for (const client of clients) await untilReady(client);
+  const users = withUsers ? await Users.create(addresses, clients, seed) : undefined;
+  const streams = (users?.clientsOf(WITNESS) ?? clients).map((client) => {
+    const stream = client.stream("Watch/Watch");
+    stream.send({ createRequest: { key: "\0", rangeEnd: "\0", prevKv: true } });
+    return stream;
+  });
+  for (const stream of streams) await stream.next();
+  const next = randomRequest(seed);
+  let [different, revision] = [0, 1];
+  for (let number = 1; number <= count; number++) {
+    const { user, method, request } = users?.next(() => next(revision)) ??
+      { user: "", ...next(revision) };
+    const callers = users?.clientsOf(user) ?? clients;
+    const answers = await Promise.all(callers.map((client) => answerTo(client, method, request)));
+    await users?.answered(user, answers);
+    revision = Number(/"revision":"(\d+)"/.exec(answers[0]!)?.[1] ?? revision);
+    if (answers[0] === answers[1]) continue;
+    different++;
+    console.log(`${number}: ${user} ${method} ${JSON.stringify(request)}`);
+    console.log(`  etcd    ${answers[0]}\n  flaredb ${answers[1]}`);
+  }
+  for (const client of users?.clientsOf(WITNESS) ?? clients) {
+    await client.call("KV/Put", { key: "~last" });
+  }
+  const events = await Promise.all(
+    streams.map((stream) => eventsOf(stream, ({ kv }) => kv.key === "~last")),
+  );
+  for (let at = 0; at < Math.max(...events.map(({ length }) => length)); at++) {
+    if (events[0]![at] === events[1]![at]) continue;
+    different++;
+    console.log(`event ${at + 1}:\n  etcd    ${events[0]![at]}\n  flaredb ${events[1]![at]}`);
+    break;
+  }
+  for (const client of clients) client.close();
+  users?.close();
+  console.log(
+    `seed ${seed}: ${different} of ${count} answers and ${events[0]!.length} events differ`,
+  );
+  return different;
+}
+
+const { etcd, seed, requests, users } = task("compare:etcd")
+  .option("--etcd <path>", "etcd executable", "etcd")
+  .option("--seed <n>", "seed for the requests", integer(0), 1)
+  .option("--requests <n>", "number of requests", integer(1), 5000)
+  .option("--users", "send requests as users with different permissions", false)
+  .parse().opts();
+const different = await withEtcd(
+  etcd,
+  (theirs) => withServer(({ address }) => compare([theirs, address], seed, requests, users)),
+);
+process.exit(different === 0 ? 0 : 1);

@@ -1,0 +1,123 @@
+/**
+ * Makes the same calls of `etcdctl` 3.7.4 to three members of a real etcd and to three of this project, and
+ * prints where the outputs differ, ids, addresses, times and sizes apart. What stays different for a reason
+ * is in `docs/etcd.md`.
+ *
+ * @module
+ */
+
+import { spawn } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { setTimeout as pause } from "node:timers/promises";
+import { task } from "../../../../scripts/options.ts";
+import { installGo } from "../clients/programs.ts";
+import { startEtcd, startFlaredb, type Target } from "../clients/targets.ts";
+import { CALLS, type EtcdctlCall, FOUND } from "./calls.ts";
+
+const DEADLINE_MS = 30_000;
+
+/** etcd lets nobody change the members before all have been connected for so long. */
+const HEALTHY_AFTER_MS = 6_000;
+
+/** What may differ: each is replaced by the text behind it. */
+const OWN: readonly (readonly [RegExp, string])[] = [
+  [/\/tmp\/\S+?(?=\/snapshot)/g, "FOLDER"],
+  [/127\.0\.0\.1:\d{3,}/g, "ADDRESS"],
+  [
+    /("?(raft_?term|raft_?(applied_?)?index|db_?size(_?in_?use)?|hash|took)"? ?: ?)[^,}\n]+/gi,
+    "$1N",
+  ],
+  [/("ttl":)\d+/g, "$1N"],
+  [/\+flaredb[.\d]+/g, ""],
+  [/\bnode-\d/g, "NAME"],
+  [/\d+%(.*?)(true|false)(.*?)\d+(\D*?)\d+(\D*?)\d+/g, "PERCENT$1LEADER$3N$4N$5N"],
+  [/\b(?=[0-9a-f]*\d)[0-9a-f]{10,16}\b/g, "ID"],
+  [/-?\b\d{7,}\b/g, "ID"],
+  [/\d+(\.\d+)?(ns|µs|ms|m?s)\b/g, "TIME"],
+  [/\d+(\.\d+)? [kMG]?B\b/g, "SIZE"],
+  [/[ ─-]{2,}/g, " "],
+];
+
+/** What a call prints: standard output, then the last line of what it complains of, then its exit code. */
+async function outputOf(
+  program: string,
+  { words, input, lines }: EtcdctlCall,
+  endpoints: readonly string[],
+): Promise<string> {
+  const args = words.split(" ").map((word) => word.replaceAll('"', ""));
+  // It refuses to be told twice.
+  const isTold = words.includes("--endpoints");
+  const env = { ...process.env, ...!isTold && { ETCDCTL_ENDPOINTS: endpoints.join() } };
+  const child = spawn(program, args, { env, stdio: ["pipe", "pipe", "pipe"] });
+  const interrupt = (): void => void child.kill("SIGINT");
+  const timer = setTimeout(interrupt, lines === 0 ? 1_000 : DEADLINE_MS);
+  let [output, complaint] = ["", ""];
+  child.stdout.on("data", (chunk) => {
+    output += chunk;
+    if (lines !== undefined && lines > 0 && output.split("\n").length > lines) interrupt();
+  });
+  child.stderr.on("data", (chunk) => complaint += chunk);
+  child.stdin.on("error", () => {}).write(input ?? "");
+  if (lines === undefined) child.stdin.end();
+  const code = await new Promise((resolve) => child.once("close", resolve));
+  clearTimeout(timer);
+  // What else it printed until it was interrupted is chance.
+  if (lines !== undefined) return output.split("\n").slice(0, lines).join("\n");
+  const last = complaint.split("\n").filter((line) => line !== "" && !line.startsWith("{")).at(-1);
+  return `${output}${last === undefined ? "" : `${last}\n`}exit code ${code}`;
+}
+
+/** The outputs of all calls, made one after the other. */
+async function outputsOf(program: string, target: Target, folder: string): Promise<string[]> {
+  const found = new Map([["FOLDER", folder], ["FIRST", target.endpoints[0]]]);
+  await pause(HEALTHY_AFTER_MS);
+  const outputs: string[] = [];
+  for (const call of CALLS) {
+    const words = call.words.replace(/\$(\w+)/g, (_, name) => found.get(name) ?? "none");
+    const output = await outputOf(program, { ...call, words }, target.endpoints);
+    for (const [name, pattern] of Object.entries(FOUND)) {
+      const value = pattern.exec(output)?.[1];
+      if (value !== undefined) found.set(name, value);
+    }
+    outputs.push(OWN.reduce((text, [pattern, name]) => text.replace(pattern, name), output));
+  }
+  return outputs;
+}
+
+async function compare(showAll: boolean): Promise<number> {
+  const installed = installGo();
+  const root = mkdtempSync(join(tmpdir(), "flaredb-etcdctl-"));
+  const run = async (name: string, start: (folder: string) => Promise<Target>) => {
+    const folder = join(root, name);
+    mkdirSync(folder);
+    const target = await start(folder);
+    try {
+      return await outputsOf(join(installed, "etcdctl"), target, folder);
+    } finally {
+      await target.close();
+    }
+  };
+  try {
+    const expected = await run("etcd", (folder) => startEtcd(join(installed, "server"), folder));
+    const found = await run("flaredb", startFlaredb);
+    let different = 0;
+    CALLS.forEach(({ words }, at) => {
+      const isEqual = expected[at] === found[at];
+      if (!isEqual) different++;
+      if (showAll || !isEqual) console.log(`\n$ etcdctl ${words}\n${expected[at]}`);
+      if (!isEqual) console.log(`--- but on FlareDB\n${found[at]}`);
+    });
+    console.log(`\n${different} of ${CALLS.length} outputs differ`);
+    return different;
+  } finally {
+    rmSync(root, { recursive: true, force: true });
+  }
+}
+
+const { all: showAll } = task("compare:etcdctl")
+  .option("--all", "also print matching outputs", false)
+  .parse().opts();
+process.exit(await compare(showAll) === 0 ? 0 : 1);

@@ -1,0 +1,61 @@
+/**
+ * The certificates of the scenario: one authority, a certificate for each member, one for the API
+ * server, with which it also signs the tokens of service accounts.
+ *
+ * @module
+ */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { CertificateAuthority } from "../../../../src/tls/ca.ts";
+import { clientCertificateName, nodeCertificateName } from "../../../../src/tls/mod.ts";
+
+/** The name of the cluster in its certificates. */
+export const CLUSTER_ID = "kubernetes";
+
+const YEAR_MS = 365 * 86_400_000;
+
+/** Files of a certificate and its key. */
+export interface CertificateFiles {
+  readonly certificate: string;
+  readonly privateKey: string;
+}
+
+/** All files, in one folder. */
+export interface Certificates {
+  readonly authority: string;
+  readonly members: readonly CertificateFiles[];
+  readonly apiServer: CertificateFiles;
+}
+
+/** Makes the certificates for members 1 to `memberCount`. */
+export async function makeCertificates(
+  folder: string,
+  memberCount: number,
+): Promise<Certificates> {
+  const notAfter = new Date(Date.now() + YEAR_MS);
+  const authority = await CertificateAuthority.create({ commonName: "authority", notAfter });
+  const file = (name: string, text: string): string => {
+    const path = join(folder, name);
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  };
+  const issue = async (commonName: string, dnsName: string): Promise<CertificateFiles> => {
+    const pair = await authority.issue({
+      commonName,
+      dnsNames: [dnsName, "localhost"],
+      ipAddresses: ["127.0.0.1"],
+      notAfter,
+    });
+    return {
+      certificate: file(`${commonName}.pem`, pair.certificate),
+      privateKey: file(`${commonName}.key`, pair.privateKey),
+    };
+  };
+  const members: CertificateFiles[] = [];
+  for (let id = 1; id <= memberCount; id++) {
+    members.push(await issue(`node-${id}`, nodeCertificateName(CLUSTER_ID, id)));
+  }
+  const apiServer = await issue("api-server", clientCertificateName(CLUSTER_ID, "api-server"));
+  return { authority: file("ca.pem", authority.keyPair.certificate), members, apiServer };
+}

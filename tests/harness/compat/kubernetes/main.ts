@@ -1,0 +1,167 @@
+/**
+ * Runs the Kubernetes API server on three members that speak TLS, and uses it while it and they are
+ * killed. Every list and every event of every watch is compared with the writes that were acknowledged.
+ * Ends with 1 at the first difference.
+ *
+ *     deno task kubernetes --runtime node --kills 3
+ *
+ * @module
+ */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { setTimeout } from "node:timers/promises";
+import { Option } from "commander";
+import { integer, task } from "../../../../scripts/options.ts";
+import { ApiServer } from "./api_server.ts";
+import { makeCertificates } from "./certificates.ts";
+import { MEMBER_COUNT, Members, type Store } from "./members.ts";
+import {
+  awaitCompaction,
+  compareMembers,
+  countTogether,
+  expireEvents,
+  type Kubectl,
+  kubectlAt,
+  useCustomResources,
+} from "./scenarios.ts";
+import { Resource } from "./resource.ts";
+import { findRuntime, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
+
+/** How long a member stays away that was killed. */
+const AWAY_MS = 3_000;
+
+const SYSTEMS = { deno: RUNTIMES.deno, node: RUNTIMES.node24, bun: RUNTIMES.bun };
+
+function readOptions() {
+  const values = task("kubernetes")
+    .addOption(
+      new Option("--runtime <name>", "member runtime").choices(Object.keys(SYSTEMS)).default(
+        "node",
+      ),
+    )
+    .option("--kills <n>", "member kills: the leader, then each in turn", integer(0), MEMBER_COUNT)
+    .option("--apiserver <path>", "kube-apiserver 1.37 or later", "kube-apiserver")
+    .option("--kubectl <path>", "kubectl executable", "kubectl")
+    .option("--etcd <path>", "run against this etcd for comparison")
+    .option("--keep", "keep data and logs", false)
+    .parse().opts<{
+    runtime: keyof typeof SYSTEMS;
+    kills: number;
+    apiserver: string;
+    kubectl: string;
+    etcd?: string;
+    keep: boolean;
+  }>();
+  return { ...values, runtime: SYSTEMS[values.runtime] };
+}
+
+type Options = ReturnType<typeof readOptions>;
+
+/** The version of a program. @throws Error that says how to get it when it cannot be run. */
+function versionOf(path: string, ...args: string[]): string {
+  const { status, stdout, error } = spawnSync(path, args, { encoding: "utf8" });
+  const version = /\d+\.\d+\.\d+/.exec(stdout ?? "")?.[0];
+  if (status === 0 && version !== undefined) return version;
+  throw new Error(
+    `${path} cannot be run (${
+      error?.message ?? `exit code ${status}`
+    }). kube-apiserver and kubectl ` +
+      "are in https://dl.k8s.io/v1.37.3/kubernetes-server-linux-amd64.tar.gz, under " +
+      "kubernetes/server/bin; put them in PATH, or name them with --apiserver and --kubectl",
+  );
+}
+
+function findStore({ etcd, runtime }: Options): Store & { readonly name: string } {
+  if (etcd !== undefined) {
+    return { path: etcd, runtime: "etcd", name: `etcd ${versionOf(etcd, "--version")}` };
+  }
+  const found = findRuntime(runtime);
+  if ("missing" in found) throw new Error(found.missing);
+  const version = versionOf(found.path, "--version");
+  return { ...found, runtime: runtime.name, name: `FlareDB on ${runtime.name} ${version}` };
+}
+
+/** Kills members one after the other, the leader first, each once the one before has caught up. */
+async function killInTurn(members: Members, kills: number): Promise<void> {
+  const first = await members.leader();
+  for (let number = 0; number < kills; number++) {
+    const member = (first + number) % MEMBER_COUNT;
+    await members.kill(member);
+    await setTimeout(AWAY_MS);
+    members.start(member);
+    await members.untilReady();
+    say(`member ${member + 1} was killed, and has caught up`);
+  }
+}
+
+const started = performance.now();
+
+function say(text: string): void {
+  console.log(`${((performance.now() - started) / 1000).toFixed(0).padStart(4)} s: ${text}`);
+}
+
+/** Uses the API server in every way, while it is killed and then the members. */
+async function play(
+  server: ApiServer,
+  members: Members,
+  kubectl: Kubectl,
+  kills: number,
+): Promise<void> {
+  const failure = Promise.withResolvers<never>();
+  const resources = ["serviceaccounts", "resourcequotas"].map((one) =>
+    new Resource(server, members.client, one)
+  );
+  for (const resource of resources) resource.start(failure.reject);
+  const steps = async (): Promise<void> => {
+    const revision = await resources[0].revision();
+    say(await useCustomResources(kubectl, members));
+    const meanwhile = Promise.all([
+      countTogether(server).then(say),
+      expireEvents(server).then(say),
+    ]);
+    meanwhile.catch(failure.reject);
+    await server.restart();
+    say("kube-apiserver was killed, and is ready again");
+    await killInTurn(members, kills);
+    await meanwhile;
+    say(await awaitCompaction(resources[0], revision));
+    for (const resource of resources) say(await resource.finish());
+    say(await compareMembers(members));
+  };
+  await Promise.race([failure.promise, steps()]);
+}
+
+async function main(): Promise<void> {
+  const options = readOptions();
+  const { apiserver, kubectl, kills, keep } = options;
+  const versions = [versionOf(apiserver, "--version"), versionOf(kubectl, "version", "--client")];
+  const store = findStore(options);
+  console.log(`kube-apiserver ${versions[0]}, kubectl ${versions[1]}, ${store.name}`);
+  const folder = mkdtempSync(join(tmpdir(), "flaredb-kubernetes-"));
+  if (keep) console.log(`data and logs: ${folder}`);
+  const certificates = await makeCertificates(folder, MEMBER_COUNT);
+  const members = await Members.start(store, folder, certificates);
+  try {
+    const server = await ApiServer.start(apiserver, folder, members.endpoints, certificates);
+    say("kube-apiserver is ready");
+    const client = kubectlAt(kubectl, server.kubectlOptions(certificates), folder);
+    await play(server, members, client, kills).finally(() => server.stop());
+  } finally {
+    await members.stop();
+    if (!keep) rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+try {
+  await main();
+  say("nothing differed");
+  process.exit(0);
+} catch (error) {
+  console.error(`failed: ${error instanceof Error ? error.message : error}`);
+  process.exit(1);
+}

@@ -1,0 +1,67 @@
+/**
+ * Promises of disk, storage, state machine and operator, broken: that they are broken must show.
+ *
+ * @module
+ */
+
+import { type Rule, rulesOf } from "./rule.ts";
+
+/** Files are from `src`. */
+export const WORLD_MUTANTS: readonly Rule[] = [
+  ...rulesOf("sim/cluster/disk.ts", [
+    [
+      "the disk reports writes before they are durable",
+      "    this.#waiting.push(write);",
+      "    this.#waiting.push({ commit: write.commit, done: () => {} });\n    this.#world.schedule(0, write.done);",
+    ],
+    [
+      "a failed write is taken for done",
+      "if (failure !== undefined) return this.#fail(failure);",
+      "if (failure !== undefined) this.#underWay = this.#underWay!.map(({ done }) => ({ commit: () => {}, done }));",
+    ],
+    [
+      "the last write of a transaction lands without the others",
+      "for (const write of lost) write.commit();",
+      "lost[lost.length - 1].commit();",
+    ],
+  ]),
+  ...rulesOf("storage/region_state.ts", [
+    [
+      "the storage forgets the vote",
+      "hardState: withCommit(hardState, old.commitIndex)",
+      "hardState: withCommit({ ...hardState, votedFor: NO_PEER }, old.commitIndex)",
+    ],
+    [
+      "the storage forgets the configuration",
+      "return { ...state, hardState, confState, confStateIndex: index, members };",
+      "return { ...state, hardState, confStateIndex: index, members };",
+    ],
+  ]),
+  ...rulesOf("storage/log_image.ts", [
+    ["the storage keeps what a write replaces", "this.entries.length = kept;", ""],
+    [
+      "compaction takes one entry too many",
+      "this.entries.splice(0, next.truncatedIndex - this.truncatedIndex);",
+      "this.entries.splice(0, next.truncatedIndex - this.truncatedIndex + 1);",
+    ],
+  ]),
+  ...rulesOf("sim/cluster/replica.ts", [
+    [
+      "damage of the disk goes unnoticed",
+      "if (!this.isIntact || !durable.entries.every((entry) => truth.isIntact(entry))) return false;",
+      "",
+    ],
+  ]),
+  ...rulesOf("sim/workload/kv_machine.ts", [
+    [
+      "the state machine depends on the batch",
+      "this.#lastApplied = batch.lastApplied;\n    return results;",
+      "this.#lastApplied = batch.lastApplied;\n    if (batch.commands.length > 2) this.#digest ^= 1;\n    return results;",
+    ],
+    [
+      "the state machine loses a field in a snapshot",
+      "for (const pair of existing) pairs[pair.key] = pair;",
+      "for (const pair of existing) pairs[pair.key] = { ...pair, version: 0 };",
+    ],
+  ]),
+];

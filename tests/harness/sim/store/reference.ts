@@ -1,0 +1,230 @@
+/**
+ * What the key-value store should do: a plain model that keeps the state of every revision in memory,
+ * all events and the leases. It carries out the committed commands in the order of the log.
+ *
+ * @module
+ */
+
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type KeyValue,
+  type KvCommand,
+  type KvFailureReason,
+  type KvResult,
+  type KvSuccess,
+  type Lease,
+  NO_BYTES,
+  NO_LEASE,
+  type PutRequest,
+  type RangeRequest,
+  type RangeResult,
+  type TxnOperation,
+} from "../../../../src/kv/mod.ts";
+
+const decoder = new TextDecoder();
+
+/** The pairs of a revision by key. */
+type State = ReadonlyMap<string, KeyValue>;
+
+/** A change of one key. */
+export interface Change {
+  /** What was written; of a deletion key and revision, with version 0. */
+  readonly pair: KeyValue;
+  /** What was there before the revision. */
+  readonly previous: KeyValue | undefined;
+}
+
+/** Whether a key lies in a range as etcd gives one. */
+export function isInRange(name: string, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+  const [first, end] = [decoder.decode(key), decoder.decode(rangeEnd)];
+  if (end === "") return name === first;
+  return name >= first && (end === "\0" || name < end);
+}
+
+/** A key as text. The simulated ones are ASCII. */
+export function nameOf({ key }: { readonly key: Uint8Array }): string {
+  return decoder.decode(key);
+}
+
+/** The store as it should be. */
+export class Reference {
+  /** The leases that have not ended. */
+  readonly leases = new Map<bigint, Lease>();
+  /** Reads before this revision are refused; -1 for none. */
+  compactedRevision = -1;
+  readonly #states: State[] = [new Map(), new Map()];
+  /** What changed at each revision, in the order of writing. */
+  readonly #changes: (readonly Change[])[] = [[], []];
+  /** The state that the command under way makes, and its changes. */
+  #draft = new Map<string, KeyValue>();
+  #written: Change[] = [];
+
+  /** The newest revision. */
+  get revision(): number {
+    return this.#states.length - 1;
+  }
+
+  /** What changed at a revision. */
+  changesAt(revision: number): readonly Change[] {
+    return this.#changes[revision] ?? [];
+  }
+
+  /** The pairs as of a revision. */
+  stateAt(revision: number): State {
+    return this.#states[revision];
+  }
+
+  /** Reads as of a revision, when the newest one is `revision`. */
+  range({ key, rangeEnd, revision: wanted }: RangeRequest, revision = this.revision): RangeResult {
+    const pairs = pairsIn(this.#states[wanted || revision], key, rangeEnd);
+    return { kind: "range", revision, pairs, more: false, count: pairs.length };
+  }
+
+  /** Carries out a command, and says what it comes to. */
+  execute(command: KvCommand, entry: { term: number; index: number }): KvResult {
+    this.#draft = new Map(this.#states[this.revision]);
+    this.#written = [];
+    const result = this.#dispatch(command, entry);
+    if (this.#written.length > 0) {
+      this.#states.push(this.#draft);
+      this.#changes.push(this.#written);
+    }
+    return result;
+  }
+
+  #dispatch(command: KvCommand, { term, index }: { term: number; index: number }): KvResult {
+    switch (command.kind) {
+      case "put":
+      case "delete-range":
+        return this.#refusalOf([command]) ?? this.#carryOut(command);
+      case "txn": {
+        const { compare, success, failure } = command.request;
+        const succeeded = compare.every((one) => holds(this.#draft, one));
+        const operations = succeeded ? success : failure;
+        const refusal = this.#refusalOf(operations);
+        if (refusal !== undefined) return refusal;
+        const results = operations.map((operation) => this.#carryOut(operation));
+        return { kind: "txn", revision: this.#nextRevision(), succeeded, results };
+      }
+      case "compact":
+        if (command.request.revision <= this.compactedRevision) return this.#failure("compacted");
+        if (command.request.revision > this.revision) return this.#failure("future-revision");
+        this.compactedRevision = command.request.revision;
+        return this.#done();
+      case "lease-grant":
+        if (this.leases.has(command.request.id)) return this.#failure("lease-exists");
+        this.leases.set(command.request.id, { ttl: command.request.ttl, renewedIndex: index });
+        return this.#done();
+      case "lease-revoke":
+        return this.#endLease(command.request.id);
+      case "lease-expire": {
+        const { renewedIndex = 0 } = this.leases.get(command.request.id) ?? {};
+        const isMeant = command.request.term === term && renewedIndex <= command.request.index;
+        return isMeant ? this.#endLease(command.request.id) : this.#done();
+      }
+      case "lease-renew":
+        for (const id of command.request.ids) {
+          const lease = this.leases.get(id);
+          if (lease !== undefined) this.leases.set(id, { ...lease, renewedIndex: index });
+        }
+        return this.#done();
+      default:
+        return this.#done();
+    }
+  }
+
+  #nextRevision(): number {
+    return this.revision + (this.#written.length > 0 ? 1 : 0);
+  }
+
+  #done(): KvResult {
+    return { kind: "done", revision: this.#nextRevision() };
+  }
+
+  #failure(reason: KvFailureReason): KvResult {
+    return { kind: "failure", revision: this.revision, reason, message: "" };
+  }
+
+  #refusalOf(operations: readonly TxnOperation[]): KvResult | undefined {
+    for (const operation of operations) {
+      if (operation.kind !== "put") continue;
+      const { lease } = operation.request;
+      if (lease !== NO_LEASE && !this.leases.has(lease)) return this.#failure("lease-not-found");
+    }
+    return undefined;
+  }
+
+  #endLease(id: bigint): KvResult {
+    if (!this.leases.delete(id)) return this.#failure("lease-not-found");
+    const attached = [...this.#draft.values()].filter(({ lease }) => lease === id).map(nameOf);
+    for (const name of attached.sort()) this.#remove(name);
+    return this.#done();
+  }
+
+  #carryOut(operation: TxnOperation): KvSuccess {
+    const state = this.#draft;
+    switch (operation.kind) {
+      case "put":
+        return this.#put(operation.request);
+      case "delete-range": {
+        const { key, rangeEnd, prevKv } = operation.request;
+        const pairs = pairsIn(state, key, rangeEnd);
+        for (const pair of pairs) this.#remove(nameOf(pair));
+        const [revision, deleted] = [this.#nextRevision(), pairs.length];
+        return { kind: "delete-range", revision, deleted, previous: prevKv ? pairs : [] };
+      }
+      case "range": {
+        const pairs = pairsIn(state, operation.request.key, operation.request.rangeEnd);
+        const [revision, count] = [this.#nextRevision(), pairs.length];
+        return { kind: "range", revision, pairs, more: false, count };
+      }
+      default:
+        return { kind: "none" };
+    }
+  }
+
+  #put({ key, value, lease, prevKv }: PutRequest): KvSuccess {
+    const name = decoder.decode(key);
+    const revision = this.revision + 1;
+    const before = this.#draft.get(name);
+    const { createRevision, version } = before ?? { createRevision: revision, version: 0 };
+    this.#write(name, {
+      key,
+      createRevision,
+      modRevision: revision,
+      version: version + 1,
+      value,
+      lease,
+    });
+    return { kind: "put", revision, previous: prevKv ? before : undefined };
+  }
+
+  #remove(name: string): void {
+    const { key } = this.#draft.get(name)!;
+    const modRevision = this.revision + 1;
+    const none = { createRevision: 0, version: 0, value: NO_BYTES, lease: NO_LEASE };
+    this.#write(name, { key, modRevision, ...none });
+  }
+
+  #write(name: string, pair: KeyValue): void {
+    this.#written.push({ pair, previous: this.#states[this.revision].get(name) });
+    if (pair.version === 0) this.#draft.delete(name);
+    else this.#draft.set(name, pair);
+  }
+}
+
+function pairsIn(state: State, key: Uint8Array, rangeEnd: Uint8Array): KeyValue[] {
+  const names = [...state.keys()].filter((name) => isInRange(name, key, rangeEnd)).sort();
+  return names.map((name) => state.get(name)!);
+}
+
+/** Comparisons of the simulated clients are of versions and revisions of single keys. */
+function holds(state: State, { key, target, result, operand }: Compare): boolean {
+  const { version = 0, modRevision = 0 } = state.get(decoder.decode(key)) ?? {};
+  const difference = (target === CompareTarget.version ? version : modRevision) - Number(operand);
+  if (result === CompareResult.equal) return difference === 0;
+  if (result === CompareResult.notEqual) return difference !== 0;
+  return result === CompareResult.greater ? difference > 0 : difference < 0;
+}

@@ -1,0 +1,127 @@
+/**
+ * What the sweeps share: numbers from a seed, temporary directories, processes on the runtime at hand,
+ * `strace`, and how a sweep is run as a task.
+ *
+ * @module
+ */
+
+import { spawn, spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { integer, task } from "../../../scripts/options.ts";
+
+/** How often something happened, by what it was. */
+export type SweepReport = Record<string, number>;
+
+/** Numbers that follow from a seed (a linear congruential generator). */
+export class Numbers {
+  #state: number;
+
+  constructor(seed: number) {
+    this.#state = seed >>> 0;
+  }
+
+  /** An integer from 0 to before `bound`. */
+  below(bound: number): number {
+    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0;
+    return Math.floor(this.#state / 2 ** 32 * bound);
+  }
+
+  /** True once in `times`. */
+  once(times: number): boolean {
+    return this.below(times) === 0;
+  }
+}
+
+/** Runs `work` with a new directory, which is removed afterwards. */
+export async function withDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-sweep-"));
+  try {
+    return await work(directory);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** The command line that runs a script of this directory on the runtime at hand. */
+export function commandOf(script: string, args: readonly string[]): string[] {
+  const path = fileURLToPath(new URL(script, import.meta.url));
+  const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
+  return [process.execPath, ...runtime, path, ...args];
+}
+
+/** How a process ended. */
+export interface ProcessResult {
+  readonly code: number | null;
+  readonly signal: string | null;
+  readonly lines: readonly string[];
+  readonly errors: string;
+}
+
+/** Runs a process to its end, with more in its environment; kills it after `deadlineMs`. */
+export function runProcess(
+  command: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+  deadlineMs = 120_000,
+): Promise<ProcessResult> {
+  const [file, ...args] = command;
+  const child = spawn(file, args, {
+    stdio: ["ignore", "pipe", "pipe"],
+    env: { ...process.env, NODE_NO_WARNINGS: "1", ...environment },
+  });
+  let [output, errors] = ["", ""];
+  child.stdout.setEncoding("utf8").on("data", (text: string) => output += text);
+  child.stderr.setEncoding("utf8").on("data", (text: string) => errors += text);
+  const timer = setTimeout(() => child.kill("SIGKILL"), deadlineMs);
+  return new Promise((resolve, reject) => {
+    child.once("error", reject);
+    child.once("close", (code, signal) => {
+      clearTimeout(timer);
+      resolve({ code, signal, lines: output.split("\n").filter((line) => line !== ""), errors });
+    });
+  });
+}
+
+/** Why `strace` cannot trace here, or false when it can. */
+export function straceMissing(): string | false {
+  const { status, error } = spawnSync("strace", ["-f", "-o", "/dev/null", "true"]);
+  if (error !== undefined) return "strace is not installed";
+  return status === 0 ? false : "strace is not allowed to trace here";
+}
+
+/**
+ * Runs `sweep` as a task: `--count N` and `--seed N`, and where it can do several things at a time, or a
+ * part, `--jobs N` and `--only TEXT`; prints its report, ends with 1 when it fails.
+ */
+export async function runAsTask(
+  name: string,
+  defaultCount: number,
+  sweep: (count: number, seed: number, jobs: number, only: string) => Promise<SweepReport>,
+): Promise<void> {
+  const { count = defaultCount, seed, jobs, only } = task(name.replace(" ", ":"))
+    .option("--count <n>", `number of trials (default: ${defaultCount})`, integer(1))
+    .option("--seed <n>", "seed, random by default", integer(0), Date.now() % 1_000_000)
+    .option("--jobs <n>", "concurrent trials, where supported", integer(1, 256), 1)
+    .option("--only <text>", "run only the matching part, where supported", "")
+    .parse().opts();
+  console.log(`${name}: count ${count}, seed ${seed}, ${process.execPath}`);
+  const start = performance.now();
+  try {
+    const report = await sweep(count, seed, jobs, only);
+    for (const [what, times] of Object.entries(report)) {
+      console.log(`  ${String(times).padStart(6)}  ${what}`);
+    }
+    console.log(`${name}: passed in ${((performance.now() - start) / 1000).toFixed(1)} s`);
+  } catch (error) {
+    console.error(`${name}: FAILED with seed ${seed}`, error);
+    process.exitCode = 1;
+  }
+}
+
+/** Counts one more of `what`. */
+export function count(report: SweepReport, what: string): void {
+  report[what] = (report[what] ?? 0) + 1;
+}

@@ -1,0 +1,56 @@
+/**
+ * Sends a snapshot of 1 GiB over gRPC to a follower with an empty log, cutting the connection three
+ * times, while writes go on: `deno task snapshot:large`. Prints what the two processes took in memory, for
+ * how long their event loops stood still, and the latency of writes before and during the transfer. Ends
+ * with 1, and says why, where the follower has not the same, or a bound of memory or latency is not kept.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { integer, task } from "../../../../scripts/options.ts";
+import { exceededBounds } from "./bounds.ts";
+import { runLargeSnapshot } from "./run.ts";
+
+const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("snapshot:large")
+  .option("--mib <n>", "snapshot size", integer(1, 1024 * 1024), 1024)
+  .option("--value-bytes <n>", "value size", integer(1, 1024 * 1024), 16384)
+  .option("--cuts <n>", "dropped connections", integer(0, 1000), 3)
+  .option("--writers <n>", "concurrent writers", integer(0, 1000), 8)
+  .option("--before-ms <n>", "duration of the initial load and each control load", integer(1), 5000)
+  .option("--loads <n>", "maximum control loads until memory is stable", integer(1), 6)
+  .option("--json", "print only a one-line report; check the follower's data but no bounds")
+  .parse().opts();
+const options = { bytes: mib * 1024 * 1024, valueBytes, cuts, writers, beforeMs, loads };
+const report = await runLargeSnapshot({ ...options, log: (text) => console.error(text) });
+console.log(JSON.stringify(report, undefined, json ? undefined : 2));
+if (!json) {
+  const { sender, receiver, before, sending, installing, catchingUp } = report;
+  for (const [who, memory] of Object.entries({ sender, receiver })) {
+    console.log(
+      `${who}: ${memory.aboveIdleMib} MiB above idle, ${memory.aboveLoadMib} MiB above the same load ` +
+        `without a transfer, which took ${memory.loadAboveIdleMib} MiB; ` +
+        `${memory.catchingUpAboveIdleMib} MiB above idle while the follower caught up`,
+    );
+  }
+  const { p99Ms } = before.writes;
+  for (const [phase, { writes, forMs }] of Object.entries({ sending, installing })) {
+    const latency = writes.count === 0 ? "" : `; 99th percentile of writes ${writes.p99Ms} ms, ` +
+      `${(writes.p99Ms / p99Ms).toFixed(2)} times the ${p99Ms} ms before`;
+    console.log(`${phase}: ${forMs} ms${latency}`);
+  }
+  const blocks = { before, sending, installing, "catching up": catchingUp };
+  for (const [phase, { process }] of Object.entries(blocks)) {
+    console.log(
+      `${phase}: the leader's event loop stood still for ${process.longestBlockMs} ms at most`,
+    );
+  }
+  console.log(
+    `the follower's event loop stood still for ${report.installed.longestBlockMs} ms at most until it had ` +
+      `installed it, and for ${report.follower.process.longestBlockMs} ms while it caught up`,
+  );
+}
+const failures = json ? [] : exceededBounds(report, process.versions.bun === undefined);
+if (!report.equal) failures.push("the follower has not the same as the leader");
+for (const failure of failures) console.error(`FAILED: ${failure}`);
+process.exit(failures.length === 0 ? 0 : 1);
