@@ -13,7 +13,7 @@ import {
 } from "../../src/node/contract/errors.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { type Served, withServer } from "./support.ts";
-import { withReference } from "./truth.ts";
+import { withReference } from "./oracle.ts";
 
 function key(text: string): Uint8Array {
   return new TextEncoder().encode(text);

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import type { Compare, KeyValue, TxnOperation, TxnRequest } from "../../src/kv/mod.ts";
-import { record, signedNumbers, someBytes, someLeases, someNumbers } from "./reflection.ts";
+import { record, signedNumbers, someBytes, someLeases, someNumbers } from "./model/reflection.ts";
 
 export const keyValues: fc.Arbitrary<KeyValue> = record({
   key: someBytes,

@@ -14,9 +14,9 @@ import { ConfigError, createEntry, createMessage } from "../../src/raft/mod.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { foundedBy, settle, TestCluster, withResource } from "./cluster.ts";
-import { Gate, gated } from "./gated_storage.ts";
-import { command, emptyState, ListMachine } from "./machines.ts";
+import { foundedBy, settle, TestCluster, withResource } from "./support/cluster.ts";
+import { Gate, gated } from "./support/gated_storage.ts";
+import { command, emptyState, ListMachine } from "./support/machines.ts";
 
 test("the first failed write stops the node, acknowledges nothing and says why", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {

@@ -10,8 +10,8 @@ import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { foundedBy } from "./cluster.ts";
-import { ListMachine } from "./machines.ts";
+import { foundedBy } from "./support/cluster.ts";
+import { ListMachine } from "./support/machines.ts";
 
 test("limits of a replica are integers from 1, and have defaults", () => {
   const defaults = checkLimits();

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import { settle, TestCluster, withResource } from "./cluster.ts";
-import { command } from "./machines.ts";
+import { settle, TestCluster, withResource } from "./support/cluster.ts";
+import { command } from "./support/machines.ts";
 
 test("three nodes elect one leader and apply a command everywhere", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {

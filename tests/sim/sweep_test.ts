@@ -54,7 +54,7 @@ const REPLACING: Partial<SimulationOptions> = {
 /**
  * Runs that once broke a promise, with what it was. Smoke tests: worlds have changed since, and a seed
  * need not reach its old situation any more. What 671 showed is a rule of the mutation task, what 80
- * showed is held by `tests/node/overtaken_changes_test.ts`; the others were flaws of the simulator.
+ * showed is held by `tests/node/membership/superseded_changes_test.ts`; the others were flaws of the simulator.
  */
 const REGRESSIONS: readonly (readonly [
   seed: number,

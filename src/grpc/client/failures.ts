@@ -2,7 +2,7 @@
  * Classifies the failures that grpc-js reports.
  *
  * grpc-js reports local and remote failures as the same kind of status, so only the text tells them
- * apart. Review the patterns below when upgrading it; `tests/grpc/channel_test.ts` exercises them.
+ * apart. Review the patterns below when upgrading it; `tests/grpc/client/channel_test.ts` exercises them.
  *
  * @module
  */

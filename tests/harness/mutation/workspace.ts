@@ -29,7 +29,7 @@ const COPIED = [
   "scripts/options.ts",
   "tests/harness/tiers.ts",
   "tests/raft",
-  "tests/interaction",
+  "tests/raft/interaction/testdata",
   "package.json",
 ];
 /** The random and the slow: what they find, the others must find as well. */
@@ -51,7 +51,7 @@ import { test } from "node:test";
 import { describeFailure, findTraces } from "./scripts/conformance/main.ts";
 import { runFile } from "./scripts/conformance/runner.ts";
 
-for (const file of await findTraces(["tests/interaction"])) {
+for (const file of await findTraces(["tests/raft/interaction/testdata"])) {
   test("scenario " + file, async () => {
     const { failures } = await runFile(file, "memory");
     assert.equal(failures.map((failure) => describeFailure(file, failure)).join("\\n"), "");

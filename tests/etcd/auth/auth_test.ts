@@ -1,0 +1,399 @@
+/** Users, roles and permissions: the answers of etcd 3.7.4, and every way around them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { API_METHODS } from "../../../src/etcd/api/services.ts";
+import { EtcdClient, type EtcdError, memberIdOf } from "../../../src/etcd/mod.ts";
+import { encodeCommand, MEMBER, putRequest, withCaller } from "../../../src/kv/mod.ts";
+import { AttachedKeys } from "../../../src/kv/mvcc/lease_keys.ts";
+import { until } from "../../process/support.ts";
+import { type Plain, ReferenceClient } from "../reference_client.ts";
+import { withServer } from "../support.ts";
+import { permit, withUsers } from "../users.ts";
+
+const DENIED = { code: 7, text: "etcdserver: permission denied" };
+const NOBODY = { code: 3, text: "etcdserver: user name is empty" };
+const INVALID_TOKEN = { code: 16, text: "etcdserver: invalid auth token" };
+const DENIED_WATCH = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+
+test("users count only with root, who needs the role root that nobody has to add", () =>
+  withServer(async ({ address }) => {
+    const nobody = new ReferenceClient(address);
+    const enable = () => nobody.refusal("Auth/AuthEnable");
+    assert.deepEqual(await enable(), { code: 9, text: "etcdserver: root user does not exist" });
+    await nobody.call("Auth/UserAdd", { name: "root", password: "" });
+    const text = "etcdserver: root user does not have root role";
+    assert.deepEqual(await enable(), { code: 9, text });
+    await nobody.call("Auth/UserGrantRole", { user: "root", role: "root" });
+    await nobody.call("Auth/AuthEnable");
+    // An empty password is one.
+    const logIn = (name: string, password: string) => ({ name, password });
+    const { token } = await nobody.call("Auth/Authenticate", logIn("root", ""));
+    const root = new ReferenceClient(address, token);
+    await root.call("Auth/AuthEnable");
+    await root.call("Auth/UserAdd", { name: "cn", options: { noPassword: true } });
+    const failed = "etcdserver: authentication failed, invalid user ID or password";
+    for (
+      const [name, password, code, details] of [
+        ["root", "wrong", 3, failed],
+        ["nobody", "", 3, failed],
+        ["cn", "x", 2, "auth: authentication failed, password was given for no password user"],
+      ] as const
+    ) {
+      const refusal = await nobody.refusal("Auth/Authenticate", logIn(name, password));
+      assert.deepEqual(refusal, { code, text: details });
+    }
+    nobody.close();
+    root.close();
+  }));
+
+test("no method is served to nobody, and those of the whole cluster to root alone", () =>
+  withUsers({ u: [permit("readWrite", "a")] }, async ({ as, address }) => {
+    const [nobody, u] = [as(""), as("u")];
+    const isOpen = new Set(["Auth/AuthStatus", "Auth/Authenticate"]);
+    const ofRoot = /^(Cluster\/Member(?!List)|Maintenance\/(?!Status|Alarm)|Auth\/|KV\/Compact)/;
+    for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\../, ""))) {
+      if (isOpen.has(method) || /^(Lock|Election|Watch)/.test(method)) continue;
+      assert.deepEqual(await refusalOf(nobody, method), NOBODY, method);
+      if (ofRoot.test(method)) assert.deepEqual(await refusalOf(u, method), DENIED, method);
+    }
+    const client = new EtcdClient({ endpoints: [address] });
+    const emptyName = (error: EtcdError) => error.reason === NOBODY.text;
+    await assert.rejects(client.counters(), emptyName);
+    client.close();
+  }));
+
+test("a random token ends after the time that the server is told, unless it is used", () =>
+  withUsers({}, async ({ as }) => {
+    const root = as("root");
+    await until(
+      "the end of the token",
+      () =>
+        root.call("KV/Range", { key: "a" }).then(() => false, (refusal) => {
+          assert.deepEqual([refusal.code, refusal.text], [INVALID_TOKEN.code, INVALID_TOKEN.text]);
+          return true;
+        }),
+    );
+  }, { authTokenTtlMs: 20 }));
+
+/** What a call or a stream is refused with, whatever it is asked for. */
+async function refusalOf(client: ReferenceClient, method: string): Promise<Plain> {
+  const request = method === "Maintenance/Alarm" ? { action: 0 } : { key: "a", revision: 1 };
+  if (!/KeepAlive|Snapshot|RangeStream/.test(method)) return await client.refusal(method, request);
+  const stream = client.stream(method);
+  stream.send(request);
+  return await stream.next().then((response) => ({ response }), (refusal) => refusal);
+}
+
+test("ranges that are permitted side by side count as one", () => {
+  const permissions = [permit("read", "a", "b"), permit("read", "b", "c")];
+  return withUsers({ u: permissions }, async ({ as }) => {
+    const u = as("u");
+    await u.call("KV/Range", { key: "a", rangeEnd: "c" });
+    for (const rangeEnd of ["d", "\0"]) {
+      assert.deepEqual(await u.refusal("KV/Range", { key: "a", rangeEnd }), DENIED);
+      assert.deepEqual(
+        await u.refusal("KV/Range", { key: "a", rangeEnd, serializable: true }),
+        DENIED,
+      );
+    }
+  });
+});
+
+test("a transaction needs the permissions of its comparisons and of both branches, nested ones too", () => {
+  const permissions = [permit("readWrite", "p"), permit("write", "w")];
+  return withUsers({ u: permissions }, async ({ as }) => {
+    const u = as("u");
+    const range = { requestRange: { key: "p" } };
+    await u.call("KV/Txn", { success: [range, { requestPut: { key: "w" } }] });
+    for (
+      const request of [
+        { success: [range], failure: [{ requestPut: { key: "q" } }] },
+        { success: [range], failure: [{ requestRange: { key: "w" } }] },
+        {
+          success: [range],
+          failure: [{ requestTxn: { failure: [{ requestRange: { key: "q" } }] } }],
+        },
+        { success: [{ requestTxn: { compare: [{ key: "q", target: 0 }] } }] },
+        { compare: [{ key: "w", target: 0 }], success: [range] },
+        { compare: [{ key: "p", rangeEnd: "r", target: 0 }], success: [range] },
+        { success: [{ requestPut: { key: "w", prevKv: true } }] },
+        { success: [{ requestDeleteRange: { key: "w", prevKv: true } }] },
+      ]
+    ) {
+      assert.deepEqual(await u.refusal("KV/Txn", request), DENIED, JSON.stringify(request));
+    }
+    assert.deepEqual(await u.refusal("KV/Put", { key: "w", prevKv: true }), DENIED);
+    await u.call("KV/Put", { key: "w", ignoreValue: true });
+    assert.equal((await u.call("KV/DeleteRange", { key: "w" })).deleted, "1");
+  });
+});
+
+test("a watch is refused, and ends when its user may not read the keys any more", () =>
+  withUsers({ u: [permit("read", "p"), permit("read", "r")] }, async ({ as, change }) => {
+    const [root, u] = [as("root"), as("u")];
+    await root.call("KV/Put", { key: "q", value: "secret" });
+    const stream = u.stream("Watch/Watch");
+    const create = async (key: string, startRevision = 0) => {
+      stream.send({ createRequest: { key, startRevision } });
+      return await stream.next();
+    };
+    const refused = await create("q", 2);
+    assert.deepEqual([refused.watchId, refused.created, refused.canceled], ["-1", true, true]);
+    assert.equal(refused.cancelReason, DENIED_WATCH);
+    assert.equal((await create("p")).watchId, undefined);
+    assert.equal((await create("r")).watchId, "1");
+    const request = { role: "u", ...permit("read", "p") };
+    await change({ method: "RoleRevokePermission", request });
+    for (const key of ["p", "r"]) await root.call("KV/Put", { key });
+    const [ended, event] = [await stream.next(), await stream.next()];
+    assert.deepEqual([ended.watchId, ended.canceled], [undefined, true]);
+    assert.equal(ended.cancelReason, DENIED_WATCH);
+    assert.deepEqual([event.watchId, event.events[0].kv.key], ["1", "r"]);
+    // Clients do not cancel what has ended, and the others go on.
+    stream.send({ progressRequest: {} });
+    assert.equal((await stream.next()).watchId, "-1");
+    stream.cancel();
+  }));
+
+test("a watch that began before users counted ends when they do", () =>
+  withServer(async ({ address, client }) => {
+    const nobody = new ReferenceClient(address);
+    const stream = nobody.stream("Watch/Watch");
+    stream.send({ createRequest: { key: "a" } });
+    await stream.next();
+    await client.auth.addUser("root", undefined);
+    await client.auth.grantRole("root", "root");
+    await client.auth.enable();
+    const { canceled, cancelReason } = await stream.next();
+    assert.equal(canceled, true);
+    assert.match(cancelReason, /^rpc error: code = InvalidArgument desc = .* user name is empty$/);
+    stream.cancel();
+    nobody.close();
+  }));
+
+test("a lease belongs to those who may write all its keys", () =>
+  withUsers({ u: [permit("readWrite", "p")] }, async ({ as }) => {
+    const [root, u] = [as("root"), as("u")];
+    for (const ID of ["1", "2"]) await u.call("Lease/LeaseGrant", { ID, TTL: 600 });
+    await root.call("KV/Put", { key: "q", lease: "1" });
+    await u.call("KV/Put", { key: "p", lease: "2" });
+    // It would take the key of root with it when it ends.
+    assert.deepEqual(await u.refusal("KV/Put", { key: "p", lease: "1" }), DENIED);
+    assert.deepEqual(await u.refusal("Lease/LeaseRevoke", { ID: "1" }), DENIED);
+    assert.deepEqual(await u.refusal("Lease/LeaseTimeToLive", { ID: "1", keys: true }), DENIED);
+    assert.equal((await u.call("Lease/LeaseTimeToLive", { ID: "1" })).grantedTTL, "600");
+    assert.deepEqual(await u.refusal("Lease/LeaseLeases"), DENIED);
+    assert.equal((await root.call("KV/Range", { key: "q" })).count, "1");
+    const stream = u.stream("Lease/LeaseKeepAlive");
+    const keepAlive = async (ID: string) => {
+      stream.send({ ID });
+      const { TTL } = await stream.next();
+      return TTL;
+    };
+    // The other lease of the stream lives on.
+    assert.deepEqual([await keepAlive("1"), await keepAlive("2")], [undefined, "600"]);
+    stream.cancel();
+    await u.call("Lease/LeaseRevoke", { ID: "2" });
+    assert.equal((await root.call("KV/Range", { key: "p" })).count, undefined);
+  }));
+
+test("others have their turn while a user lists many leases, or the keys of one", () =>
+  withUsers({ u: [permit("readWrite", "p", "q")] }, async ({ as, node }) => {
+    const propose = (command: Uint8Array) => node.propose(withCaller(command, MEMBER));
+    const leases = Array.from({ length: 5_000 }, (_, at) => `${at + 1}`);
+    for (const id of leases) {
+      await propose(encodeCommand("lease-grant", { id: BigInt(id), ttl: 600 }));
+    }
+    const keys = Array.from({ length: 2_500 }, (_, at) => `p${at + 1_000}`);
+    const success = keys.map((key) => ({
+      kind: "put" as const,
+      request: putRequest({ key: new TextEncoder().encode(key), lease: 1n }),
+    }));
+    await propose(encodeCommand("txn", { compare: [], success, failure: [] }));
+    const { prototype } = AttachedKeys;
+    const { ofLease, all } = prototype;
+    let most = 0;
+    const counted = <Keys extends readonly unknown[]>(found: Keys): Keys => {
+      most = Math.max(most, found.length);
+      return found;
+    };
+    prototype.ofLease = function (...args) {
+      return counted(ofLease.apply(this, args));
+    };
+    prototype.all = function (...args) {
+      return counted(all.apply(this, args));
+    };
+    const u = as("u");
+    try {
+      const listed = await u.call("Lease/LeaseLeases");
+      assert.deepEqual(listed.leases.map(({ ID }: Plain) => ID), leases);
+      const { keys: found } = await u.call("Lease/LeaseTimeToLive", { ID: "1", keys: true });
+      assert.deepEqual(found.map((key: string) => String(key)), keys);
+    } finally {
+      Object.assign(prototype, { ofLease, all });
+    }
+    assert.ok(most > 0 && most < keys.length, `${most} keys in one piece`);
+    const foreign = putRequest({ key: new TextEncoder().encode("q"), lease: 5_000n });
+    await propose(encodeCommand("put", foreign));
+    assert.deepEqual(await u.refusal("Lease/LeaseLeases"), DENIED);
+  }));
+
+test("nobody changes the members who may not do so any more, though the member that is asked was behind", () => {
+  const removed: number[] = [];
+  const membership = {
+    add: () => Promise.resolve(3),
+    promote: () => Promise.resolve(),
+    update: () => Promise.resolve(),
+    remove: (nodeId: number) => Promise.resolve(void removed.push(nodeId)),
+    refusePeer: () => undefined,
+  };
+  return withUsers({ u: [] }, async ({ as, change, node }) => {
+    await change({ method: "UserGrantRole", request: { user: "u", role: "root" } });
+    const u = as("u");
+    const ID = String(memberIdOf("test", 1));
+    let isBehind = true;
+    node.read = async () => {
+      if (!isBehind) return;
+      isBehind = false;
+      await change({ method: "UserRevokeRole", request: { name: "u", role: "root" } });
+    };
+    assert.deepEqual(await u.refusal("Cluster/MemberRemove", { ID }), DENIED);
+    assert.deepEqual(removed, []);
+    await as("root").call("Cluster/MemberRemove", { ID });
+    assert.deepEqual(removed, [1]);
+  }, { membership });
+});
+
+test("a login counts also where the member that is asked does not know yet that users do", () =>
+  withUsers({ u: [permit("readWrite", "p")] }, async ({ address, change, logIn, node }) => {
+    await change({ method: "AuthDisable", request: {} });
+    let isBehind = true;
+    const catchUp = async () => {
+      if (!isBehind) return;
+      isBehind = false;
+      await change({ method: "AuthEnable", request: {} });
+      assert.equal(logIn("u"), "u-1");
+    };
+    const propose = node.propose.bind(node);
+    node.propose = (...call) => catchUp().then(() => propose(...call));
+    node.read = catchUp;
+    const u = new ReferenceClient(address, "u-1");
+    try {
+      const stream = u.stream("Watch/Watch");
+      stream.send({ createRequest: { key: "p" } });
+      await stream.next();
+      await u.call("KV/Put", { key: "p" });
+      assert.equal((await stream.next()).events?.[0].kv.key, "p");
+      stream.cancel();
+    } finally {
+      u.close();
+    }
+  }));
+
+test("nobody is refused by a member that has not heard that users count no more", () =>
+  withUsers({}, async ({ as, change, node }) => {
+    let isBehind = true;
+    node.read = async () => {
+      if (!isBehind) return;
+      isBehind = false;
+      await change({ method: "AuthDisable", request: {} });
+    };
+    const { users } = await as("").call("Auth/UserList");
+    assert.deepEqual(users, ["root"]);
+  }));
+
+test("locks and elections need the permissions of their keys", () =>
+  withUsers({ u: [permit("readWrite", "mine/", "mine0")] }, async ({ as }) => {
+    const [nobody, u] = [as(""), as("u")];
+    const denied = { code: 2, text: DENIED.text };
+    const name = (text: string) => ({ name: Buffer.from(text) });
+    const { key } = await u.call("Lock/Lock", name("mine"));
+    await u.call("Lock/Unlock", { key });
+    assert.deepEqual(await u.refusal("Lock/Lock", name("other")), denied);
+    assert.deepEqual(await u.refusal("Election/Leader", name("other")), denied);
+    assert.deepEqual(await nobody.refusal("Lock/Lock", name("mine")), {
+      ...denied,
+      text: NOBODY.text,
+    });
+  }));
+
+test("a login is void once the password has changed, or the user is gone, and no other change matters", () =>
+  withUsers({ u: [permit("readWrite", "p")], v: [] }, async ({ as, change }) => {
+    const [u, v] = [as("u"), as("v")];
+    const request = { name: "u", password: "", hashedPassword: "other" };
+    await change({ method: "RoleAdd", request: { name: "unrelated" } });
+    await u.call("KV/Put", { key: "p" });
+    await change({ method: "UserChangePassword", request });
+    assert.deepEqual(await u.refusal("KV/Put", { key: "p" }), INVALID_TOKEN);
+    await as("u").call("KV/Put", { key: "p" });
+    await change({ method: "UserDelete", request: { name: "v" } });
+    await change({
+      method: "UserAdd",
+      request: { name: "v", password: "", options: undefined, hashedPassword: "new" },
+    });
+    assert.deepEqual(await v.refusal("Auth/UserGet", { name: "v" }), INVALID_TOKEN);
+    // Whoever logged in before users counted no more has to do so again.
+    const again = as("u");
+    await change({ method: "AuthDisable", request: {} });
+    await again.call("KV/Put", { key: "anything" });
+    await change({ method: "AuthEnable", request: {} });
+    assert.deepEqual(await again.refusal("KV/Put", { key: "p" }), INVALID_TOKEN);
+  }));
+
+test("a client logs in by itself, and again when its login is void", () =>
+  withUsers({}, async ({ as, address, change }) => {
+    const root = as("root");
+    await root.call("Auth/UserAdd", { name: "ann", password: "secret" });
+    await root.call("Auth/UserGrantRole", { user: "ann", role: "root" });
+    const credentials = { user: "ann", password: "secret" };
+    const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
+    await Promise.all([client.put("a", "1"), client.put("b", "1"), client.status()]);
+    const watched = client.watch("a");
+    await watched.begun;
+    const watch = watched[Symbol.asyncIterator]();
+    await client.put("a", "2");
+    assert.equal((await watch.next()).value.kv.modRevision, 4);
+    await change({ method: "AuthDisable", request: {} });
+    await change({ method: "AuthEnable", request: {} });
+    await client.put("a", "3");
+    assert.equal((await watch.next()).value.kv.modRevision, 5);
+    await watch.return?.();
+    for await (const _ of client.snapshot()) { /* All of it. */ }
+    client.close();
+    const wrong = new EtcdClient({
+      endpoints: [address],
+      credentials: { ...credentials, password: "" },
+    });
+    await assert.rejects(wrong.get("a"), /invalid user ID or password/);
+    wrong.close();
+  }));
+
+test("roles and users tell of themselves to those who have them, and of all to root", () =>
+  withUsers({ u: [permit("read", "p")], v: [] }, async ({ as }) => {
+    const [root, u] = [as("root"), as("u")];
+    assert.deepEqual((await u.call("Auth/UserGet", { name: "u" })).roles, ["u"]);
+    assert.deepEqual((await u.call("Auth/RoleGet", { role: "u" })).perm, [{ key: "p" }]);
+    assert.deepEqual(await u.refusal("Auth/UserGet", { name: "v" }), DENIED);
+    assert.deepEqual(await u.refusal("Auth/RoleGet", { role: "v" }), DENIED);
+    assert.deepEqual((await root.call("Auth/UserList")).users, ["root", "u", "v"]);
+    const everything = [{ permType: "READWRITE", rangeEnd: "\0" }];
+    assert.deepEqual((await root.call("Auth/RoleGet", { role: "root" })).perm, everything);
+  }));
+
+test("JSON over HTTP is served with the token of its own caller", () =>
+  withUsers({ u: [permit("readWrite", "p")] }, async ({ address, logIn }) => {
+    const put = async (key: string, authorization?: string) => {
+      const response = await fetch(`http://${address}/v3/kv/put`, {
+        method: "POST",
+        body: JSON.stringify({ key: Buffer.from(key).toString("base64") }),
+        headers: { "content-type": "application/json", ...(authorization && { authorization }) },
+      });
+      return [response.status, (await response.json()).message];
+    };
+    const token = logIn("u");
+    assert.deepEqual(await put("p", token), [200, undefined]);
+    assert.deepEqual(await put("p", `Bearer ${token}`), [200, undefined]);
+    assert.deepEqual(await put("q", token), [403, DENIED.text]);
+    assert.deepEqual(await put("p"), [400, NOBODY.text]);
+    assert.deepEqual(await put("p", "wrong"), [401, INVALID_TOKEN.text]);
+  }));

@@ -1,0 +1,71 @@
+/** Compaction by itself, on a clock that the tests turn. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { AutoCompaction } from "../../../src/etcd/member/auto_compaction.ts";
+import type { AutoCompactionOptions } from "../../../src/etcd/member/options.ts";
+import type { CheckedServerOptions } from "../../../src/etcd/member/options.ts";
+import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
+import { SYSTEM_CLOCK } from "../../../src/node/mod.ts";
+import { SingleNode } from "../support.ts";
+
+/** Writes once a second, looks, and returns how many revisions are still kept after each second. */
+async function keptAfter(
+  autoCompaction: AutoCompactionOptions,
+  seconds: number,
+  prepare: (node: SingleNode, second: number) => void = () => {},
+): Promise<number[]> {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-auto-compaction-"));
+  const store = KvStore.open({ directory });
+  const node = new SingleNode(store);
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const options = { node, store, autoCompaction, logger } as unknown as CheckedServerOptions;
+  let second = 0;
+  const compaction = new AutoCompaction(options, { ...SYSTEM_CLOCK, now: () => second * 1000 });
+  const kept: number[] = [];
+  try {
+    for (; second < seconds; second++) {
+      await node.propose(
+        encodeCommand("put", putRequest({ key: Buffer.from("a") })),
+      );
+      prepare(node, second);
+      await compaction.look();
+      node.failure = undefined;
+      kept.push(store.revision - Math.max(1, store.compactedRevision));
+    }
+    return kept;
+  } finally {
+    store.close();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+test("so many revisions are kept", async () => {
+  const kept = await keptAfter({ mode: "revision", retentionRevisions: 5 }, 10);
+  assert.deepEqual(kept, [1, 2, 3, 4, 5, 5, 5, 5, 5, 5]);
+});
+
+test("what was written within the time is kept, and hardly more", async () => {
+  const kept = await keptAfter({ mode: "periodic", retentionMs: 20_000 }, 60);
+  assert.deepEqual(kept.slice(0, 20), Array.from({ length: 20 }, (_, i) => i + 1));
+  for (const count of kept.slice(20)) assert.ok(count >= 20 && count <= 23, `${kept}`);
+});
+
+test("a member that does not lead compacts nothing, and goes on from what it saw when it leads", async () => {
+  const kept = await keptAfter({ mode: "periodic", retentionMs: 10_000 }, 30, (node, second) => {
+    node.leaderNodeId = second < 25 ? 1 : 2;
+  });
+  assert.equal(kept[24], 25);
+  assert.ok(kept[25] <= 12, `${kept}`);
+});
+
+test("a compaction that fails is tried again", async () => {
+  const kept = await keptAfter({ mode: "revision", retentionRevisions: 2 }, 6, (node, second) => {
+    if (second < 4) node.failure = new Error("no quorum");
+  });
+  assert.deepEqual(kept, [1, 2, 3, 4, 2, 2]);
+});

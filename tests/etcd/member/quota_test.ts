@@ -1,0 +1,53 @@
+/** The quota of the store, with etcd's answers, and the way back below it. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DiskSpaceWatch } from "../../../src/cli/start/disk_space.ts";
+import type { Logger } from "../../../src/raft/mod.ts";
+import { until } from "../../process/support.ts";
+import { withReference } from "../oracle.ts";
+
+/** Keeps what is logged as a warning. */
+function warningsOf(): { logger: Logger; warnings: string[] } {
+  const warnings: string[] = [];
+  const [nothing, warn] = [() => {}, (text: string) => void warnings.push(text)];
+  return { warnings, logger: { debug: nothing, info: nothing, warn, error: nothing } };
+}
+
+const NO_SPACE = { code: 8, text: "etcdserver: mvcc: database space exceeded" };
+
+test("writes beyond the quota are refused and raise the alarm; what frees space passes", () => {
+  const { logger, warnings } = warningsOf();
+  return withReference(async (client, { store }) => {
+    const put = { key: "a", value: "x".repeat(50_000) };
+    await assert.rejects(async () => {
+      for (let i = 0; i < 20; i++) {
+        await client.call("KV/Put", put);
+        assert.ok(store.size().bytes < 700_000);
+      }
+    }, NO_SPACE);
+    assert.match(warnings[0], /of the 500000 bytes that its quota allows$/);
+    await until("the alarm", () => store.alarms.length === 1);
+    const branches = { success: [{ requestRange: { key: "a" } }], failure: [{ requestPut: put }] };
+    await assert.rejects(client.call("KV/Txn", branches), NO_SPACE);
+    await assert.rejects(client.call("Lease/LeaseGrant", { TTL: "60" }), NO_SPACE);
+    await client.call("KV/Txn", { success: [{ requestRange: { key: "a" } }] });
+    const { header } = await client.call("KV/DeleteRange", { key: "a" });
+    await client.call("KV/Compact", { revision: header.revision, physical: true });
+    await client.call("Maintenance/Defragment");
+    const [alarm] = (await client.call("Maintenance/Alarm")).alarms;
+    await client.call("Maintenance/Alarm", { ...alarm, action: "DEACTIVATE" });
+    await until("room", () => client.call("KV/Put", put).then(() => true, () => false));
+    assert.equal((await client.call("Maintenance/Status")).dbSizeQuota, "500000");
+  }, { quotaBackendBytes: 500_000, logger });
+});
+
+test("a disk that is nearly full is warned of once each time", async () => {
+  const { logger, warnings } = warningsOf();
+  let free = 11;
+  const watch = new DiskSpaceWatch("/data", logger, () => Promise.resolve({ free, total: 100 }));
+  for (free of [11, 9, 8, 10, 9]) await watch.look();
+  watch.stop();
+  assert.equal(warnings.length, 2);
+  assert.match(warnings[0], /disk of \/data is nearly full: 0 MiB are free, 9 %/);
+});

@@ -1,0 +1,31 @@
+/** What clients are told of errors that the node expects. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { statusOfError } from "../../../src/etcd/member/status_errors.ts";
+import { GrpcStatus } from "../../../src/grpc/status.ts";
+import { MembershipError, type MembershipErrorCode } from "../../../src/node/contract/errors.ts";
+
+const { FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE } = GrpcStatus;
+
+/** Each code, so that a new one is not forgotten: it would be an internal error to clients. */
+const CODES: Readonly<Record<MembershipErrorCode, number>> = {
+  CHANGE_UNDER_WAY: UNAVAILABLE,
+  NOT_TAKEN: UNAVAILABLE,
+  DROPPED: UNAVAILABLE,
+  ALREADY_MEMBER: FAILED_PRECONDITION,
+  UNKNOWN_PEER: NOT_FOUND,
+  NOT_A_LEARNER: FAILED_PRECONDITION,
+  PEER_ID_USED: FAILED_PRECONDITION,
+  NOT_CAUGHT_UP: FAILED_PRECONDITION,
+  OUTCOME_UNKNOWN: UNAVAILABLE,
+  LAST_VOTER: FAILED_PRECONDITION,
+  QUORUM_AT_RISK: FAILED_PRECONDITION,
+};
+
+test("each reason why the members were not changed is told, and is no internal error", () => {
+  for (const [code, expected] of Object.entries(CODES)) {
+    const error = new MembershipError(code as MembershipErrorCode, "why", false);
+    assert.equal(statusOfError(error, () => true)?.code, expected, code);
+  }
+});

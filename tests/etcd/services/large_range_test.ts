@@ -1,0 +1,85 @@
+/** Ranges that are larger than what a member keeps of a response in memory. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { measureRange } from "../../../src/etcd/services/large_range.ts";
+import {
+  encodeCommand,
+  MEMBER,
+  type RangeRequest,
+  rangeRequest,
+  SortTarget,
+} from "../../../src/kv/mod.ts";
+import { applyAll, put, withStore } from "../../kv/support.ts";
+import { type Served, withServer } from "../support.ts";
+
+const KEYS = 60;
+const VALUE_BYTES = 100_000;
+
+function withKeys(action: (served: Served) => Promise<void>): Promise<void> {
+  return withServer(async (served) => {
+    for (let i = 0; i < KEYS; i++) await served.client.put(nameOf(i), valueOf(i));
+    await action(served);
+  }, { responseBytesMax: 1_000_000 });
+}
+
+const nameOf = (i: number): string => `key-${100 + i}`;
+const valueOf = (i: number): Uint8Array => new Uint8Array(VALUE_BYTES).fill(i);
+
+function keys(options: Partial<RangeRequest> = {}): RangeRequest {
+  const [key, rangeEnd] = ["key-", "key."].map((text) => new TextEncoder().encode(text));
+  return rangeRequest({ key, rangeEnd, ...options });
+}
+
+test("a range of any size is one response of one revision, whatever is written meanwhile", () =>
+  withKeys(async ({ client, store }) => {
+    const revision = store.revision;
+    let isRead = false;
+    const reading = client.range(keys()).finally(() => isRead = true);
+    for (let i = 0; !isRead; i = (i + 7) % KEYS) {
+      await (i % 2 === 0 ? client.delete(nameOf(i)) : client.put(nameOf(i), "changed"));
+    }
+    const { kvs, count, more, header } = await reading;
+    // The first writes may come before the read.
+    const expected = await client.range(keys({ revision: header.revision }));
+    assert.ok(header.revision >= revision && header.revision < store.revision);
+    assert.deepEqual({ kvs, count, more }, {
+      kvs: expected.kvs,
+      count: expected.count,
+      more: false,
+    });
+    assert.ok(kvs.reduce((sum, { value }) => sum + value.length, 0) > 3_000_000);
+  }));
+
+test("a limit cuts it, and what is left is counted", () =>
+  withKeys(async ({ client }) => {
+    const { kvs, count, more } = await client.range(keys({ limit: 50 }));
+    assert.deepEqual([kvs.length, count, more], [50, KEYS, true]);
+    assert.deepEqual(
+      kvs.map(({ value }) => value),
+      Array.from({ length: 50 }, (_, i) => valueOf(i)),
+    );
+  }));
+
+test("a compaction while it is measured asks for another try, unless the request named its revision", () =>
+  withStore((store) => {
+    for (const key of ["key-1", "key-2"]) put(store, key, "x".repeat(600_000));
+    const header = { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: store.revision };
+    const [newest, past] = [0, store.revision].map((revision) =>
+      measureRange(keys({ revision }), store.as(MEMBER), () => header)
+    );
+    for (const reading of [newest, past]) reading.next();
+    put(store, "key-3", "");
+    applyAll(store, encodeCommand("compact", { revision: store.revision }));
+    assert.throws(() => newest.next(), { code: "KV_READ_INTERRUPTED" });
+    assert.throws(() => past.next(), { code: "KV_COMPACTED" });
+  }));
+
+test("in another order it is refused", () =>
+  withKeys(async ({ client }) => {
+    const request = keys({ sortTarget: SortTarget.mod });
+    await assert.rejects(client.range(request), {
+      code: "RESOURCE_EXHAUSTED",
+      reason: /use limit/,
+    });
+  }));

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RANGE_COMPARISONS_MAX } from "../../../src/etcd/services/range_comparisons.ts";
+import { CompareResult, CompareTarget, putRequest } from "../../../src/kv/mod.ts";
+import { until } from "../../process/support.ts";
+import { withServer } from "../support.ts";
+
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** A transaction that puts a key if all keys of a range have been written. */
+function comparing(rangeEnd: string) {
+  const [target, result] = [CompareTarget.version, CompareResult.greater];
+  const compare = [{ key: bytes("a"), rangeEnd: bytes(rangeEnd), target, result, operand: 0 }];
+  const put = { kind: "put", request: putRequest({ key: bytes("z") }) } as const;
+  return { compare, success: [put], failure: [] };
+}
+
+test("few transactions that compare ranges are under way at a time, and other writes pass them", () =>
+  withServer(async ({ client, node }) => {
+    await client.put("a", "1");
+    const propose = node.propose.bind(node);
+    const held: (() => void)[] = [];
+    node.propose = async (command, options) => {
+      await new Promise<void>((resolve) => held.push(resolve));
+      return await propose(command, options);
+    };
+    const count = RANGE_COMPARISONS_MAX + 3;
+    const ranges = Array.from({ length: count }, () => client.txn(comparing("b")));
+    // One whose turn does not come in time is refused, and never proposed.
+    const late = assert.rejects(client.txn(comparing("b"), { deadlineMs: 200 }));
+    await until("the first of them", () => held.length === RANGE_COMPARISONS_MAX);
+    const single = client.txn(comparing(""));
+    await until("one that compares a key", () => held.length === RANGE_COMPARISONS_MAX + 1);
+    await late;
+    let proposed = 0;
+    await until("all of them", () => {
+      proposed += held.length;
+      for (const go of held.splice(0)) go();
+      return proposed === count + 1;
+    });
+    await single;
+    assert.deepEqual(
+      (await Promise.all(ranges)).map(({ succeeded }) => succeeded),
+      Array(count).fill(true),
+    );
+  }));

@@ -1,0 +1,168 @@
+/** Requests of HTTP with bodies, and responses that come in parts, over both versions. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { request as httpRequest } from "node:http";
+import { connect } from "node:net";
+import { test } from "node:test";
+import { type HttpRequest, type HttpResponse, textResponse } from "../../../src/grpc/mod.ts";
+import { until } from "../../process/support.ts";
+import { outcomeOf, type ServedMethods, withMethods } from "../support.ts";
+
+/** Posts a body over HTTP/1 and over HTTP/2; the status and body of each answer, which are the same. */
+async function post(
+  { address, client }: ServedMethods,
+  path: string,
+  body: string,
+): Promise<[status: number, body: string]> {
+  const [host, port] = address.split(":");
+  const sent = httpRequest({ host, port, path, method: "POST", agent: false });
+  const first = new Promise<[number, string]>((resolve, reject) => {
+    sent.on("error", reject);
+    sent.on("response", (response) => {
+      let text = "";
+      response.on("data", (chunk) => text += chunk);
+      response.on("end", () => resolve([response.statusCode!, text]));
+    });
+  });
+  sent.end(body);
+  const stream = client.session.request({ ":method": "POST", ":path": path });
+  const second = outcomeOf(stream);
+  stream.end(body);
+  const outcome = await second;
+  const answer = await first;
+  assert.deepEqual([Number(outcome.headers[":status"]), outcome.body.toString()], answer);
+  return answer;
+}
+
+test("a handler gets the whole body, and a longer one than allowed is refused", () => {
+  const http = ({ method, url, body }: HttpRequest): HttpResponse =>
+    textResponse(200, `${method} ${url.searchParams.get("a")} ${Buffer.from(body)}`);
+  return withMethods(
+    {},
+    async (served) => {
+      assert.deepEqual(await post(served, "/x?a=1", "hello"), [200, "POST 1 hello"]);
+      assert.deepEqual(await post(served, "/", "x".repeat(1_000)), [
+        200,
+        "POST null " + "x".repeat(1_000),
+      ]);
+      assert.deepEqual(await post(served, "/", "x".repeat(1_334)), [413, "Payload Too Large\n"]);
+    },
+    { messageBytesMax: 1_000 },
+    { http },
+  );
+});
+
+test("a request of HTTP/1 may name the whole URL, as for a proxy", () => {
+  const http = ({ url }: HttpRequest): HttpResponse => textResponse(200, url.pathname);
+  return withMethods(
+    {},
+    async ({ address }) => {
+      const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+      let answer = "";
+      socket.on("data", (chunk) => answer += chunk);
+      const closed = new Promise((resolve) => socket.once("close", resolve));
+      socket.write(
+        "GET http://localhost/a?b HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n",
+      );
+      await closed;
+      assert.match(answer, /^HTTP\/1.1 200 .*\r\n\/a$/s);
+    },
+    {},
+    { http },
+  );
+});
+
+test("a response may come in parts, and its source is closed when the client leaves", () => {
+  let isClosed = false;
+  async function* parts(signal: AbortSignal) {
+    try {
+      for (let part = 1; part <= 3; part++) yield `${part},`;
+      if (signal.aborted) return;
+      await new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));
+    } finally {
+      isClosed = true;
+    }
+  }
+  async function* few() {
+    yield "a";
+    yield Buffer.from("b");
+  }
+  const http = ({ url, signal }: HttpRequest): HttpResponse => ({
+    status: 200,
+    body: url.pathname === "/few" ? few() : parts(signal),
+  });
+  return withMethods(
+    {},
+    async (served) => {
+      assert.deepEqual(await post(served, "/few", ""), [200, "ab"]);
+      const stream = served.client.session.request({ ":path": "/watch" });
+      stream.on("error", () => {});
+      let text = "";
+      stream.on("data", (chunk) => text += chunk);
+      await until("three parts", () => text === "1,2,3,");
+      stream.close(8);
+      await until("the end of the source", () => isClosed);
+    },
+    {},
+    { http },
+  );
+});
+
+test("a request whose body breaks off reaches no handler", () => {
+  const paths: string[] = [];
+  const http = ({ url }: HttpRequest): HttpResponse => {
+    paths.push(url.pathname);
+    return textResponse(200, "");
+  };
+  return withMethods(
+    {},
+    async (served) => {
+      const socket = connect(Number(served.address.split(":")[1]), "127.0.0.1");
+      socket.write("POST /broken HTTP/1.1\r\nhost: localhost\r\ncontent-length: 10\r\n\r\nabc");
+      await new Promise((resolve) => served.client.session.ping(resolve));
+      await new Promise<void>((resolve) => socket.end(resolve));
+      await post(served, "/whole", "abc");
+      assert.deepEqual(paths, ["/whole", "/whole"]);
+      socket.destroy();
+    },
+    {},
+    { http },
+  );
+});
+
+test("what an answer is made from counts until its client has it", () => {
+  async function* unended(signal: AbortSignal) {
+    yield "a";
+    await new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));
+  }
+  let isAsked = false;
+  const http = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
+    if (request.url.pathname === "/hold") {
+      request.hold(1_000);
+      return { status: 200, body: unended(request.signal) };
+    }
+    isAsked = true;
+    return new Promise((resolve) => request.whenRoom(() => resolve(textResponse(200, "read"))));
+  };
+  return withMethods(
+    {},
+    async ({ client: { session } }) => {
+      const holding = session.request({ ":path": "/hold" });
+      holding.on("error", () => {});
+      await new Promise((resolve) => holding.once("data", resolve));
+      let isAnswered = false;
+      const reading = outcomeOf(session.request({ ":path": "/read" })).then(({ body }) => {
+        isAnswered = true;
+        return body.toString();
+      });
+      await until("the second request", () => isAsked);
+      await new Promise((resolve) => session.ping(resolve));
+      assert.equal(isAnswered, false);
+      holding.close(8);
+      assert.equal(await reading, "read");
+    },
+    { responsesBytesMax: 1_000 },
+    { http },
+  );
+});

@@ -1,0 +1,205 @@
+/** The store itself decides who may do what, whoever asks it: members, sessions and snapshots included. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type AuthChange,
+  type Caller,
+  deleteRangeRequest,
+  encodeCommand,
+  type KvOutcome,
+  KvStore,
+  MEMBER,
+  NOBODY,
+  PermissionType,
+  putRequest,
+  rangeRequest,
+  withCaller,
+} from "../../../src/kv/mod.ts";
+import { Access } from "../../../src/kv/auth/access.ts";
+import { AuthTable } from "../../../src/kv/auth/table.ts";
+import { ALWAYS } from "../../../src/kv/model/caller.ts";
+import { Database } from "../../../src/kv/sqlite/database.ts";
+import { prepareSchema } from "../../../src/kv/sqlite/schema.ts";
+import { VersionTable } from "../../../src/kv/mvcc/version_table.ts";
+import { withDirectory, withStore } from "../support.ts";
+
+const key = (text: string) => new TextEncoder().encode(text);
+
+function apply(store: KvStore, ...commands: Uint8Array[]): KvOutcome[] {
+  const first = store.lastApplied() + 1;
+  return store.apply({
+    commands: commands.map((bytes, at) => ({ index: first + at, term: 1, bytes })),
+    lastApplied: first + commands.length - 1,
+  }) as KvOutcome[];
+}
+
+/** Users count, and `ann` may read and write what begins with `a`. */
+function addUsers(store: KvStore): void {
+  const add = (name: string) => ({
+    name,
+    password: "",
+    options: undefined,
+    hashedPassword: "hash",
+  });
+  const type = PermissionType.readWrite;
+  const permission = { type, key: key("a"), rangeEnd: key("b") };
+  const changes: AuthChange[] = [
+    { method: "UserAdd", request: add("root") },
+    { method: "UserGrantRole", request: { user: "root", role: "root" } },
+    { method: "UserAdd", request: add("ann") },
+    { method: "RoleAdd", request: { name: "a" } },
+    { method: "RoleGrantPermission", request: { name: "a", permission } },
+    { method: "UserGrantRole", request: { user: "ann", role: "a" } },
+    { method: "AuthEnable", request: {} },
+  ];
+  for (const outcome of apply(store, ...changes.map((change) => encodeCommand("auth", change)))) {
+    assert.equal(outcome.kind, "done");
+  }
+}
+
+const reasonOf = (outcome: KvOutcome | undefined) =>
+  outcome?.kind === "failure" ? outcome.reason : outcome?.kind;
+
+test("a command is nobody's unless it says whose it is", () =>
+  withStore((store) => {
+    addUsers(store);
+    const put = (text: string) => encodeCommand("put", putRequest({ key: key(text) }));
+    const ann: Caller = { user: "ann", revision: store.authState.revision };
+    const outcomes = apply(
+      store,
+      put("a"),
+      withCaller(put("a"), ann),
+      withCaller(put("b"), ann),
+      withCaller(put("a"), { user: "ann", revision: 1 }),
+      withCaller(put("a"), { user: "bob", revision: ann.revision }),
+      // Signed before the cluster was restored from an older backup.
+      withCaller(put("a"), { ...ann, revision: ann.revision + 1 }),
+      withCaller(put("b"), MEMBER),
+    );
+    assert.deepEqual(outcomes.map(reasonOf), [
+      "user-name-empty",
+      "put",
+      "permission-denied",
+      "invalid-token",
+      "invalid-token",
+      "invalid-token",
+      "put",
+    ]);
+  }));
+
+test("what a repeated command answers with is read as whoever asks, not as who sent it first", () =>
+  withStore((store) => {
+    addUsers(store);
+    const ann: Caller = { user: "ann", revision: store.authState.revision };
+    const put = encodeCommand(
+      "put",
+      putRequest({ key: key("z"), value: key("secret"), prevKv: true }),
+    );
+    const remove = encodeCommand(
+      "delete-range",
+      deleteRangeRequest({ key: key("z"), prevKv: true }),
+    );
+    const outcomes = apply(store, ...[put, put, remove].map((one) => withCaller(one, MEMBER)));
+    for (const outcome of outcomes.slice(1)) {
+      assert.throws(() => store.as(ann).readResult(outcome).next(), {
+        reason: "permission-denied",
+      });
+      store.as(MEMBER).readResult(outcome).next();
+    }
+  }));
+
+test("users, roles and whether they count are in snapshots and in the hash of all", () =>
+  withStore((store) =>
+    withStore(async (copy) => {
+      const before = await store.as(MEMBER).hash();
+      addUsers(store);
+      assert.notEqual(await store.as(MEMBER).hash(), before);
+      await copy.restore(store.snapshot(), store.lastApplied());
+      assert.equal(await copy.as(MEMBER).hash(), await store.as(MEMBER).hash());
+      assert.deepEqual(copy.authState, store.authState);
+      const ann: Caller = { user: "ann", revision: copy.authState.revision };
+      assert.deepEqual(copy.as(ann).user("ann").roles, ["a"]);
+      copy.as(ann).range(rangeRequest({ key: key("a") }));
+      assert.throws(() => copy.as(ann).range(rangeRequest({ key: key("b") })), {
+        reason: "permission-denied",
+      });
+      assert.throws(() => copy.as(ann).snapshot(), { reason: "permission-denied" });
+    })
+  ));
+
+test("a name may hold any character, also after the store was opened again", () =>
+  withDirectory((directory) => {
+    const names = ["ann", "ann\0", "ann\0bob", "\ufeffann", "\u{1f511}"];
+    let store = KvStore.open({ directory });
+    const hashedPassword = "hash";
+    for (const name of names) {
+      const request = { name, password: "", options: undefined, hashedPassword };
+      apply(store, encodeCommand("auth", { method: "UserAdd", request }));
+    }
+    store.close();
+    store = KvStore.open({ directory });
+    try {
+      assert.deepEqual(store.as(MEMBER).userNames(), names);
+    } finally {
+      store.close();
+    }
+  }));
+
+test("who waits while a snapshot is installed is judged by the users in that", () =>
+  withStore((store) =>
+    withStore(async (behind) => {
+      addUsers(store);
+      const stranger = behind.as(NOBODY);
+      const reading = stranger.readRange(rangeRequest({ key: key("a") }));
+      await behind.restore(store.snapshot(), store.lastApplied());
+      assert.throws(() => reading.next(), { reason: "user-name-empty" });
+      assert.throws(() => stranger.userNames(), { reason: "user-name-empty" });
+      assert.throws(() => stranger.snapshot(), { reason: "user-name-empty" });
+    })
+  ));
+
+test("the permission for a lease is found without a look at all its keys", () => {
+  const database = new Database(":memory:", { cacheBytes: 1024 * 1024, synchronous: "normal" });
+  prepareSchema(database);
+  const listener = { changed() {}, loggedIn() {} };
+  const access = new Access(new AuthTable(database), new VersionTable(database), listener);
+  const type = PermissionType.readWrite;
+  const add = (name: string) => ({
+    method: "UserAdd" as const,
+    request: { name, password: "", options: undefined, hashedPassword: "hash" },
+  });
+  const permit = (from: string, to: string) => ({
+    method: "RoleGrantPermission" as const,
+    request: { name: "r", permission: { type, key: key(from), rangeEnd: key(to) } },
+  });
+  for (
+    const change of [
+      add("root"),
+      { method: "UserGrantRole", request: { user: "root", role: "root" } } as const,
+      add("ann"),
+      { method: "RoleAdd", request: { name: "r" } } as const,
+      permit("a", "b"),
+      permit("c", "d"),
+      { method: "UserGrantRole", request: { user: "ann", role: "r" } } as const,
+      { method: "AuthEnable", request: {} } as const,
+    ]
+  ) assert.equal(access.change(change), undefined);
+  const many = (prefix: string) => Array.from({ length: 1000 }, (_, at) => `${prefix}${1000 + at}`);
+  const attached = [...many("a"), ...many("c")];
+  let read = 0;
+  const requireLease = (keys: readonly string[]): void =>
+    access.requireLease({ user: "ann", revision: ALWAYS }, "write", 1n, (_id, count, first) => {
+      const found = keys.filter((one) => one >= new TextDecoder().decode(first))
+        .slice(0, count < 0 ? Infinity : count);
+      read += found.length;
+      return found.map(key);
+    });
+  requireLease(attached);
+  assert.equal(read, 2);
+  for (const foreign of ["Z", "b", "bb", "d", "e"]) {
+    assert.throws(() => requireLease([...attached, foreign].sort()), {
+      reason: "permission-denied",
+    });
+  }
+  database.close();
+});

@@ -1,0 +1,271 @@
+/** Compaction of revisions: what is refused, what goes from the tables, and what it leaves. */
+
+import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { join } from "node:path";
+import { statSync } from "node:fs";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import {
+  encodeCommand,
+  type KvResult,
+  KvStore,
+  MEMBER,
+  putRequest,
+  rangeRequest,
+  verifyStore,
+} from "../../../src/kv/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import {
+  applyAll,
+  bytes,
+  collect,
+  Model,
+  put,
+  remove,
+  streamOf,
+  text,
+  withDirectory,
+  withStore,
+} from "../support.ts";
+
+const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
+
+function compact(store: KvStore, revision: number): KvResult {
+  return applyAll(store, encodeCommand("compact", { revision }))[0];
+}
+
+function reasonOf(result: KvResult): string {
+  return result.kind === "failure" ? result.reason : result.kind;
+}
+
+/** The rows of `history` by key and revision, as they are on the disk. */
+function rows(directory: string): string[] {
+  const database = new DatabaseSync(join(directory, "kv.db"), { readOnly: true });
+  try {
+    return database.prepare("SELECT key, revision FROM history ORDER BY sequence").all()
+      .map(({ key, revision }) => `${text(key as Uint8Array)}${revision}`);
+  } finally {
+    database.close();
+  }
+}
+
+test("a revision is compacted once, 0 too, and none of the future", () =>
+  withStore((store) => {
+    assert.equal(store.compactedRevision, -1);
+    assert.equal(reasonOf(compact(store, 0)), "done");
+    assert.equal(reasonOf(compact(store, 0)), "compacted");
+    for (const value of ["1", "2", "3"]) put(store, "a", value);
+    assert.deepEqual(compact(store, 4), { kind: "done", revision: 4 });
+    assert.equal(reasonOf(compact(store, 4)), "compacted");
+    assert.equal(reasonOf(compact(store, 5)), "future-revision");
+    assert.throws(() => store.as(MEMBER).range(rangeRequest({ ...everything, revision: 3 })), {
+      code: "KV_COMPACTED",
+    });
+    assert.equal(store.as(MEMBER).range(rangeRequest({ ...everything, revision: 4 })).count, 1);
+  }));
+
+test("what nobody can read any more goes, and what was written at the revision itself stays", () =>
+  withDirectory(async (directory) => {
+    const store = KvStore.open({ directory });
+    put(store, "a", "1"); // 2
+    put(store, "b", "1"); // 3
+    put(store, "a", "2"); // 4
+    remove(store, "b"); // 5
+    put(store, "c", "1"); // 6
+    remove(store, "a"); // 7
+    put(store, "a", "3"); // 8
+    compact(store, 7);
+    await store.compacted();
+    store.flush();
+    assert.deepEqual(rows(directory), ["c6", "a7", "a8"]);
+    compact(store, 8);
+    await store.compacted();
+    store.flush();
+    assert.deepEqual(rows(directory), ["c6", "a8"]);
+    put(store, "b", "2");
+    const pairs = store.as(MEMBER).range(rangeRequest(everything)).pairs;
+    assert.deepEqual(
+      pairs.map(({ key, createRevision, version }) => [text(key), createRevision, version]),
+      [
+        ["a", 8, 1],
+        ["b", 9, 1],
+        ["c", 6, 1],
+      ],
+    );
+    store.close();
+    verifyStore(join(directory, "kv.db"), assert.fail);
+  }));
+
+test("two writes of one key in one revision both stay at the compacted revision", () =>
+  withDirectory(async (directory) => {
+    const store = KvStore.open({ directory });
+    put(store, "a", "1");
+    const operation = (value: string) => ({
+      kind: "txn" as const,
+      request: {
+        compare: [],
+        success: [{
+          kind: "put" as const,
+          request: putRequest({ key: bytes("a"), value: bytes(value) }),
+        }],
+        failure: [],
+      },
+    });
+    applyAll(
+      store,
+      encodeCommand("txn", { compare: [], success: [operation("2"), operation("3")], failure: [] }),
+    );
+    compact(store, 3);
+    await store.compacted();
+    store.flush();
+    assert.deepEqual(rows(directory), ["a3", "a3"]);
+    put(store, "a", "4");
+    compact(store, 4);
+    await store.compacted();
+    store.flush();
+    assert.deepEqual(rows(directory), ["a4"]);
+    store.close();
+  }));
+
+test("members that compact at different times have equal hashes, and others have not", () =>
+  withStore((one) =>
+    withStore(async (other) => {
+      const writeBoth = (write: (store: KvStore) => void) => [one, other].forEach(write);
+      writeBoth((store) => {
+        for (let i = 0; i < 300; i++) put(store, `key ${i % 7}`, `${i}`);
+        remove(store, "key 3");
+        compact(store, 200);
+      });
+      await one.compacted();
+      writeBoth((store) => {
+        put(store, "key 3", "again");
+        for (let i = 0; i < 300; i++) put(store, `key ${i % 5}`, `${i}`);
+        compact(store, 400);
+      });
+      assert.deepEqual(await one.as(MEMBER).hashKv(), await other.as(MEMBER).hashKv());
+      assert.equal(await one.as(MEMBER).hash(), await other.as(MEMBER).hash());
+      const past = await one.as(MEMBER).hashKv(450);
+      assert.equal(past.compactedRevision, 400);
+      put(one, "a", "1");
+      put(other, "a", "2");
+      assert.notEqual((await one.as(MEMBER).hashKv()).hash, (await other.as(MEMBER).hashKv()).hash);
+      assert.deepEqual(await other.as(MEMBER).hashKv(450), past);
+      await assert.rejects(one.as(MEMBER).hashKv(399), { code: "KV_COMPACTED" });
+      await assert.rejects(one.as(MEMBER).hashKv(4000), { code: "KV_FUTURE_REVISION" });
+    })
+  ));
+
+test("a compaction that a restart interrupts is finished after it", () =>
+  withDirectory(async (directory) => {
+    let store = KvStore.open({ directory });
+    for (let i = 0; i < 3000; i++) put(store, "a", `${i}`);
+    compact(store, 3000);
+    store.close();
+    assert.ok(rows(directory).length > 2);
+    store = KvStore.open({ directory });
+    await store.compacted();
+    store.close();
+    assert.deepEqual(rows(directory), ["a3000", "a3001"]);
+  }));
+
+test("defragmentation gives the space back", () =>
+  withDirectory(async (directory) => {
+    const store = KvStore.open({ directory });
+    const value = "x".repeat(10_000);
+    for (let i = 0; i < 500; i++) put(store, "a", value);
+    store.flush();
+    const before = store.size();
+    compact(store, store.revision);
+    await store.compacted();
+    assert.equal(store.size().bytes, before.bytes);
+    await store.as(MEMBER).defragment();
+    const after = store.size();
+    assert.equal(after.bytes, after.inUseBytes);
+    assert.ok(after.bytes < before.bytes / 20, `${after.bytes} of ${before.bytes} bytes`);
+    assert.equal(statSync(join(directory, "kv.db")).size, after.bytes);
+    store.close();
+  }));
+
+const steps = fc.oneof(
+  {
+    weight: 8,
+    arbitrary: fc.record({ key: fc.constantFrom("a", "b", "c", "d"), put: fc.boolean() }),
+  },
+  { weight: 2, arbitrary: fc.record({ compact: fc.nat(10) }) },
+  { weight: 1, arbitrary: fc.constantFrom("wait" as const, "reopen" as const, "move" as const) },
+);
+
+fullTest("whatever is compacted when, all revisions from there on read as before", () =>
+  fc.assert(
+    fc.property(fc.array(steps, { minLength: 10, maxLength: 60 }), (sequence) =>
+      withDirectory(async (root) => {
+        let directory = join(root, "0");
+        let store = KvStore.open({ directory, commitRows: 3, checkpointRows: 9 });
+        const model = new Model();
+        for (const [number, step] of sequence.entries()) {
+          if (typeof step === "string") {
+            await (step === "wait" ? store.compacted() : undefined);
+            if (step === "move") {
+              directory = join(root, `${number + 1}`);
+              const moved = KvStore.open({ directory });
+              await moved.restore(
+                streamOf(await collect(store.snapshot())),
+                store.lastApplied(),
+              );
+              store.close();
+              store = moved;
+            } else if (step === "reopen") {
+              store.close();
+              store = KvStore.open({ directory, commitRows: 3, checkpointRows: 9 });
+            }
+          } else if ("compact" in step) {
+            const revision = store.revision - step.compact;
+            const expected = revision > store.compactedRevision ? "done" : "compacted";
+            assert.equal(reasonOf(compact(store, revision)), expected);
+          } else if (step.put) {
+            put(store, step.key, `${number}`);
+            model.put(putRequest({ key: bytes(step.key), value: bytes(`${number}`) }));
+          } else {
+            remove(store, step.key);
+            const none = new Uint8Array(0);
+            model.deleteRange({ key: bytes(step.key), rangeEnd: none, prevKv: false });
+          }
+        }
+        for (const done of [false, true]) {
+          if (done) {
+            await store.compacted();
+          }
+          const first = Math.max(1, store.compactedRevision);
+          for (let revision = first; revision <= store.revision; revision++) {
+            const all = rangeRequest({ ...everything, revision });
+            assert.deepEqual(store.as(MEMBER).range(all), model.range(all));
+          }
+        }
+        store.close();
+        verifyStore(join(directory, "kv.db"), assert.fail);
+      })),
+    { numRuns: 40 },
+  ));
+
+test("a hot key that is compacted again and again takes no more space", () =>
+  withStore(async (store) => {
+    const sizes: number[] = [];
+    for (let round = 0; round < 6; round++) {
+      for (let batch = 0; batch < 20; batch++) {
+        const commands = Array.from(
+          { length: 100 },
+          (_, i) =>
+            encodeCommand(
+              "put",
+              putRequest({ key: bytes(`key ${i}`), value: new Uint8Array(200) }),
+            ),
+        );
+        applyAll(store, ...commands);
+      }
+      compact(store, store.revision);
+      await store.compacted();
+      sizes.push(store.size().bytes);
+    }
+    assert.ok(sizes[5] <= sizes[0] * 1.2, `bytes after each round: ${sizes}`);
+  }));

@@ -1,0 +1,247 @@
+/** Reads in pieces, and what a write costs whoever waits for its answer. */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  encodeCommand,
+  type KvOutcome,
+  KvStore,
+  MEMBER,
+  putRequest,
+  type RangeRequest,
+  rangeRequest,
+  type Reading,
+  SortOrder,
+  SortTarget,
+  type TxnRequest,
+} from "../../../src/kv/mod.ts";
+import { COMPARED_KEYS_MAX } from "../../../src/kv/store/executor.ts";
+import { RESULT_CODEC } from "../../../src/kv/model/result_codec.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "../support.ts";
+
+const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
+
+function nameOf(number: number): string {
+  return `key-${String(number).padStart(5, "0")}`;
+}
+
+/** Puts so many keys, each with a value of its own of `valueBytes`. */
+function fill(store: KvStore, count: number, valueBytes = 8): void {
+  applyAll(
+    store,
+    ...Array.from({ length: count }, (_, number) => {
+      const value = new Uint8Array(valueBytes).fill(number % 251);
+      return encodeCommand("put", putRequest({ key: bytes(nameOf(number)), value }));
+    }),
+  );
+}
+
+/** Reads all of it, and calls `between` before each further piece. */
+function readWith<Result>(reading: Reading<Result>, between: (piece: number) => void): Result {
+  for (let piece = 1;; piece++) {
+    const step = reading.next();
+    if (step.done === true) return step.value;
+    between(piece);
+  }
+}
+
+const REQUESTS: Readonly<Record<string, Partial<RangeRequest>>> = {
+  "all pairs": {},
+  "a limit": { limit: 300 },
+  "a count": { countOnly: true },
+  "an order with a limit": { sortTarget: SortTarget.mod, sortOrder: SortOrder.descend, limit: 3 },
+  "an order": { sortTarget: SortTarget.value, sortOrder: SortOrder.descend },
+};
+
+for (const [name, request] of Object.entries(REQUESTS)) {
+  test(`a range with ${name} shows one state, however the store changes between its pieces`, () =>
+    withStore((store) => {
+      // Keys are counted by the thousand.
+      const keys = request.countOnly ? 9_000 : 900;
+      fill(store, keys);
+      for (let number = 0; number < keys; number += 100) remove(store, nameOf(number));
+      const complete = rangeRequest({ ...everything, ...request });
+      const expected = store.as(MEMBER).range(complete);
+      let pieces = 0;
+      const found = readWith(store.as(MEMBER).readRange(complete), (piece) => {
+        pieces = piece;
+        if (piece > 3) return;
+        put(store, nameOf(keys - 50 - piece), "changed");
+        put(store, nameOf(keys - 100), "created again");
+        put(store, `${nameOf(keys - 200)}-${piece}`, "new");
+        remove(store, nameOf(keys - 20 + piece));
+      });
+      assert.ok(pieces > 0, "it is read in pieces");
+      assert.deepEqual(found, expected);
+      // The same state has a revision of its own.
+      const { revision } = expected;
+      assert.deepEqual(
+        { ...store.as(MEMBER).range({ ...complete, revision }), revision },
+        expected,
+      );
+    }));
+}
+
+fullTest(
+  "ranges of many pages agree with a plain model, at every revision",
+  () =>
+    withStore((store) => {
+      const model = new Model();
+      for (let number = 0; number < 900; number++) {
+        const key = bytes(nameOf((number * 7) % 600));
+        const request = putRequest({ key, value: bytes(String(number % 10)) });
+        model.put(request);
+        applyAll(store, encodeCommand("put", request));
+      }
+      for (const revision of [0, 300, 601]) {
+        for (const limit of [0, 1, 256, 257]) {
+          for (const sortTarget of Object.values(SortTarget)) {
+            for (const sortOrder of Object.values(SortOrder)) {
+              const order = { sortTarget, sortOrder, minModRevision: limit % 2 };
+              const request = rangeRequest({ ...everything, revision, limit, ...order });
+              assert.deepEqual(store.as(MEMBER).range(request), model.range(request));
+            }
+          }
+        }
+      }
+    }),
+);
+
+test("parts of a range stay small where long values follow many short ones", () =>
+  withStore((store) => {
+    fill(store, 200);
+    for (let i = 0; i < 20; i++) put(store, `long-${i}`, "x".repeat(200_000));
+    const parts = store.as(MEMBER).rangeParts(rangeRequest(everything));
+    const sizes: number[] = [];
+    while (!parts.isDone) {
+      const pairs = parts.next(Infinity);
+      sizes.push(pairs.reduce((sum, { value }) => sum + value.length, 0));
+    }
+    assert.equal(sizes.reduce((sum, size) => sum + size), 200 * 8 + 20 * 200_000);
+    assert.ok(Math.max(...sizes) <= 800_000, `${sizes}`);
+  }));
+
+test("a transaction costs little to apply and to keep, whatever it asks to read", () =>
+  withStore((store) => {
+    fill(store, 100, 100_000);
+    const reading = { kind: "range", request: rangeRequest(everything) } as const;
+    const put = { kind: "put", request: putRequest({ key: bytes("x"), prevKv: true }) } as const;
+    const success = [...Array.from({ length: 127 }, () => reading), put];
+    const command = encodeCommand("txn", { compare: [], success, failure: [] });
+    const index = store.lastApplied() + 1;
+    const commands = [{ index, term: 1, bytes: command }];
+    const [outcome] = store.apply({ commands, lastApplied: index }) as KvOutcome[];
+    assert.ok(RESULT_CODEC.encode(outcome).length < 8_000);
+    const tooLarge = { code: "KV_RESPONSE_TOO_LARGE" };
+    assert.throws(
+      () => readWith(store.as(MEMBER).readResult(outcome, 20_000_000), () => {}),
+      tooLarge,
+    );
+  }));
+
+test("a kept outcome gives the same result again, whatever was written since", () =>
+  withStore((store) => {
+    put(store, "a", "1");
+    const request = putRequest({ key: bytes("a"), value: bytes("2"), prevKv: true });
+    const commands = [{
+      index: 5,
+      term: 1,
+      bytes: encodeCommand("put", request),
+    }];
+    const [outcome] = store.apply({ commands, lastApplied: 5 }) as KvOutcome[];
+    const result = store.as(MEMBER).resultOf(outcome);
+    assert.ok(result.kind === "put" && result.previous?.version === 1);
+    put(store, "a", "3");
+    remove(store, "a");
+    assert.deepEqual(
+      store.as(MEMBER).resultOf(RESULT_CODEC.decode(RESULT_CODEC.encode(outcome))),
+      result,
+    );
+  }));
+
+test("what a compaction takes away is missed by nobody, and taken for no damage", () =>
+  withStore(async (store) => {
+    fill(store, 900);
+    const request = putRequest({ key: bytes(nameOf(1)), prevKv: true });
+    const index = store.lastApplied() + 1;
+    const commands = [{ index, term: 1, bytes: encodeCommand("put", request) }];
+    const [outcome] = store.apply({ commands, lastApplied: index }) as KvOutcome[];
+    const [newest, past] = [0, store.revision].map((revision) =>
+      store.as(MEMBER).readRange(rangeRequest({ ...everything, revision }))
+    );
+    for (const reading of [newest, past]) reading.next();
+    applyAll(store, encodeCommand("compact", { revision: store.revision }));
+    for (const reading of [newest, past]) reading.next();
+    put(store, nameOf(899), "changed");
+    applyAll(store, encodeCommand("compact", { revision: store.revision }));
+    await store.compacted();
+    for (const reading of [newest, past]) {
+      assert.throws(() => reading.next(), { code: "KV_READ_INTERRUPTED" });
+    }
+    assert.throws(() => store.as(MEMBER).resultOf(outcome), { code: "KV_COMPACTED" });
+    assert.equal(store.as(MEMBER).range(rangeRequest(everything)).count, 900);
+  }));
+
+test("an answer with a byte more than allowed is refused, and one that is sorted likewise", () =>
+  withStore((store) => {
+    fill(store, 10, 1_000);
+    const perPair = 32 + nameOf(0).length + 1_000;
+    for (const sortTarget of [SortTarget.key, SortTarget.mod]) {
+      const request = rangeRequest({ ...everything, sortTarget, limit: 9 });
+      const read = (bytesMax: number) =>
+        readWith(store.as(MEMBER).readRange(request, bytesMax), () => {});
+      assert.equal(read(9 * perPair).pairs.length, 9);
+      assert.throws(() => read(9 * perPair - 1), { code: "KV_RESPONSE_TOO_LARGE" });
+    }
+  }));
+
+test("sorting holds no more than its limit", () =>
+  withStore((store) => {
+    fill(store, 2_000, 1_000);
+    for (const sortTarget of [SortTarget.value, SortTarget.create]) {
+      const request = rangeRequest({ ...everything, sortTarget, limit: 1 });
+      const { pairs, count } = readWith(store.as(MEMBER).readRange(request, 400_000), () => {});
+      assert.deepEqual([pairs.length, count], [1, 2_000]);
+    }
+  }));
+
+function compareAll(target: keyof typeof CompareTarget, operand: Compare["operand"]): TxnRequest {
+  const result = CompareResult.greater;
+  const compare = [{ ...everything, target: CompareTarget[target], result, operand }];
+  return { compare, success: [], failure: [] };
+}
+
+test("a comparison ends at the first key that fails, and may look at so many keys", () =>
+  withStore((store) => {
+    fill(store, COMPARED_KEYS_MAX);
+    const run = (request: TxnRequest) => applyAll(store, encodeCommand("txn", request))[0];
+    const holds = { kind: "txn", revision: store.revision, succeeded: true, results: [] };
+    assert.deepEqual(run(compareAll("version", 0)), holds);
+    put(store, "z", "one more");
+    const refused = run(compareAll("version", 0));
+    assert.equal(refused.kind === "failure" && refused.reason, "too-many-compared");
+    const failed = run(compareAll("version", 1));
+    assert.equal(failed.kind === "txn" && failed.succeeded, false);
+    // Where nothing is written there is no such limit, as others are served meanwhile.
+    const read = store.as(MEMBER).readTransaction(compareAll("version", 0), 1_000);
+    assert.equal(readWith(read, () => {}).succeeded, true);
+  }));
+
+test("a comparison reads values only when it is about them", () =>
+  withDirectory((directory) => {
+    const store = KvStore.open({ directory, commitRows: 1 });
+    put(store, "a", "1");
+    const database = new DatabaseSync(join(directory, "kv.db"));
+    database.exec("UPDATE history SET value = x'00'");
+    database.close();
+    const run = (request: TxnRequest) => applyAll(store, encodeCommand("txn", request));
+    run(compareAll("version", 0));
+    assert.throws(() => run(compareAll("value", bytes(""))), { code: "KV_CORRUPT" });
+    store.close();
+  }));

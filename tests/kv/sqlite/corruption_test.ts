@@ -1,0 +1,254 @@
+/** Damaged rows of the store: found at every read, when it is opened, and by verification. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import {
+  AlarmAction,
+  CompareResult,
+  CompareTarget,
+  deleteRangeRequest,
+  encodeCommand,
+  KvStore,
+  MEMBER,
+  putRequest,
+  rangeRequest,
+  verifyStore,
+} from "../../../src/kv/mod.ts";
+import { applyAll, bytes, put, text, withDirectory } from "../support.ts";
+
+const everything = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
+
+/** A store with some keys of several versions, committed, so that other connections see it all. */
+function fill(store: KvStore): void {
+  applyAll(store, encodeCommand("lease-grant", { id: 2n ** 60n, ttl: 60 }));
+  for (let round = 1; round <= 3; round++) {
+    for (const key of ["a", "b", "c", "d"]) put(store, key, `${key} of round ${round}`);
+  }
+  applyAll(
+    store,
+    encodeCommand("delete-range", deleteRangeRequest({ key: bytes("d") })),
+  );
+  store.apply({
+    commands: [],
+    lastApplied: store.lastApplied() + 1,
+    sessionChanges: () => [["session", bytes("state")]],
+  });
+  // Of no known type, so that nothing is refused.
+  applyAll(
+    store,
+    encodeCommand("alarm", { action: AlarmAction.activate, memberId: 7n, type: 9 }),
+  );
+  store.flush();
+}
+
+/** Runs a statement on the store's file through a connection of its own. */
+function change(directory: string, sql: string): void {
+  const database = new DatabaseSync(join(directory, "kv.db"));
+  try {
+    assert.ok(Number(database.prepare(sql).run().changes) > 0, `${sql} changes something`);
+  } finally {
+    database.close();
+  }
+}
+
+function problemsOf(directory: string): string[] {
+  const problems: string[] = [];
+  verifyStore(join(directory, "kv.db"), (problem) => problems.push(problem));
+  return problems;
+}
+
+const corrupt = { code: "KV_CORRUPT" };
+
+/** Damage to what is stored of key `b` in each column, and the reads that must find it. */
+const DAMAGE: readonly (readonly [sql: string, reads: readonly string[]])[] = [
+  ["UPDATE history SET value = x'00' WHERE sequence = 10", ["newest", "range"]],
+  ["UPDATE history SET value = zeroblob(0) WHERE sequence = 10", ["newest", "range"]],
+  ["UPDATE history SET key = x'62ff' WHERE sequence = 10", ["newest", "range", "keys", "past"]],
+  ["UPDATE history SET revision = revision + 1 WHERE sequence = 10", ["newest", "keys", "past"]],
+  ["UPDATE history SET create_revision = 1 WHERE sequence = 10", ["newest", "keys", "put"]],
+  ["UPDATE history SET version = version + 1 WHERE sequence = 10", ["newest", "keys", "put"]],
+  ["UPDATE history SET version = 0 WHERE sequence = 10", ["newest", "range", "keys", "past"]],
+  ["UPDATE history SET lease = x'0000000000000001' WHERE sequence = 10", ["newest", "keys"]],
+  ["UPDATE history SET previous = 1 WHERE sequence = 10", ["newest", "past"]],
+  ["UPDATE history SET previous = 5 WHERE sequence = 10", ["newest", "past"]],
+  ["UPDATE history SET jump = 3 WHERE sequence = 10", ["newest", "put"]],
+  ["UPDATE history SET ordinal = 9 WHERE sequence = 10", ["newest", "put"]],
+  ["UPDATE history SET checksum = checksum + 1 WHERE sequence = 10", ["newest", "range"]],
+  ["DELETE FROM history WHERE sequence = 10", ["newest", "range", "keys", "past", "put"]],
+  ["DELETE FROM history WHERE sequence = 6", ["past"]],
+  ["UPDATE current SET sequence = 6 WHERE key = x'62'", ["newest", "range", "count", "put"]],
+  ["UPDATE current SET version = 0 WHERE key = x'62'", ["newest", "range", "keys", "count"]],
+  ["UPDATE current SET version = 9 WHERE key = x'62'", ["newest", "count", "put"]],
+  ["UPDATE current SET key = x'6263' WHERE key = x'62'", ["range", "keys", "past"]],
+  ["UPDATE current SET version = 1 WHERE key = x'64'", ["range", "count"]],
+];
+
+const READS: Readonly<Record<string, (store: KvStore) => unknown>> = {
+  newest: (store) => store.as(MEMBER).range(rangeRequest({ key: bytes("b") })),
+  range: (store) => store.as(MEMBER).range(rangeRequest(everything)),
+  keys: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, keysOnly: true })),
+  count: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, countOnly: true })),
+  past: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, revision: 4 })),
+  put: (store) => put(store, "b", "anew"),
+};
+
+for (const [sql, reads] of DAMAGE) {
+  test(`a read finds ${sql.replaceAll(/x'(\w*)'/g, "$1")}`, () =>
+    withDirectory(async (directory) => {
+      for (const read of reads) {
+        const data = join(directory, read);
+        // So small that no version stays in memory.
+        const store = KvStore.open({ directory: data, cacheBytes: 1 });
+        fill(store);
+        change(data, sql);
+        assert.throws(() => READS[read](store), corrupt, `${read} after ${sql}`);
+        // It is of no use from then on, and whoever runs it is told why.
+        assert.throws(() => store.as(MEMBER).range(rangeRequest(everything)), {
+          code: "KV_CLOSED",
+        });
+        assert.equal((await store.failed).code, "KV_CORRUPT");
+        store.close();
+        const before = readFileSync(join(data, "kv.db"));
+        assert.notEqual(problemsOf(data).length, 0, `verify finds ${sql}`);
+        assert.throws(() => KvStore.open({ directory: data }), corrupt);
+        assert.deepEqual(readFileSync(join(data, "kv.db")), before);
+      }
+    }));
+}
+
+test("opening and verification find damage that no read would meet", () =>
+  withDirectory((directory) => {
+    const damage: readonly (readonly [sql: string, problem: RegExp])[] = [
+      ["UPDATE meta SET revision = revision + 1", /row of meta is missing or fails/],
+      ["DELETE FROM meta", /row of meta is missing/],
+      ["UPDATE node_state SET value = x'01'", /row "session" of node_state fails its checksum/],
+      ["UPDATE lease SET ttl = 61", /row of lease 1152921504606846976 fails its checksum/],
+      ["UPDATE alarm SET type = 1", /row of an alarm of 7 fails its checksum/],
+      ["UPDATE current SET lease = 1152921504606846976 WHERE key = x'62'", /fails its checksum/],
+      ["DELETE FROM current WHERE key = x'61'", /do not lead to the newest rows/],
+      ["DELETE FROM history WHERE sequence = 13", /ends at row 12 .* written up to row 13/],
+      ["DELETE FROM history WHERE sequence = 3", /row 4 of history follows row 2/],
+      // A whole older row, as a page that was not written leaves it.
+      [
+        "UPDATE current SET (sequence, version, sum) = (6, 2, 1 + 6 * 31 + 2 * 37) " +
+        "WHERE key = x'62'",
+        /do not lead to the newest rows/,
+      ],
+    ];
+    for (const [number, [sql, problem]] of damage.entries()) {
+      const data = join(directory, String(number));
+      const store = KvStore.open({ directory: data });
+      fill(store);
+      store.close();
+      assert.deepEqual(problemsOf(data), []);
+      change(data, sql);
+      assert.match(problemsOf(data).join("\n"), problem, sql);
+      assert.throws(() => KvStore.open({ directory: data }), { ...corrupt, message: problem });
+    }
+  }));
+
+test("opening finds a changed table", () =>
+  withDirectory((directory) => {
+    const store = KvStore.open({ directory });
+    store.close();
+    const database = new DatabaseSync(join(directory, "kv.db"));
+    database.exec("CREATE INDEX more ON history (revision)");
+    database.close();
+    assert.deepEqual(problemsOf(directory), ["the definition of more is damaged"]);
+    assert.throws(() => KvStore.open({ directory }), corrupt);
+  }));
+
+test("verification and opening find a column whose name is damaged, which no query finds then", () =>
+  withDirectory((directory) => {
+    const store = KvStore.open({ directory });
+    fill(store);
+    store.close();
+    const path = join(directory, "kv.db");
+    const whole = readFileSync(path);
+    for (const column of ["revision", "create_revision", "checksum", "sequence"]) {
+      const at = whole.indexOf(`${column} `);
+      assert.ok(at > 0 && at < 4096, `${column} is in the definitions`);
+      const damaged = Buffer.from(whole);
+      damaged[at] ^= 2;
+      writeFileSync(path, damaged);
+      assert.match(problemsOf(directory).join(), /the definition of \w+ is damaged/, column);
+      assert.throws(() => KvStore.open({ directory }), corrupt, column);
+    }
+  }));
+
+test("a comparison, a previous value and a kept value are never taken from a damaged row", () =>
+  withDirectory((directory) => {
+    const target = CompareTarget.value;
+    const compare = [{
+      target,
+      result: CompareResult.equal,
+      key: bytes("b"),
+      rangeEnd: new Uint8Array(0),
+      operand: bytes("b of round 3"),
+    }];
+    const commands = [
+      encodeCommand("txn", { compare, success: [], failure: [] }),
+      encodeCommand("put", putRequest({ key: bytes("b"), value: bytes("x"), prevKv: true })),
+      encodeCommand(
+        "put",
+        putRequest({ key: bytes("b"), value: new Uint8Array(0), ignoreValue: true }),
+      ),
+      encodeCommand("delete-range", deleteRangeRequest({ key: bytes("b"), prevKv: true })),
+    ];
+    for (const [number, command] of commands.entries()) {
+      const data = join(directory, String(number));
+      const store = KvStore.open({ directory: data, cacheBytes: 1 });
+      fill(store);
+      change(data, "UPDATE history SET value = x'00' WHERE sequence = 10");
+      assert.throws(() => applyAll(store, command), corrupt);
+      store.close();
+    }
+  }));
+
+test("a snapshot ends with an error at a damaged row, and the store with it", () =>
+  withDirectory(async (directory) => {
+    const store = KvStore.open({ directory });
+    fill(store);
+    change(directory, "UPDATE history SET value = x'00' WHERE sequence = 7");
+    await assert.rejects(async () => {
+      for await (const _ of store.snapshot()) { /* Only whether it ends well counts. */ }
+    }, { code: "KV_SNAPSHOT", message: /row 7 of history fails its checksum/ });
+    assert.equal((await store.failed).code, "KV_CORRUPT");
+    store.close();
+  }));
+
+test("a write-ahead log that is damaged ends there, and the log of the node goes on", () =>
+  withDirectory((directory) => {
+    const live = join(directory, "live");
+    const store = KvStore.open({ directory: live, commitRows: 1 });
+    for (let round = 1; round <= 5; round++) put(store, "a", `round ${round}`);
+    const [database, log] = ["kv.db", "kv.db-wal"].map((name) => readFileSync(join(live, name)));
+    store.close();
+    // The page of the third commit, after the header and two frames or more a commit.
+    log[log.length - 3 * (24 + 4096) + 500] ^= 1;
+    const image = join(directory, "image");
+    const opened = KvStore.open({ directory: image });
+    opened.close();
+    writeFileSync(join(image, "kv.db"), database);
+    writeFileSync(join(image, "kv.db-wal"), log);
+    const again = KvStore.open({ directory: image });
+    const applied = again.lastApplied();
+    assert.ok(applied > 0 && applied < 5, `applied ${applied}`);
+    const [pair] = again.as(MEMBER).range(rangeRequest({ key: bytes("a") })).pairs;
+    assert.equal(text(pair.value), `round ${applied}`);
+    assert.equal(again.durableIndex(), applied);
+    again.close();
+  }));
+
+test("a store of another layout is refused", () =>
+  withDirectory((directory) => {
+    KvStore.open({ directory }).close();
+    const database = new DatabaseSync(join(directory, "kv.db"));
+    database.exec("PRAGMA user_version = 99");
+    database.close();
+    assert.throws(() => KvStore.open({ directory }), { code: "KV_STORAGE", message: /found 99/ });
+  }));

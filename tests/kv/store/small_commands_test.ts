@@ -1,0 +1,75 @@
+/** Commands of compaction, leases, alarms and hashes are what `proto/etcd/command.proto` says. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  AlarmAction,
+  decodeCommand,
+  encodeCommand,
+  type KvCommand,
+  MEMBER,
+  withCaller,
+} from "../../../src/kv/mod.ts";
+import { reflect } from "../model/reflection.ts";
+
+/** An id that no number holds exactly, and one that is negative. */
+const [LARGE, NEGATIVE] = [2n ** 63n - 1n, -5n];
+const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
+const hash = { hash: 2 ** 32 - 1, revision: 2 ** 53 - 1, compactedRevision: -1 };
+
+const CASES: readonly (readonly [command: KvCommand, proto: object])[] = [
+  [{ kind: "compact", request: { revision: 7 } }, { compaction: { revision: "7" } }],
+  [
+    { kind: "lease-grant", request: { id: LARGE, ttl: 60 } },
+    { leaseGrant: { TTL: "60", ID: String(LARGE) } },
+  ],
+  [{ kind: "lease-revoke", request: { id: NEGATIVE } }, { leaseRevoke: { ID: "-5" } }],
+  [
+    { kind: "lease-expire", request: { id: LARGE, term: 3, index: 99 } },
+    { leaseExpiry: { ID: String(LARGE), term: "3", index: "99" } },
+  ],
+  [
+    { kind: "lease-renew", request: { ids: [LARGE, NEGATIVE] } },
+    { leaseRenewal: { IDs: [String(LARGE), "-5"] } },
+  ],
+  [
+    { kind: "alarm", request: { action: AlarmAction.activate, ...alarm } },
+    { alarm: { action: "ACTIVATE", memberID: String(alarm.memberId), alarm: "NOSPACE" } },
+  ],
+  [
+    { kind: "alarm", request: { action: AlarmAction.deactivate, ...alarm } },
+    { alarm: { action: "DEACTIVATE", memberID: String(alarm.memberId), alarm: "NOSPACE" } },
+  ],
+  [
+    { kind: "hash", request: hash },
+    { hash: { hash: hash.hash, revision: String(hash.revision), compactedRevision: "-1" } },
+  ],
+  [
+    { kind: "auth", request: { method: "RoleAdd", request: { name: "r" } } },
+    { authRoleAdd: { name: "r" } },
+  ],
+  [
+    { kind: "login", request: { user: "ann", revision: 7, tokenHash: "x" } },
+    { login: { user: "ann", revision: "7", tokenHash: "x" } },
+  ],
+];
+
+const type = reflect("flaredb.kv.Command");
+const toProto = (bytes: Uint8Array) =>
+  type.toObject(type.decode(bytes), { longs: String, enums: String });
+
+for (const [command, proto] of CASES) {
+  test(`${Object.keys(proto)[0]} is encoded as the .proto says, and read back`, () => {
+    const bytes = encodeCommand(command.kind, command.request);
+    assert.deepEqual(decodeCommand(bytes), command);
+    assert.deepEqual(toProto(bytes), { version: 1, ...proto });
+  });
+}
+
+test("a command says on whose behalf it is to be applied", () => {
+  const bytes = withCaller(encodeCommand("compact", { revision: 7 }), MEMBER);
+  const command = { kind: "compact", request: { revision: 7 }, caller: MEMBER };
+  assert.deepEqual(decodeCommand(bytes), command);
+  const proto = { version: 1, caller: { isMember: true }, compaction: { revision: "7" } };
+  assert.deepEqual(toProto(bytes), proto);
+});

@@ -1,0 +1,32 @@
+/** What is recorded of the members as changes take effect. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { afterChange } from "../../../src/node/common/member_list.ts";
+import type { ConfChangeV2, MemberList, MemberRecord } from "../../../src/raft/mod.ts";
+
+const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({
+  peerId,
+  nodeId: peerId,
+  address: `127.0.0.1:${peerId}`,
+}));
+
+function after(list: MemberList, ...changes: ConfChangeV2["changes"]): MemberList {
+  return afterChange(list, { transition: "auto", changes, context: undefined });
+}
+
+test("who is removed in two steps is known until the second", () => {
+  const joint = after(
+    { records: RECORDS, removed: [] },
+    { type: "remove-node", peerId: 3 },
+    { type: "add-node", peerId: 4 },
+  );
+  assert.deepEqual(joint, { records: RECORDS, removed: [3] });
+  const left = after(joint);
+  assert.deepEqual(left, { records: RECORDS.toSpliced(2, 1), removed: [3] });
+});
+
+test("who is removed in one step is forgotten at once", () => {
+  const left = after({ records: RECORDS, removed: [] }, { type: "remove-node", peerId: 2 });
+  assert.deepEqual(left, { records: RECORDS.toSpliced(1, 1), removed: [2] });
+});

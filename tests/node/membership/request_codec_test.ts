@@ -1,0 +1,157 @@
+/** What nodes ask each other about members, as bytes. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  MembershipError,
+  NodeRequestError,
+  NotLeaderError,
+  RequestError,
+  TimedOutError,
+} from "../../../src/node/mod.ts";
+import {
+  decodeChangeOutcome,
+  decodeMemberRequest,
+  decodeStanding,
+  encodeChangeOutcome,
+  encodeMemberRequest,
+  encodeStanding,
+  type MemberRequest,
+  type Standing,
+} from "../../../src/node/membership/request_codec.ts";
+import type { MemberChange } from "../../../src/node/mod.ts";
+import {
+  decodeBootstrapRequest,
+  decodeBootstrapResponse,
+  encodeBootstrapRequest,
+  encodeBootstrapResponse,
+} from "../../../src/node/bootstrap/codec.ts";
+import { decodeChangeContext, encodeChangeContext } from "../../../src/node/common/member_list.ts";
+import * as pb from "../../../src/proto/generated/raft.ts";
+
+test("questions survive the round trip", () => {
+  const member = { peerId: 4, nodeId: 40, address: "a:1", becomesVoter: true, replaces: 2 };
+  const changes: MemberChange[] = [
+    { kind: "add-learner", member },
+    { kind: "update", member: { peerId: 4, nodeId: 4, clientAddress: "c:2" } },
+    { kind: "promote", peerId: 4 },
+    { kind: "remove", peerId: 4, force: true },
+    { kind: "swap", removed: 2, promoted: 4 },
+  ];
+  const requests: MemberRequest[] = [
+    { ask: "standing", regionId: 7, peerId: 4 },
+    ...changes.map((change) => ({ ask: "change", regionId: 7, change, deadlineMs: 9 }) as const),
+  ];
+  for (const request of requests) {
+    assert.deepEqual(decodeMemberRequest(encodeMemberRequest(request)), request);
+  }
+});
+
+test("standings survive the round trip", () => {
+  for (const role of ["voter", "learner", "none", "removed"] as const) {
+    const standing: Standing = {
+      role,
+      members: [{ peerId: 1, nodeId: 10, address: "a:1" }],
+    };
+    assert.deepEqual(decodeStanding(encodeStanding(standing)), standing);
+  }
+});
+
+test("the outcome of a change survives the round trip, errors with what they say", () => {
+  const result = { index: 8, voters: [1, 2], learners: [4] };
+  assert.deepEqual(decodeChangeOutcome(encodeChangeOutcome(result)), result);
+  const errors: RequestError[] = [
+    new MembershipError("QUORUM_AT_RISK", "too few", false),
+    new NotLeaderError(2, 20),
+    new TimedOutError("change of members", true),
+  ];
+  for (const error of errors) {
+    assert.throws(
+      () => decodeChangeOutcome(encodeChangeOutcome(error)),
+      (found) =>
+        found instanceof RequestError && found.constructor === error.constructor &&
+        found.code === error.code && found.message === error.message &&
+        found.mayHaveTakenEffect === error.mayHaveTakenEffect,
+    );
+  }
+  assert.throws(() => decodeChangeOutcome(encodeChangeOutcome(errors[1])), { leaderNodeId: 20 });
+});
+
+test("no answer about members is longer for what is no address", () => {
+  const address = `${"a".repeat(70_000)}:1`;
+  const members = [{ peerId: 1, nodeId: 1, address }, { peerId: 2, nodeId: 2, address: "b:1" }];
+  const told = decodeStanding(encodeStanding({ role: "voter", members }));
+  assert.deepEqual(told.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
+  const change = { kind: "update", member: members[0] } as const;
+  const request = encodeMemberRequest({ ask: "change", regionId: 1, deadlineMs: 1, change });
+  assert.throws(() => decodeMemberRequest(request), /addresses must be host:port/);
+});
+
+test("malformed requests and responses throw NodeRequestError", () => {
+  const change = { regionId: 1, timeoutMs: 1 };
+  const unsafePeerId = Uint8Array.of(0x08, 1, 0x10, ...Array(7).fill(0x80), 0x10);
+  for (
+    const request of [
+      {},
+      { dashboard: {} },
+      { memberRole: { peerId: 1 } },
+      { memberRole: unsafePeerId },
+      { memberChange: change },
+      { memberChange: { ...change, promote: {} } },
+      { memberChange: { ...change, remove: { force: true } } },
+      { memberChange: { ...change, swap: { removed: 1 } } },
+      { memberChange: { ...change, addLearner: { peerId: 1, nodeId: 0 } } },
+      { memberChange: { regionId: 1, promote: { peerId: 1 } } },
+    ]
+  ) {
+    const bytes = pb.PeerRequest.encode(request);
+    assert.throws(() => decodeMemberRequest(bytes), NodeRequestError, JSON.stringify(request));
+  }
+  for (const response of [{}, { role: 9 }, { role: 1, members: [{}] }]) {
+    assert.throws(() => decodeStanding(pb.MemberRoleResponse.encode(response)), NodeRequestError);
+  }
+  for (const response of [{}, { result: { index: 1 } }, { result: { voters: [1] } }]) {
+    const bytes = pb.MemberChangeResponse.encode(response);
+    assert.throws(() => decodeChangeOutcome(bytes), NodeRequestError);
+  }
+  for (const decode of [decodeMemberRequest, decodeStanding, decodeChangeOutcome]) {
+    assert.throws(() => decode(Uint8Array.of(0xff)), NodeRequestError);
+  }
+});
+
+test("a change error without no_effect may have taken effect", () => {
+  const bytes = pb.MemberChangeResponse.encode({ error: { code: "TIMED_OUT" } });
+  assert.throws(() => decodeChangeOutcome(bytes), { mayHaveTakenEffect: true });
+});
+
+test("bootstrap reports round-trip, and invalid ones are rejected", () => {
+  const disk = "a".repeat(32);
+  const report = {
+    disk,
+    origin: "backup",
+    founders: [1],
+    disks: [[1, disk]],
+    isFounded: true,
+  } as const;
+  assert.deepEqual(decodeBootstrapRequest(encodeBootstrapRequest(report)), report);
+  assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);
+  for (
+    const invalid of [{ disk: "A".repeat(32) }, { founders: [0] }, { disks: [] }, {
+      disks: [[0, disk]],
+    }, { disks: [[1, "x"]] }] as const
+  ) {
+    const bytes = encodeBootstrapResponse({ ...report, ...invalid });
+    assert.throws(() => decodeBootstrapResponse(bytes), NodeRequestError);
+  }
+});
+
+test("change contexts round-trip, and malformed ones are ignored", () => {
+  const context = {
+    id: [1, 2 ** 48 - 1, 3],
+    members: [{ peerId: 4, nodeId: 5, address: "a:1" }],
+  } as const;
+  const bytes = encodeChangeContext(context);
+  assert.deepEqual(decodeChangeContext(bytes), context);
+  assert.equal(decodeChangeContext(bytes.subarray(0, -1)), undefined);
+  assert.equal(decodeChangeContext(pb.ConfChangeContext.encode({ members: [{}] })), undefined);
+});

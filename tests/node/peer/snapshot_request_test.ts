@@ -1,0 +1,104 @@
+/** A replica whose state is gone gets another one, also where its leader needs its voice for that. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Peer, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
+import {
+  createConfState,
+  createEntry,
+  createMessage,
+  type Message,
+} from "../../../src/raft/mod.ts";
+import { MemoryStorage } from "../../../src/storage/mod.ts";
+
+const ELECTION_TICK = 10;
+
+/** Peer 2 of three, whose log goes on after a state that is gone. */
+class Replica {
+  readonly storage = new MemoryStorage({
+    regionId: 1,
+    peerId: 2,
+    initial: { index: 50, term: 1, confState: createConfState({ voters: [1, 2, 3] }) },
+  });
+  readonly peer: Peer;
+
+  constructor() {
+    const entries = [51, 52].map((index) => createEntry({ index, term: 2 }));
+    const hardState = { currentTerm: 2, votedFor: 1, commitIndex: 50 };
+    void this.storage.append({ entries, hardState });
+    this.peer = new Peer({
+      id: 2,
+      nodeId: 2,
+      regionId: 1,
+      storage: this.storage,
+      lastApplied: 0,
+      epoch: 1,
+      random: () => 0,
+      electionTick: ELECTION_TICK,
+    });
+  }
+
+  /** Handles an event and what follows from it at once; what it sends. */
+  handle(event: PeerEvent): Message[] {
+    const sent: Message[] = [];
+    for (let events = [event]; events.length > 0;) {
+      const { messages, appends, apply }: PeerEffects = this.peer.handle(events, 0);
+      assert.equal(apply, undefined, "nothing is applied to a machine without its state");
+      sent.push(...messages);
+      for (const { write } of appends) void this.storage.append(write);
+      events = appends.map(({ id }) => ({ type: "appended", id }));
+    }
+    return sent;
+  }
+
+  hear(fields: Partial<Message> & Pick<Message, "type">): Message[] {
+    const message = createMessage({ from: 1, to: 2, term: 2, ...fields });
+    return this.handle({ type: "messages", messages: [message] });
+  }
+}
+
+test("it acknowledges entries between its requests while its leader has not committed its log", () => {
+  const replica = new Replica();
+  let requests = 0;
+  let acknowledgements = 0;
+  for (let tick = 0; tick < 4 * ELECTION_TICK; tick++) {
+    replica.hear({ type: "heartbeat", commit: 50 });
+    replica.handle({ type: "tick" });
+    for (
+      const { reject, requestSnapshot, index } of replica.hear({
+        type: "append",
+        index: 52,
+        logTerm: 2,
+        commit: 50,
+      })
+    ) {
+      if (reject && requestSnapshot === 52) requests++;
+      if (!reject && index === 52) acknowledgements++;
+    }
+  }
+  assert.ok(requests > ELECTION_TICK, `${requests} requests`);
+  assert.ok(acknowledgements > ELECTION_TICK, `${acknowledgements} acknowledgements`);
+  replica.hear({ type: "append", index: 52, logTerm: 2, commit: 52 });
+  replica.hear({ type: "heartbeat", commit: 52 });
+  for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
+    replica.handle({ type: "tick" });
+    const [answer] = replica.hear({ type: "heartbeat", commit: 52 });
+    assert.equal(answer.requestSnapshot, 52);
+  }
+});
+
+test("it votes for another leader once its own is gone, and never campaigns itself", () => {
+  const replica = new Replica();
+  replica.hear({ type: "heartbeat", commit: 52 });
+  const ask = (): Message | undefined =>
+    replica.hear({ type: "pre-vote", from: 3, term: 3, index: 52, logTerm: 2 })[0];
+  assert.equal(ask(), undefined, "its leader is alive");
+  for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
+    const sent = replica.handle({ type: "tick" });
+    assert.ok(sent.every(({ requestSnapshot }) => requestSnapshot === 52));
+  }
+  assert.deepEqual([ask()?.type, ask()?.reject], ["pre-vote-response", false]);
+  assert.deepEqual(replica.hear({ type: "timeout-now" }), []);
+  assert.deepEqual(replica.handle({ type: "campaign" }), []);
+  assert.equal(replica.peer.state, "follower");
+});

@@ -1,0 +1,396 @@
+/** State machines of three methods: the node keeps their snapshots, and restores from them. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  ApplyError,
+  json,
+  type Node,
+  Peer,
+  ProposalRequest,
+  type StateMachine,
+} from "../../../src/node/mod.ts";
+import { recoverMemory } from "../../../src/node/region/recovery.ts";
+import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import {
+  createConfState,
+  createEntry,
+  createMessage,
+  SILENT_LOGGER,
+} from "../../../src/raft/mod.ts";
+import { MemoryStorage } from "../../../src/storage/mod.ts";
+import { settle, TestCluster, withResource } from "../support/cluster.ts";
+
+const COMPACTION = { entriesMax: 20, keepEntries: 5 };
+
+/** Adds numbers up. Its snapshot is written when it is read, as a generator is. */
+class Sum implements StateMachine<number, number> {
+  value = 0;
+  apply(added: number): number {
+    if (added < 0) throw new RangeError(`${added} is below 0`);
+    if (added === 13) this.value = NaN;
+    return this.value += added;
+  }
+  async *snapshot(): AsyncGenerator<Uint8Array> {
+    await settle(3);
+    for (const digit of String(this.value)) yield new TextEncoder().encode(digit);
+  }
+  restore(state: Uint8Array): void {
+    this.value = Number(new TextDecoder().decode(state));
+  }
+}
+
+/** A cluster of sums, the newest machine of each node, and what its nodes are called with. */
+async function withSums(
+  body: (
+    cluster: TestCluster,
+    sums: Map<number, Sum>,
+    directory: string,
+    joining: (nodeId: number) => Parameters<TestCluster["start"]>[1],
+  ) => Promise<void>,
+): Promise<void> {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-sums-"));
+  const sums = new Map<number, Sum>();
+  const memory = (nodeId: number) => {
+    const stateMachine = new Sum();
+    sums.set(nodeId, stateMachine);
+    return { stateMachine, commands: json<number>(), results: json<number>() };
+  };
+  const cluster = await TestCluster.open({ directory, memory, node: { compaction: COMPACTION } });
+  const joining = (nodeId: number) => ({
+    regions: [{ ...memory(nodeId), peerId: nodeId, join: true, members: cluster.members }],
+  });
+  try {
+    await withResource(cluster, () => body(cluster, sums, directory, joining));
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+function on(cluster: TestCluster, nodeId: number): Node<number, number> {
+  return cluster.node(nodeId) as unknown as Node<number, number>;
+}
+
+/** Adds ones, so many at a time. */
+async function add(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
+  const node = on(cluster, nodeId);
+  await cluster.complete(Promise.all(Array.from({ length: count }, () => node.propose(1))));
+}
+
+async function untilEqual(cluster: TestCluster, sums: Map<number, Sum>, value: number) {
+  await cluster.until(
+    `all have ${value}`,
+    () => [...cluster.nodes.keys()].every((nodeId) => sums.get(nodeId)!.value === value),
+  );
+}
+
+/** What all have once nothing is under way any more. */
+async function finalSum(cluster: TestCluster, sums: Map<number, Sum>): Promise<number> {
+  await cluster.ticks(5);
+  const [first] = cluster.nodes.keys();
+  const { value } = sums.get(first)!;
+  await untilEqual(cluster, sums, value);
+  return value;
+}
+
+test("a member that joins while others write has the same sum, although the snapshot is written late", () =>
+  withSums(async (cluster, sums, _directory, joining) => {
+    const leader = await cluster.leader();
+    let added = 0;
+    const write = async (): Promise<void> => {
+      for (let at = 0; at < 40; at++, added++) await on(cluster, leader).propose(1);
+    };
+    const writing = Promise.all(Array.from({ length: 8 }, write));
+    const member = { peerId: 4, address: "memory:1", becomesVoter: true };
+    await cluster.complete(cluster.node(leader).addLearner(member));
+    await cluster.start(4, joining(4));
+    await cluster.complete(writing);
+    assert.equal(added, 320);
+    await untilEqual(cluster, sums, 320);
+  }));
+
+test("a replica without a state keeps its commands back: a snapshot might hold them, and not the results", () => {
+  const storage = new MemoryStorage({ regionId: 1, peerId: 4 });
+  const random = () => 0;
+  const peer = new Peer({
+    id: 4,
+    nodeId: 4,
+    regionId: 1,
+    storage,
+    lastApplied: 0,
+    epoch: 1,
+    random,
+  });
+  const heartbeat = createMessage({ type: "heartbeat", from: 1, to: 4, term: 2 });
+  const { appends } = peer.handle([{ type: "messages", messages: [heartbeat] }], 0);
+  for (const { write } of appends) void storage.append(write);
+  peer.handle(appends.map(({ id }) => ({ type: "appended", id })), 0);
+  assert.equal(peer.leader, 1);
+  const proposals = [new ProposalRequest(Uint8Array.of(1), 60_000)];
+  const { messages } = peer.handle([{ type: "proposals", proposals }], 0);
+  assert.deepEqual(messages.map(({ type }) => type), []);
+});
+
+test("a member that joined later starts again from the snapshot that its node keeps", () =>
+  withSums(async (cluster, sums, _directory, joining) => {
+    const leader = await cluster.leader();
+    await add(cluster, leader, 10);
+    const member = { peerId: 4, address: "memory:1", becomesVoter: true };
+    await cluster.complete(cluster.node(leader).addLearner(member));
+    await cluster.start(4, joining(4));
+    await untilEqual(cluster, sums, 10);
+    await cluster.crash(4);
+    await add(cluster, leader, 3);
+    await cluster.start(4, joining(4));
+    assert.equal(sums.get(4)!.value, 10, "restored before the node runs");
+    await untilEqual(cluster, sums, 13);
+  }));
+
+test("the log is compacted behind the snapshots, and all members start again at once", () =>
+  withSums(async (cluster, sums) => {
+    const leader = await cluster.leader();
+    await cluster.until("the logs are compacted", () => {
+      on(cluster, leader).propose(1).catch(() => {});
+      return [...cluster.nodes.values()].every((node) => node.status().firstIndex > 20);
+    });
+    const value = await finalSum(cluster, sums);
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    for (const nodeId of [1, 2, 3]) await cluster.start(nodeId);
+    await cluster.leader();
+    await untilEqual(cluster, sums, value);
+  }));
+
+test("a damaged snapshot costs a member the right to lead, until its leader has sent another", () =>
+  withSums(async (cluster, sums, directory) => {
+    const leader = await cluster.leader();
+    const [damaged, other] = cluster.others(leader);
+    await cluster.until("the log is compacted", () => {
+      on(cluster, leader).propose(1).catch(() => {});
+      return cluster.node(damaged).status().firstIndex > 20;
+    });
+    const value = await finalSum(cluster, sums);
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    const folder = join(directory, `${damaged}`, "snapshots");
+    for (const name of await readdir(folder)) {
+      const bytes = await readFile(join(folder, name));
+      bytes[5] ^= 1;
+      await writeFile(join(folder, name), bytes);
+    }
+    const node = await cluster.start(damaged);
+    node.campaign();
+    await cluster.ticks(40);
+    assert.deepEqual([node.status().role, node.status().lastApplied], ["follower", 0]);
+    assert.equal(sums.get(damaged)!.value, 0);
+    // Its vote counts: without it the other could not lead.
+    await cluster.start(other);
+    await cluster.until("the other leads", () => cluster.node(other).status().role === "leader");
+    await untilEqual(cluster, sums, value);
+    await add(cluster, damaged, 2);
+    await cluster.complete(node.transferLeader(damaged));
+    assert.equal(sums.get(damaged)!.value, value + 2);
+  }));
+
+test("the log is never applied to a part of a damaged snapshot", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-sums-"));
+  try {
+    const confState = createConfState({ voters: [1] });
+    const initial = { index: 1, term: 1, confState };
+    const storage = new MemoryStorage({ regionId: 1, peerId: 1, initial });
+    await storage.append({ entries: [createEntry({ index: 2, term: 2 })] });
+    const snapshots = new FileSnapshotStore(directory);
+    const writer = await snapshots.create(1, { index: 2, term: 2, confState });
+    await writer.write(new Uint8Array(1_000_000));
+    const { place } = await writer.seal();
+    const bytes = await readFile(place);
+    bytes[999_999] ^= 1;
+    await writeFile(place, bytes);
+    let restored = 0;
+    const machine = {
+      async restore(chunks: AsyncIterable<Uint8Array>) {
+        for await (const chunk of chunks) restored += chunk.length;
+      },
+    };
+    const { lastApplied } = await recoverMemory(storage, machine, snapshots, SILENT_LOGGER);
+    assert.deepEqual([lastApplied, restored], [1, 0]);
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+});
+
+test("a command that apply refuses by throwing fails for its caller, on all members alike", () =>
+  withSums(async (cluster, sums) => {
+    await cluster.leader();
+    for (const nodeId of [1, 2, 3]) {
+      const error: ApplyError = await cluster.complete(
+        on(cluster, nodeId).propose(-1).then(() => undefined, (error) => error),
+      );
+      assert.equal(error.code, "APPLY");
+      assert.match(error.message, /-1 is below 0/);
+    }
+    await add(cluster, 1, 1);
+    await untilEqual(cluster, sums, 1);
+  }));
+
+test("members get equal commands, whatever kind of bytes was proposed and is done with them", async () => {
+  const texts = new Map<number, string[]>();
+  const memory = (nodeId: number) => {
+    const found: string[] = [];
+    texts.set(nodeId, found);
+    const apply = (command: Uint8Array) => {
+      const first = new DataView(command.buffer).getUint8(0);
+      return found.push(`${first} ${command.reverse()}`);
+    };
+    return { stateMachine: { apply, snapshot: () => new Uint8Array(), restore() {} } };
+  };
+  await withResource(await TestCluster.open({ memory, started: [1, 2, 3] }), async (cluster) => {
+    const leader = await cluster.leader();
+    const [away, follower] = cluster.others(leader);
+    await cluster.crash(away);
+    await cluster.complete(cluster.node(leader).propose(Buffer.from("ab")));
+    await cluster.start(away);
+    await cluster.until("all have it", () => [...texts.values()].every(({ length }) => length > 0));
+    for (const nodeId of [leader, follower, away]) {
+      assert.deepEqual(texts.get(nodeId), ["97 98,97"], `node ${nodeId}`);
+    }
+  });
+});
+
+test("a member stops at a command that its program does not know, and goes on once a newer one runs", async () => {
+  const known = new Map([[1, 9], [2, 9], [3, 5]]);
+  const sums = new Map<number, Sum>();
+  const memory = (nodeId: number) => {
+    const stateMachine = new Sum();
+    sums.set(nodeId, stateMachine);
+    const decode = (bytes: Uint8Array): number => {
+      if (bytes[0] > known.get(nodeId)!) throw new RangeError(`${bytes[0]} is not known`);
+      return bytes[0];
+    };
+    return { stateMachine, commands: { encode: (value: number) => Uint8Array.of(value), decode } };
+  };
+  await withResource(await TestCluster.open({ memory }), async (cluster) => {
+    await cluster.complete(on(cluster, 1).propose(1));
+    // Whoever proposes must be able to read it: else it would end all members.
+    await assert.rejects(on(cluster, 3).propose(7), /^RangeError: 7 is not known/);
+    await cluster.complete(on(cluster, 1).propose(7));
+    const error = await cluster.complete(cluster.node(3).stopped);
+    assert.match(`${error?.code} ${error?.message}`, /^STATE_MACHINE .*index \d+.*7 is not known/);
+    assert.equal(sums.get(3)!.value, 1);
+    known.set(3, 9);
+    cluster.nodes.delete(3);
+    await cluster.start(3);
+    await untilEqual(cluster, sums, 8);
+  });
+});
+
+test("whatever an application throws by its own rules ends no member", () =>
+  withSums(async (cluster, sums) => {
+    const errors = [
+      Object.assign(new Error("the voucher has expired"), { code: "EXPIRED" }),
+      Object.assign(new Error("no such order"), { errcode: 404 }),
+      new Error("seat allocation failed: none is left"),
+      new ApplyError("no seat is left"),
+    ];
+    await cluster.leader();
+    for (const error of errors) {
+      for (const sum of sums.values()) {
+        sum.apply = () => {
+          throw error;
+        };
+      }
+      await cluster.complete(
+        assert.rejects(on(cluster, 1).propose(1), (found: Error) => {
+          assert.ok(
+            found instanceof ApplyError && found.message.endsWith(error.message),
+            `${found}`,
+          );
+          return true;
+        }),
+      );
+    }
+  }));
+
+test("a result that its codec cannot encode ends no member, and is missed by who asks again", () =>
+  withSums(async (cluster, sums) => {
+    const leader = await cluster.leader();
+    for (const sum of sums.values()) sum.apply = () => 5n as unknown as number;
+    const id = await cluster.complete(on(cluster, leader).openSessionId());
+    const propose = () =>
+      on(cluster, leader).propose(1, { session: { id, sequence: 1, acknowledged: 0 } });
+    assert.equal((await cluster.complete(propose())).result as unknown, 5n);
+    await cluster.complete(
+      assert.rejects(propose(), {
+        code: "APPLY",
+        message: /took effect, and its result cannot be/,
+      }),
+    );
+  }));
+
+test("a kept result that its codec cannot decode is missed by who asks again, and ends no member", async () => {
+  const decode = () => {
+    throw new TypeError("an old form");
+  };
+  const results = { encode: () => Uint8Array.of(1), decode };
+  const memory = () => ({ stateMachine: new Sum(), commands: json<number>(), results });
+  await withResource(await TestCluster.open({ memory }), async (cluster) => {
+    const leader = await cluster.leader();
+    const id = await cluster.complete(on(cluster, leader).openSessionId());
+    const propose = () =>
+      on(cluster, leader).propose(1, { session: { id, sequence: 1, acknowledged: 0 } });
+    const { index } = await cluster.complete(propose());
+    const message =
+      `the command took effect at index ${index}; its result cannot be read: an old form`;
+    await cluster.complete(assert.rejects(propose(), { code: "RESULT_FORGOTTEN", message }));
+  });
+});
+
+test("an error of the disk, of memory or of the stack stops the member that has it, and no other", async () => {
+  const errors = [
+    Object.assign(new Error("no space left on device"), { code: "ENOSPC" }),
+    new RangeError("Maximum call stack size exceeded"),
+    new RangeError("Array buffer allocation failed"),
+  ];
+  for (const error of errors) {
+    await withSums(async (cluster, sums) => {
+      const leader = await cluster.leader();
+      const [unlucky] = cluster.others(leader);
+      const node = cluster.node(unlucky);
+      sums.get(unlucky)!.apply = () => {
+        throw error;
+      };
+      await add(cluster, leader, 1);
+      const stopped = await cluster.complete(node.stopped);
+      assert.equal(stopped?.code, "STATE_MACHINE");
+      await add(cluster, leader, 1);
+    });
+  }
+});
+
+test("a command of a session takes effect once across a restart from a snapshot, and a refusal stays one", () =>
+  withSums(async (cluster, sums) => {
+    const leader = await cluster.leader();
+    const id = await cluster.complete(on(cluster, leader).openSessionId());
+    const first = { session: { id, sequence: 1, acknowledged: 0 } };
+    const refused = { session: { id, sequence: 2, acknowledged: 0 } };
+    const { index } = await cluster.complete(on(cluster, leader).propose(5, first));
+    const refusal = () =>
+      cluster.complete(assert.rejects(
+        on(cluster, leader).propose(-7, refused),
+        { code: "APPLY", message: /-7 is below 0/ },
+      ));
+    await refusal();
+    await cluster.until("the log is compacted", () => {
+      on(cluster, leader).propose(0).catch(() => {});
+      return [...cluster.nodes.values()].every((node) => node.status().firstIndex > index + 5);
+    });
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    for (const nodeId of [1, 2, 3]) await cluster.start(nodeId);
+    await cluster.leader();
+    const again = await cluster.complete(on(cluster, leader).propose(5, first));
+    assert.deepEqual([again.index, again.result], [index, 5]);
+    await refusal();
+    await untilEqual(cluster, sums, 5);
+  }));

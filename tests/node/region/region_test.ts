@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import {
+  createPeerEffects,
+  type Peer,
+  type PeerEvent,
+  SYSTEM_CLOCK,
+} from "../../../src/node/mod.ts";
+import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
+import { Region } from "../../../src/node/region/region.ts";
+import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { MemoryStorage } from "../../../src/storage/memory.ts";
+
+test("writes are told in order, also when the first of them waited for an installation", async () => {
+  const confState = createConfState({ voters: [1, 2] });
+  const metadata = { index: 5, term: 2, confState };
+  const snapshot = { metadata, data: new Uint8Array() };
+  const events: PeerEvent[] = [];
+  const peer = {
+    regionId: 1,
+    handle: (handled: readonly PeerEvent[]) => {
+      events.push(...handled);
+      return {
+        ...createPeerEffects(),
+        appends: [{ id: 1, write: { lostTerm: 1 } }, { id: 2, write: { snapshot } }],
+      };
+    },
+  };
+  const storage = new MemoryStorage({
+    regionId: 1,
+    peerId: 1,
+    initial: { index: 1, term: 1, confState },
+  });
+  const writes: (() => void)[] = [];
+  storage.append = () => new Promise((resolve) => writes.push(resolve));
+  let restored = (): void => {};
+  const region = new Region({
+    peer: peer as unknown as Peer,
+    storage,
+    stateMachine: {
+      lastApplied: () => 5,
+      durableIndex: () => 5,
+      apply: () => [],
+      snapshot: () => assert.fail("nobody needs one"),
+      restore: () => new Promise((resolve) => restored = resolve),
+    },
+    sessions: undefined,
+    kept: undefined,
+    commands: undefined,
+    compaction: checkCompaction({}),
+    logger: SILENT_LOGGER,
+    clock: SYSTEM_CLOCK,
+    wake: () => {},
+    fail: (error) => assert.fail(error),
+  });
+  const stored = {
+    ...{ regionId: 1, metadata, bytes: 0, place: "a test" },
+    read: () => (async function* () {})(),
+    remove: () => Promise.resolve(),
+  };
+  region.install(createMessage({ type: "snapshot", from: 2, to: 1, term: 2, snapshot }), stored);
+  for (const work of region.handle(0).appends) region.append(work);
+  region.append({ id: 3, write: { lostTerm: 2 } });
+  for (const written of writes) written();
+  await setImmediate();
+  restored();
+  await setImmediate();
+  region.append({ id: 4, write: { lostTerm: 3 } });
+  for (const written of writes) written();
+  await setImmediate();
+  region.handle(0);
+  const told = events.flatMap((event) => event.type === "appended" ? [event.id] : []);
+  assert.deepEqual(told, [1, 2, 3, 4]);
+});

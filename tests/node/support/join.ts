@@ -1,0 +1,29 @@
+/** Nodes that join a cluster of a test. */
+
+import type { Member, Node, Observer } from "../../../src/node/mod.ts";
+import type { TestCluster } from "./cluster.ts";
+import { emptyState, ListMachine } from "./machines.ts";
+
+/** What the machines of those that joined have kept, by key. */
+export const machines = new Map<string, ReturnType<typeof emptyState>>();
+
+/** Starts a node that joins; its state survives restarts under `key`. */
+export function join(
+  cluster: TestCluster,
+  member: Member,
+  key: string,
+  more: { members?: readonly Member[]; observer?: Observer } = {},
+): Promise<Node> {
+  const state = machines.get(key) ?? emptyState();
+  machines.set(key, state);
+  const { peerId, nodeId = peerId } = member;
+  return cluster.start(nodeId, {
+    regions: [{
+      peerId,
+      join: true,
+      members: more.members ?? cluster.members,
+      stateMachine: new ListMachine(state),
+    }],
+    observer: more.observer,
+  });
+}

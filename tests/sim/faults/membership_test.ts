@@ -1,0 +1,137 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createEntry } from "../../../src/raft/mod.ts";
+import { Chance } from "../../../src/sim/world/random.ts";
+import { Cluster } from "../../../src/sim/cluster/cluster.ts";
+import { converge } from "../../../src/sim/checks/convergence.ts";
+import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
+import { Faults } from "../../../src/sim/faults/faults.ts";
+import { KvMachine } from "../../../src/sim/workload/kv_machine.ts";
+import { KvWorkload } from "../../../src/sim/workload/kv_workload.ts";
+import type { Operation, Workload } from "../../../src/sim/workload/machine.ts";
+import { Membership } from "../../../src/sim/faults/membership.ts";
+import { OpenChanges } from "../../../src/sim/checks/membership_oracle.ts";
+import { cutLinks } from "../../../src/sim/cluster/network.ts";
+import { World } from "../../../src/sim/world/world.ts";
+
+const SEED = 1;
+const STEPS_MAX = 20_000;
+
+const createWorkload = (): Workload => new KvWorkload() as unknown as Workload;
+
+const WRITE: Operation = {
+  kind: "write",
+  input: { compare: [], then: [{ type: "put", key: 1, value: 1 }], else: [] },
+};
+
+/** Three nodes without clients and faults, and an operator. */
+function quietCluster(): Cluster {
+  const drawn = drawEnvironment(new Chance(SEED, 0), { intervalUs: Infinity, lossPerMille: 0 });
+  const world = new World({
+    ...drawn,
+    tickUs: 10_000,
+    electionTick: 8,
+    heartbeatTick: 1,
+    usesSessions: false,
+    limits: {},
+    delayMinUs: 300,
+    delayMaxUs: 1_500,
+    duplicatePerMille: 0,
+    diskMinUs: 200,
+    diskMaxUs: 1_500,
+    turnMaxUs: 0,
+    compaction: {},
+  });
+  const createMachine = (): KvMachine => new KvMachine();
+  const parts = { world, seed: SEED, nodes: 3, regions: 1, clients: 0 };
+  const cluster = new Cluster({ ...parts, createMachine, createWorkload });
+  new Faults(cluster, new Membership(cluster), SEED, undefined);
+  return cluster;
+}
+
+async function find<T>({ world }: Cluster, look: () => T | undefined | false): Promise<T> {
+  const end = world.steps + STEPS_MAX;
+  let found: T | undefined | false;
+  await world.run(() => (found = look()) !== undefined && found !== false || world.steps >= end);
+  return found || assert.fail(`not within ${STEPS_MAX} steps: ${look}`);
+}
+
+test("a voter that is replaced goes on until its vote is not needed any more", async () => {
+  const cluster = quietCluster();
+  const membership = new Membership(cluster);
+  const region = cluster.region(1);
+  const { truth } = region;
+  const leader = await find(cluster, () => cluster.leaderOf(region));
+  await find(cluster, () => leader.peer!.lastApplied > 1);
+  membership.change(region, "add-learner", new Chance(SEED, 1));
+  const [learner] = await find(cluster, () => {
+    const { learners } = truth.configuration;
+    return learners.length > 0 && region.replicas.get(learners[0])!.durable.lastIndex > 0 &&
+      learners;
+  });
+  const leaving = [...region.replicas.values()].find(({ peerId }) =>
+    truth.configuration.voters.includes(peerId) && peerId !== leader.peerId
+  )!;
+  membership.swap(region, leader, leaving.peerId, learner);
+  await find(cluster, () => leaving.peer!.isRemoved(leaving.peerId));
+  assert.equal(leaving.peer!.hasLeft(leaving.peerId), false);
+  // Nobody hears of anybody for long.
+  const { hosts, network, world } = cluster;
+  const ids = [...hosts.keys()];
+  const links = ids.flatMap((id) => cutLinks([id], ids.filter((other) => other > id), "both"));
+  for (const [from, to] of links) network.link(from, to).cuts++;
+  const end = world.now + 10 * world.environment.electionTick * world.environment.tickUs;
+  await world.run(() => world.now >= end);
+  assert.equal(cluster.isLive(leaving), true);
+  for (const [from, to] of links) network.link(from, to).cuts--;
+  await converge(cluster, createWorkload(), WRITE);
+  await find(cluster, () => !cluster.isLive(leaving));
+  assert.equal(truth.configuration.votersOutgoing.length, 0);
+});
+
+test("a member that was away while all others were replaced is told who they are now", async () => {
+  const cluster = quietCluster();
+  const membership = new Membership(cluster);
+  const region = cluster.region(1);
+  const { truth } = region;
+  const first = await find(cluster, () => cluster.leaderOf(region));
+  await find(cluster, () => first.peer!.lastApplied > 1);
+  const [away, other] = [...region.replicas.values()].filter((replica) => replica !== first);
+  const cutOff = cluster.hostOf(away);
+  const cuts: (readonly [number, number])[] = [];
+  const cutFrom = (ids: readonly number[]): void => {
+    const links = cutLinks([cutOff.id], ids, "both");
+    for (const [from, to] of links) cluster.network.link(from, to).cuts++;
+    cuts.push(...links);
+  };
+  cutFrom([first.nodeId, other.nodeId]);
+  for (const leaving of [other, first]) {
+    membership.change(region, "add-learner", new Chance(SEED, 1));
+    cutFrom([cluster.hosts.size]);
+    const learner = await find(cluster, () => {
+      const [id] = truth.configuration.learners;
+      return id !== undefined && region.replicas.get(id)!.durable.lastIndex > 0 && id;
+    });
+    membership.swap(region, cluster.leaderOf(region)!, leaving.peerId, learner);
+    await find(cluster, () => cluster.hostOf(leaving).isLost);
+  }
+  const { incarnation } = cutOff;
+  for (const [from, to] of cuts) cluster.network.link(from, to).cuts--;
+  await converge(cluster, createWorkload(), WRITE);
+  assert.equal(truth.configuration.voters.includes(away.peerId), true);
+  assert.equal(cutOff.incarnation > incarnation, true);
+});
+
+test("a change is open until it is committed, replaced, or a later term has committed anything", () => {
+  const changes = new OpenChanges();
+  assert.equal(changes.areDecided(1, 0), true);
+  changes.add(createEntry({ index: 9, term: 2, type: "conf-change" }));
+  assert.equal(changes.areDecided(1, 0), false);
+  assert.equal(changes.areDecided(8, 1), false);
+  assert.equal(changes.areDecided(8, 2), false, "its own leader may commit it next");
+  assert.equal(changes.areDecided(9, 2), true);
+  changes.add(createEntry({ index: 12, term: 2, type: "conf-change" }));
+  changes.add(createEntry({ index: 11, term: 3, type: "conf-change" }));
+  assert.equal(changes.areDecided(10, 3), false, "one of the later term is open");
+  assert.equal(changes.areDecided(11, 3), true);
+});

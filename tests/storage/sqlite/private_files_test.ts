@@ -1,0 +1,80 @@
+/** Whatever is kept is for its owner alone, also what SQLite puts beside its databases. */
+
+import assert from "node:assert/strict";
+import { chmodSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { test } from "node:test";
+import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { createPrivateFile, isOpenToOthers } from "../../../src/base/files.ts";
+import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
+import { KvStore } from "../../../src/kv/mod.ts";
+import { put, withDirectory } from "../../kv/support.ts";
+
+const skip = process.platform === "win32" && "there are no such permissions";
+
+/** The permissions of everything in a folder, by name. */
+function modesIn(directory: string): Record<string, string> {
+  const names = readdirSync(directory, { recursive: true }) as string[];
+  return Object.fromEntries(
+    names.map((name) => [name, (statSync(join(directory, name)).mode & 0o777).toString(8)]),
+  );
+}
+
+test(
+  "log, store and snapshots are files of 0600 in folders of 0700",
+  { skip },
+  () =>
+    withDirectory(async (root) => {
+      const directory = join(root, "new", "data");
+      const identity = { clusterId: "shop", nodeId: 1 };
+      const storage = await SqliteNodeStorage.open({ directory, identity });
+      const store = KvStore.open({ directory });
+      put(store, "a", "1");
+      store.flush();
+      const snapshots = new FileSnapshotStore(join(directory, "snapshots"));
+      const metadata = { index: 5, term: 1, confState: {} } as Parameters<
+        typeof snapshots.create
+      >[1];
+      const writer = await snapshots.create(1, metadata);
+      const modes = modesIn(root);
+      const expected = Object.keys(modes).map((name) => {
+        const isFolder = statSync(join(root, name)).isDirectory();
+        return [name, isFolder ? "700" : "600"];
+      });
+      assert.deepEqual(modes, Object.fromEntries(expected));
+      for (const name of ["raft.db", "lock.db", "kv.db", "kv.db-wal"]) {
+        assert.ok(join("new", "data", name) in modes, name);
+      }
+      await writer.discard();
+      store.close();
+      await storage.close();
+    }),
+);
+
+test(
+  "a file that is created is new, whatever somebody has put at its place",
+  { skip },
+  () =>
+    withDirectory(async (directory) => {
+      const [target, path] = [join(directory, "target"), join(directory, "backup.part")];
+      writeFileSync(target, "of somebody else");
+      symlinkSync(target, path);
+      const file = await createPrivateFile(path);
+      await file.writeFile("mine");
+      await file.close();
+      assert.equal(statSync(target).size, "of somebody else".length);
+      assert.equal(statSync(path).mode & 0o777, 0o600);
+    }),
+);
+
+test("a folder that others may use is found", { skip }, () =>
+  withDirectory((directory) => {
+    const path = join(directory, "data");
+    mkdirSync(path);
+    for (const [mode, isOpen] of [[0o755, true], [0o701, true], [0o750, false]] as const) {
+      chmodSync(path, mode);
+      assert.equal(isOpenToOthers(path), isOpen, mode.toString(8));
+    }
+    assert.equal(isOpenToOthers(join(directory, "none")), false);
+  }));

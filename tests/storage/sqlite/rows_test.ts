@@ -1,0 +1,27 @@
+/** What damage makes of a row's values besides other bytes: values of another type. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  decodeEntry,
+  entryChecksum,
+  foundingChecksum,
+  snapshotChecksum,
+} from "../../../src/storage/sqlite/rows.ts";
+import type { SqlValue } from "../../../src/base/sqlite.ts";
+
+const text = "the same bytes";
+const bytes = new TextEncoder().encode(text);
+
+test("an entry is damaged where a value has another type, though the checksum fits", () => {
+  const row: SqlValue[] = [5, 2, 0, bytes, bytes, entryChecksum(1, 5, 2, 0, bytes, bytes)];
+  assert.equal(decodeEntry(1, row)?.type, "normal");
+  for (const [column, value] of [[2, null], [3, text], [3, null], [4, text], [4, 0]] as const) {
+    assert.equal(decodeEntry(1, row.with(column, value)), undefined, `${column} is ${value}`);
+  }
+});
+
+test("no checksum fits a snapshot that is a text, or a founding that is bytes", () => {
+  assert.equal(snapshotChecksum(1, 5, text as unknown as Uint8Array), NaN);
+  assert.equal(foundingChecksum(bytes as unknown as string), NaN);
+});
