@@ -8,7 +8,7 @@
 #   kubectl create secret generic flaredb --from-file certs
 #   kubectl apply --filename packaging/kubernetes.yaml
 #
-# Whoever reaches the service flaredb-client may read and write until there are users: see docs/security.md.
+# Whoever reaches the service flaredb-client may read and write until there are users: see docs/operations/security.md.
 apiVersion: v1
 kind: Service
 metadata:

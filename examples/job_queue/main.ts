@@ -5,7 +5,7 @@
  *     node examples/job_queue/main.ts 1
  *     curl 127.0.0.1:7011/add -d '{"task":"send the mail"}'
  *
- * `docs/embedding.md` goes through it.
+ * `docs/guides/embedding.md` goes through it.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * The codes of the project's errors, read from the sources: what `super("CODE", …)` passes in the class
  * of an error, and the members of the types of codes (`…Code`). Run as a program, it writes their
- * table into `docs/operations.md`, between its two marks.
+ * table into `docs/operations/maintenance.md`, between its two marks.
  *
  * @module
  */
@@ -23,7 +23,7 @@ export interface ErrorCode {
 }
 
 /** The file that holds the table. */
-export const PAGE = "docs/operations.md";
+export const PAGE = "docs/operations/maintenance.md";
 const BEGIN = "<!-- error codes: `deno task error-codes` writes this table -->";
 const END = "<!-- end of error codes -->";
 const CODE = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/;

@@ -179,7 +179,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * member; its id on any (`ProposalOptions.session`). Close it when it is not needed any more.
    *
    * @throws SessionError by rejection, `SESSIONS_UNSUPPORTED`, when the state machine has no
-   *   `resultCodec` or a member has not confirmed session support (see `docs/sessions.md`);
+   *   `resultCodec` or a member has not confirmed session support (see `docs/guides/sessions.md`);
    *   the errors of `propose`: what was opened and not learned of expires by itself.
    *
    * @example

@@ -58,7 +58,7 @@ test("what clients may take adds up to what the documents promise", () => {
     assert.equal(sum, count! * each!);
   }
   assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));
-  assert.ok(readSource("docs/operations.md").includes(`${all} MiB for clients`));
+  assert.ok(readSource("docs/operations/maintenance.md").includes(`${all} MiB for clients`));
 });
 
 test("every row says what happens beyond its limit and which test holds it", () => {

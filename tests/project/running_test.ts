@@ -10,7 +10,9 @@ const NODES = [1, 2, 3];
 
 /** The arguments of each `flaredb` command in the block that starts with `flaredb cert ca`. */
 function commands(): string[][] {
-  const [, block] = /```sh\n(flaredb cert ca[^]*?)```/.exec(readSource("docs/running.md"))!;
+  const [, block] = /```sh\n(flaredb cert ca[^]*?)```/.exec(
+    readSource("docs/operations/deployment.md"),
+  )!;
   const lines = block!.replaceAll("\\\n", " ").split("\n").map((line) => line.replace(/ # .*/, ""));
   const words = lines.filter((line) => line !== "").map((line) => line.trim().split(/\s+/));
   assert.deepEqual(words.map(([program]) => program), new Array(5).fill("flaredb"));

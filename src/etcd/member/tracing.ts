@@ -4,7 +4,7 @@
  *
  * The node knows nothing of traces. A command is one byte array from the caller to the transport, and from
  * the transport to the state machine, so its spans are kept by that array. The context of a span travels
- * in fields of the messages that Raft does not use; see `docs/peers.md`.
+ * in fields of the messages that Raft does not use; see `docs/reference/peer-protocol.md`.
  *
  * @module
  */

@@ -374,7 +374,7 @@ export const MemberChangeResult: Codec<MemberChangeResult> = /* @__PURE__ */ cod
 
 /** `flaredb.raft.v1.MemberChangeError`. */
 export interface MemberChangeError {
-  /** An error code from docs/operations.md, such as NOT_LEADER or QUORUM_AT_RISK. */
+  /** An error code from docs/operations/maintenance.md, such as NOT_LEADER or QUORUM_AT_RISK. */
   readonly code: string;
   /** `flaredb.raft.v1.MemberChangeError.message`. */
   readonly message: string;

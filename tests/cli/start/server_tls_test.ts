@@ -48,9 +48,11 @@ test("TLS without client certificates beyond loopback is refused unless it is as
 test("every command line that is recommended serves known clients only", () =>
   withFolder(async (folder) => {
     const texts = [
-      ...["docs/running.md", "docs/security.md", "docs/operations.md"].map((path) =>
-        readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8")
-      ),
+      ...[
+        "docs/operations/deployment.md",
+        "docs/operations/security.md",
+        "docs/operations/maintenance.md",
+      ].map((path) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8")),
       (await helpOf("start")).replace(/^ +/gm, ""),
     ];
     const lines = texts.flatMap((text) =>

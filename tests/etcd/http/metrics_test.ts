@@ -34,7 +34,11 @@ const ASKED = [
 ];
 
 /** Those that are not counted here, by the table of the page. */
-const ABSENT = [...readSource("docs/etcd.md").matchAll(/^\| `(\w+_seconds)_bucket` +\|/gm)]
+const ABSENT = [
+  ...readSource("docs/reference/etcd-compatibility.md").matchAll(
+    /^\| `(\w+_seconds)_bucket` +\|/gm,
+  ),
+]
   .map(([, name]) => `${name}_bucket le`);
 
 /** The values by metric and labels. @throws AssertionError when a line is malformed */

@@ -1,6 +1,6 @@
 /**
  * `deno task conformance FOLDER|FILE… [--storage=memory|sqlite] [--rewrite]`: runs conformance traces
- * and our own scenarios (see docs/conformance.md).
+ * and our own scenarios (see docs/internals/conformance.md).
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Sends the same random requests to a real etcd and to this server, and prints where the answers
- * differ. What stays different for a reason is in `docs/etcd.md`.
+ * differ. What stays different for a reason is in `docs/reference/etcd-compatibility.md`.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Makes the same calls of `etcdctl` 3.7.4 to three members of a real etcd and to three of this project, and
  * prints where the outputs differ, ids, addresses, times and sizes apart. What stays different for a reason
- * is in `docs/etcd.md`.
+ * is in `docs/reference/etcd-compatibility.md`.
  *
  * @module
  */
