@@ -140,7 +140,7 @@ export default {
     rule("no-cycles", "Imports must not form a cycle.", {}, { circular: true }),
   ],
   options: {
-    doNotFollow: { path: ["node_modules", "^src/cli/page\\.js$"] },
+    doNotFollow: { path: ["node_modules", "^src/cli/start/dashboard_bundle\\.js$"] },
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {

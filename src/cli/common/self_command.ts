@@ -31,8 +31,9 @@ export function ownCommand(
   args: readonly string[],
   permissions?: Permissions,
 ): readonly [string, readonly string[]] {
-  const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-  const main = fileURLToPath(new URL(`./main.${extension}`, import.meta.url));
+  // The npm bundle puts every chunk next to the entry point.
+  const entry = import.meta.url.endsWith(".ts") ? "../main.ts" : "./main.js";
+  const main = fileURLToPath(new URL(entry, import.meta.url));
   if (process.versions.deno === undefined) return [process.execPath, [main, ...args]];
   const worker = fileURLToPath(WORKER_FILE);
   const flags = ["run", ...denoFlags(permissions && withFile(permissions, worker))];

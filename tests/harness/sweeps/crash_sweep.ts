@@ -204,7 +204,7 @@ class CrashingNode {
   #errors = "";
 
   constructor(directory: string, writer: string, run: string) {
-    const [file, ...args] = commandOf("crash_process.ts", [directory, writer, run]);
+    const [file, ...args] = commandOf("processes/crash.ts", [directory, writer, run]);
     const child = spawn(file, args, {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, NODE_NO_WARNINGS: "1" },

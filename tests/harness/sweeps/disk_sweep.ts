@@ -53,7 +53,7 @@ export function diskSweep(count: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     const states = await expectedStates(STEPS);
     const directory = join(parent, "run");
-    const command = commandOf("workload_process.ts", [directory, "direct", String(STEPS)]);
+    const command = commandOf("processes/workload.ts", [directory, "direct", String(STEPS)]);
     const events = await record(directory, LOG_FILES, command);
     const report = await sweepImages(
       events,
@@ -77,7 +77,7 @@ export function followerDiskSweep(count: number, seed: number): Promise<SweepRep
     const directory = join(parent, "run");
     await writeSnapshots(parent, SNAPSHOTS, false);
     const files = [...LOG_FILES, ...STORE_FILES, "snapshots", ...SNAPSHOT_FILES];
-    const command = commandOf("follower_process.ts", [directory, "direct", parent]);
+    const command = commandOf("processes/follower.ts", [directory, "direct", parent]);
     const events = await record(directory, files, command);
     const behind: SweepReport = {};
     const report = await sweepImages(
@@ -127,7 +127,7 @@ export function restartDiskSweep(count: number, seed: number): Promise<SweepRepo
       const directory = join(parent, what);
       const left = await leave(directory);
       const steps = RESTART_STEPS[what];
-      const command = commandOf("restart_process.ts", [what, directory, String(steps)]);
+      const command = commandOf("processes/restart.ts", [what, directory, String(steps)]);
       const events = [...left, ...await record(directory, files, command)];
       const found = await sweepImages(
         events,

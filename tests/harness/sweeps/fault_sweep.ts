@@ -90,7 +90,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
         {
           name: file,
           paths: (directory) => [join(directory, file)],
-          command: (directory) => commandOf("follower_process.ts", [directory, "direct", parent]),
+          command: (directory) => commandOf("processes/follower.ts", [directory, "direct", parent]),
           check: () => Promise.resolve(""),
         },
         call,
@@ -135,7 +135,7 @@ function logScenarios(states: readonly string[]): Scenario[] {
     name: `log, ${writer}`,
     paths: (directory) => LOG_FILES.map((name) => directory + name),
     command: (directory) =>
-      commandOf("workload_process.ts", [directory, writer, String(STEPS[writer])]),
+      commandOf("processes/workload.ts", [directory, writer, String(STEPS[writer])]),
     // The database is created in the event loop, whose calls would hide those of the thread.
     prepare: async (directory) => {
       if (writer === "direct") return;
@@ -152,7 +152,7 @@ const RESTARTED_LOG: Scenario = {
   name: "restarted log",
   paths: (directory) => LOG_FILES.map((name) => directory + name),
   command: (directory) =>
-    commandOf("restart_process.ts", ["log", directory, String(RESTART_STEPS)]),
+    commandOf("processes/restart.ts", ["log", directory, String(RESTART_STEPS)]),
   prepare: async (directory) => void await leaveLog(directory),
   check: (directory, result) => checkLog(directory, result, restartStepOf),
 };
@@ -164,7 +164,7 @@ function restartedStore(parent: string): Scenario {
     name: "restarted store",
     paths: (directory) => ["/kv.db", "/kv.db-wal"].map((name) => directory + name),
     command: (directory) =>
-      commandOf("restart_process.ts", ["store", directory, String(RESTART_STEPS)]),
+      commandOf("processes/restart.ts", ["store", directory, String(RESTART_STEPS)]),
     prepare: (directory) => void leaveStore(directory),
     check: (directory, result) => {
       const { end, acknowledged } = typedEnd(result, /^(done|failed KV_\w+ (opening|running))$/);
@@ -219,7 +219,7 @@ function followerScenarios(small: string, large: string): Scenario[] {
   ): Scenario => ({
     name: `follower's ${name}`,
     paths: (directory) => files.map((file) => directory + file),
-    command: (directory) => commandOf("follower_process.ts", [directory, writer, snapshots]),
+    command: (directory) => commandOf("processes/follower.ts", [directory, writer, snapshots]),
     check: (directory, result) => checkFollower(directory, result, snapshots, snapshots === large),
   });
   return [

@@ -281,7 +281,7 @@ class Follower {
   #errors = "";
 
   constructor(args: readonly string[]) {
-    const [file, ...rest] = commandOf("install_process.ts", args);
+    const [file, ...rest] = commandOf("processes/install.ts", args);
     const child = spawn(file, rest, {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, NODE_NO_WARNINGS: "1" },

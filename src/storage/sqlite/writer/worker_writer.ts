@@ -29,7 +29,7 @@ import type { WriteOperation } from "./operations.ts";
  * for it beside its own file, where a common name could be that of another worker.
  */
 export const WORKER_FILE: URL = new URL(
-  import.meta.url.endsWith(".ts") ? "log_writer_thread.ts" : "../log_writer_thread.js",
+  import.meta.url.endsWith(".ts") ? "log_writer_thread.ts" : "log_writer_thread.js",
   import.meta.url,
 );
 
