@@ -5,12 +5,13 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { bundleCommand, COMMAND_FOLDER } from "../../npm/bundle.ts";
 import { findRuntime, type Runtime, RUNTIMES } from "../../npm/runtimes.ts";
+import { PROJECT_ROOT } from "../../project_files.ts";
 import { etcdSystem, flaredbSystem, type RuntimeProgram, type System } from "./cluster.ts";
 
 const RUNTIME_VERSIONS = { deno: RUNTIMES.deno, node: RUNTIMES.node24, bun: RUNTIMES.bun };
@@ -52,6 +53,7 @@ function buildCommand(): string {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-command-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
+  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
   bundleCommand(folder);
   return join(folder, COMMAND_FOLDER, "main.js");
 }
