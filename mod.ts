@@ -18,10 +18,10 @@ export {
 export {
   type ApplyBatch,
   ApplyError,
+  BootstrapError,
   type ClientSession,
   type Codec,
   type DurableStateMachine,
-  FoundingError,
   json,
   type LogCommand,
   type MemberChangeResult,

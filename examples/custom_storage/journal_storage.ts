@@ -59,12 +59,15 @@ export class JournalStorage implements storage.NodeStorage {
     if (records.length === 0) this.#append(lineOf([0, "identity", identity]));
   }
 
-  founding(): string | undefined {
-    return this.#memory.founding();
+  bootstrap(): string | undefined {
+    return this.#memory.bootstrap();
   }
 
-  saveFounding(founding: string): Promise<void> {
-    return this.#write([0, "saveFounding", founding], () => this.#memory.saveFounding(founding));
+  saveBootstrap(bootstrap: string): Promise<void> {
+    return this.#write(
+      [0, "saveBootstrap", bootstrap],
+      () => this.#memory.saveBootstrap(bootstrap),
+    );
   }
 
   regionIds(): number[] {

@@ -12,7 +12,7 @@ import { openBrowser } from "../../tests/harness/chromium.ts";
 import { withSandbox } from "../../tests/process/support.ts";
 import { PROJECT_ROOT } from "../project_files.ts";
 
-const FOLDER = join(PROJECT_ROOT, "docs/images");
+const DIRECTORY = join(PROJECT_ROOT, "docs/images");
 const WIDE = { width: 1180, height: 640 };
 const PHONE = { width: 360, height: 740 };
 const CHART_MS = 40_000;
@@ -21,7 +21,7 @@ async function take(page: Page, name: string): Promise<void> {
   // What moves comes to rest first.
   await page.waitForTimeout(1000);
   const fullPage = page.viewportSize()!.width === WIDE.width;
-  await page.screenshot({ path: join(FOLDER, `${name}.png`), fullPage });
+  await page.screenshot({ path: join(DIRECTORY, `${name}.png`), fullPage });
 }
 
 async function play(page: Page, leader: number): Promise<void> {
@@ -51,7 +51,7 @@ async function play(page: Page, leader: number): Promise<void> {
 }
 
 if (import.meta.main) {
-  mkdirSync(FOLDER, { recursive: true });
+  mkdirSync(DIRECTORY, { recursive: true });
   await withSandbox(async (sandbox) => {
     const { nodes, leader } = await sandbox.dev();
     const browser = await openBrowser();

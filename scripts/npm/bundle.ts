@@ -11,13 +11,13 @@ import { buildSync } from "esbuild";
 import { PROJECT_ROOT } from "../project_files.ts";
 
 /** The folder of the command, in the sources and in the package. */
-export const COMMAND_FOLDER = "src/cli";
+export const COMMAND_DIRECTORY = "src/cli";
 
 /**
  * What is started by its file: the command, and the thread that writes to slow disks, which is looked for
  * beside the module that starts it.
  */
-const ENTRIES = [`${COMMAND_FOLDER}/main.ts`, "src/storage/sqlite/writer/log_writer_thread.ts"];
+const ENTRIES = [`${COMMAND_DIRECTORY}/main.ts`, "src/storage/sqlite/writer/log_writer_thread.ts"];
 
 /** Writes the bundle into the folder of a package, and returns its files from there, sorted. */
 export function bundleCommand(folder: string): string[] {
@@ -25,7 +25,7 @@ export function bundleCommand(folder: string): string[] {
     absWorkingDir: PROJECT_ROOT,
     entryPoints: ENTRIES,
     entryNames: "[name]",
-    outdir: join(folder, COMMAND_FOLDER),
+    outdir: join(folder, COMMAND_DIRECTORY),
     bundle: true,
     splitting: true,
     format: "esm",
@@ -38,5 +38,5 @@ export function bundleCommand(folder: string): string[] {
   }).metafile;
   const foreign = Object.keys(inputs).filter((path) => !path.startsWith("src/"));
   if (foreign.length > 0) throw new Error(`the bundle holds code of others: ${foreign.join(", ")}`);
-  return Object.keys(outputs).map((path) => `${COMMAND_FOLDER}/${basename(path)}`).sort();
+  return Object.keys(outputs).map((path) => `${COMMAND_DIRECTORY}/${basename(path)}`).sort();
 }

@@ -104,11 +104,11 @@ export type Resolution = "nodenext" | "bundler";
  * sources. Returns the errors.
  */
 export function compileConsumer(folder: string, resolution: Resolution): string[] {
-  const typesFolder = join(PROJECT_ROOT, "node_modules/@types");
+  const typesDirectory = join(PROJECT_ROOT, "node_modules/@types");
   // The types of Node, of which servers speak: protobufjs, a dependency, brings them.
   const examples = {
     types: ["node"],
-    typeRoots: [typesFolder],
+    typeRoots: [typesDirectory],
     lib: ["lib.es2024.d.ts", "lib.esnext.disposable.d.ts"],
   };
   // Those of the language itself need no check.

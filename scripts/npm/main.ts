@@ -1,5 +1,5 @@
 /**
- * Builds the npm package: `deno task build:npm [FOLDER]` writes to `npm/dist/`, or to FOLDER,
+ * Builds the npm package: `deno task build:npm [DIRECTORY]` writes to `npm/dist/`, or to DIRECTORY,
  * JavaScript with declarations and source maps in the layout of the sources, the documents, the
  * command `flaredb` as a bundle, and the manifest. With `--check`, the package is then packed, installed and
  * used as strangers would; see `check.ts`.
@@ -11,7 +11,7 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync }
 import { join, resolve } from "node:path";
 import { task } from "../options.ts";
 import { PROJECT_ROOT, sourceFiles } from "../project_files.ts";
-import { bundleCommand, COMMAND_FOLDER } from "./bundle.ts";
+import { bundleCommand, COMMAND_DIRECTORY } from "./bundle.ts";
 import { checkPackage } from "./check.ts";
 import { compile } from "./compile.ts";
 import { builtFile, builtManifest, projectManifest } from "./manifest.ts";
@@ -28,7 +28,7 @@ export const DOCUMENTS: readonly string[] = ["README.md", "LICENSE", "CHANGELOG.
 export function buildPackage(folder: string): string[] {
   const project = projectManifest();
   const library = sourceFiles("src").filter((path) =>
-    !path.startsWith(COMMAND_FOLDER) && !path.startsWith("src/ui/")
+    !path.startsWith(COMMAND_DIRECTORY) && !path.startsWith("src/ui/")
   );
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });

@@ -5,6 +5,6 @@
  */
 
 /** The message of an error, or the text of anything else. */
-export function messageOf(error: unknown): string {
+export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

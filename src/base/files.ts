@@ -60,7 +60,7 @@ const PRIVATE_FILE_MODE = 0o600;
 const MODE_OF_OTHERS = 0o007;
 
 /** Makes a folder, and those above it, unless they exist. @throws whatever the system says */
-export function makePrivateFolder(path: string): void {
+export function makePrivateDirectory(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
 }
 

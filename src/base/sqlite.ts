@@ -49,7 +49,7 @@ export interface Connection {
 
 /** How to open a database. */
 export interface ConnectionOptions {
-  /** Refuse to write, and create nothing. Default false. */
+  /** Reject to write, and create nothing. Default false. */
   readonly readOnly?: boolean;
   /** How long to wait for a lock of another connection, in milliseconds. Default 0: fail at once. */
   readonly busyTimeoutMs?: number;

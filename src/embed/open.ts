@@ -79,7 +79,7 @@ export interface OpenDurableOptions<Result = unknown> extends OpenNodeOptions {
  *
  * @returns the node, which takes commands at once: they wait until a majority runs, and in a new cluster
  *   until all its first members do. `Node.stopped` tells of a node that must not run, as it was removed
- *   or its disk is lost: `FoundingError`.
+ *   or its disk is lost: `BootstrapError`.
  * @throws ConfigError when an option is invalid; what `SqliteNodeStorage.open` and `Node.open` throw.
  *
  * @example One node alone

@@ -47,14 +47,14 @@ export interface StatusError {
 }
 
 /** Thrown by a handler to end its call with a status that is not OK. */
-export class CallRefusal extends Error {
+export class CallRejection extends Error {
   /** What the client is told. */
   readonly status: StatusError;
 
   /** Ends the call with this status. */
   constructor(status: StatusError) {
     super(`${grpcStatusName(status.code)}: ${status.details}`);
-    this.name = "CallRefusal";
+    this.name = "CallRejection";
     this.status = status;
   }
 }

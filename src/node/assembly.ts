@@ -12,7 +12,7 @@ import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { Directory } from "./common/peer_directory.ts";
 import { NodeRequestError } from "./contract/errors.ts";
 import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
-import { FoundingWork } from "./bootstrap/coordinator.ts";
+import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { MemberWatch } from "./membership/monitor.ts";
 import { NodeMembers } from "./region/node_members.ts";
@@ -40,7 +40,7 @@ export interface NodeParts extends SharedParts {
   /** What the node was opened with. */
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
-  readonly founding: FoundingWork;
+  readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
   readonly watch: MemberWatch;
   readonly calls: Calls;
@@ -86,7 +86,7 @@ export function createParts(
   const forwarding = new MemberForwarding(shared);
   const change = forwarding.change.bind(forwarding);
   const watch = new MemberWatch({ ...shared, change, electionTick });
-  const founding = new FoundingWork({
+  const bootstrap = new BootstrapCoordinator({
     ...shared,
     options,
     checked,
@@ -95,20 +95,20 @@ export function createParts(
   });
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
     const report = decodeBootstrapRequest(request);
-    if (report !== undefined) return await founding.respond(fromNodeId, report);
-    if (founding.isComplete) return await forwarding.respond(fromNodeId, request);
-    throw new NodeRequestError(`the cluster is not founded: ${founding.waitsFor}`);
+    if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
+    if (bootstrap.isComplete) return await forwarding.respond(fromNodeId, request);
+    throw new NodeRequestError(`the cluster is not founded: ${bootstrap.waitsFor}`);
   };
   const inquire = watch.inquire.bind(watch);
   const { requestTimeoutMs, regions } = checked;
   const servesSessions = regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
-  const calls = new Calls({ ...shared, founding, change, requestTimeoutMs, handshakeWaitMs });
+  const calls = new Calls({ ...shared, bootstrap, change, requestTimeoutMs, handshakeWaitMs });
   return {
     ...shared,
     options,
     checked,
-    founding,
+    bootstrap,
     forwarding,
     watch,
     calls,
@@ -116,17 +116,17 @@ export function createParts(
     snapshots,
     receiver,
     sender,
-    router: new Router({ ...shared, inquire, founding, receiver, respond, servesSessions }),
+    router: new Router({ ...shared, inquire, bootstrap, receiver, respond, servesSessions }),
     eventLoop: new EventLoop({ ...shared, sender }),
   };
 }
 
 /** Opens all regions. @throws as `hostRegion` */
-export async function openRegions(parts: NodeParts, isFounded: boolean): Promise<void> {
+export async function openRegions(parts: NodeParts, isBootstrapped: boolean): Promise<void> {
   const wake = (): void => parts.eventLoop.wake();
   for (const checked of parts.checked.regions) {
     parts.members.tell(checked.regionId, checked.members);
-    const region = await hostRegion(checked, isFounded, { ...parts, wake });
+    const region = await hostRegion(checked, isBootstrapped, { ...parts, wake });
     parts.regions.set(checked.regionId, region);
     parts.members.refresh(region.peer);
   }
@@ -139,17 +139,17 @@ export async function openRegions(parts: NodeParts, isFounded: boolean): Promise
 export async function startTicking(parts: NodeParts): Promise<() => void> {
   const { options, checked, router, regions, sender, forwarding, watch, eventLoop, sessions } =
     parts;
-  const { founding } = parts;
+  const { bootstrap } = parts;
   await options.transport.start(router);
-  founding.start();
+  bootstrap.start();
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
     // Nobody else could lead: it need not wait for a word of a leader.
     const isAlone = voters.length === 1 && voters[0] === peerId;
-    if (isAlone && founding.isComplete) region.inbox.push({ type: "campaign" });
+    if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
   const stop = checked.clock.every(checked.tickMs, () => {
-    if (!founding.isComplete) return founding.tick();
+    if (!bootstrap.isComplete) return bootstrap.tick();
     const now = checked.clock.now();
     for (const region of regions.values()) {
       region.tick(now, sender.lowestIndex(region.regionId));
@@ -183,7 +183,7 @@ export async function handOver(parts: NodeParts, handoverMs?: number): Promise<v
 
 /** The state of a region, and of its node. */
 export function statusOf(parts: NodeParts, region: Region): NodeStatus {
-  const { sender, receiver, founding, counters } = parts;
+  const { sender, receiver, bootstrap, counters } = parts;
   const peer = region.peer.status();
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   return {
@@ -193,7 +193,7 @@ export function statusOf(parts: NodeParts, region: Region): NodeStatus {
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),
     installingSnapshot: region.installingIndex,
-    waitsFor: founding.waitsFor,
+    waitsFor: bootstrap.waitsFor,
     nodeCounters: { ...counters },
   };
 }
@@ -210,7 +210,7 @@ export async function endParts(parts: NodeParts, error: RaftError | undefined): 
   parts.router.stop();
   const now = parts.calls.now();
   for (const region of regions.values()) rejectEnded(region.stop(error, now));
-  parts.founding.stop(error);
+  parts.bootstrap.stop(error);
   parts.transfers.stop(error);
   parts.forwarding.stop();
   parts.sender.stop();

@@ -156,7 +156,7 @@ export class EventLoop {
       resolve(request.caller, { index, voters, learners });
     }
     members.refresh(region.peer);
-    for (const error of effects.refused) notifier.messageRefused(region.peer, error);
+    for (const error of effects.refused) notifier.messageRejected(region.peer, error);
     if (effects.appliedBatch !== undefined) notifier.applied(region.peer, effects.appliedBatch);
     this.#tellLeader(region, effects);
   }

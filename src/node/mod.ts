@@ -35,7 +35,7 @@ export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
-export { restoredFounding, soleFounding } from "./bootstrap/codec.ts";
+export { restoredBootstrap, soleBootstrap } from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { requestStanding, type Standing } from "./membership/request_codec.ts";

@@ -73,7 +73,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * the node waits for, and requests wait until their deadline.
    *
    * @throws ConfigError when an option is invalid; RecoveryError when storage, state machine and
-   *   options do not fit together; FoundingError when the data was made to found another cluster;
+   *   options do not fit together; BootstrapError when the data was made to found another cluster;
    *   StorageError when the disk fails; what the transport rejects with when it cannot listen. One that
    *   finds out later that it must not take part ends: see `stopped`.
    *
@@ -107,8 +107,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     const parts = createParts(options, checked, begin, (error) => void node.#end(error));
     const node = new Node<Command, Result>(parts);
     try {
-      await parts.founding.open();
-      await openRegions(parts, parts.founding.isComplete);
+      await parts.bootstrap.open();
+      await openRegions(parts, parts.bootstrap.isComplete);
       node.#stopTicks = await startTicking(parts);
     } catch (error) {
       await node.#end(undefined);

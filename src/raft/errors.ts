@@ -55,10 +55,10 @@ export class LocalMessageError extends RaftError {
 }
 
 /** A message is malformed or impossible; it was refused and changed nothing. */
-export class MessageRefusedError extends RaftError {
+export class MessageRejectedError extends RaftError {
   /** Says what was expected and what was found. */
   constructor(message: string) {
-    super("MESSAGE_REFUSED", message);
+    super("MESSAGE_REJECTED", message);
   }
 }
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { ConfChangeError, MessageRefusedError } from "./errors.ts";
+import { ConfChangeError, MessageRejectedError } from "./errors.ts";
 import { checkConfState } from "./membership/mod.ts";
 import { type Raft, TERM_MAX } from "./raft.ts";
 import type { EntryType, Message, RaftLogEntry } from "./types.ts";
@@ -15,11 +15,11 @@ const OF_ITSELF = "it claims to come from this very replica";
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 
 /** Why `message` is refused; undefined when it may be handled. */
-export function checkMessage(raft: Raft, message: Message): MessageRefusedError | undefined {
+export function checkMessage(raft: Raft, message: Message): MessageRejectedError | undefined {
   const why = checkNumbers(message) ?? checkKind(raft, message);
   return why === undefined
     ? undefined
-    : new MessageRefusedError(`cannot handle ${message.type} from ${message.from}: ${why}`);
+    : new MessageRejectedError(`cannot handle ${message.type} from ${message.from}: ${why}`);
 }
 
 function checkNumbers(message: Message): string | undefined {

@@ -58,7 +58,7 @@ export class Raft {
    * one is only accepted once this index is applied (thesis §4.1: one change at a time).
    */
   pendingConfIndex = 0;
-  /** On a leader: bytes of commands appended in its term and not yet applied; an estimate that never exceeds the truth. */
+  /** On a leader: bytes of commands appended in its term and not yet applied; an estimate that never exceeds the oracle. */
   uncommittedSize = 0;
   /** On a follower: the index from which it asks the leader for a snapshot (opt-in); 0 when it does not. */
   pendingRequestSnapshot = 0;
@@ -174,7 +174,7 @@ export class Raft {
   /**
    * Queues a message. Responses to votes and appends wait until everything that is unstable now is
    * durable: a vote that could be forgotten, or an entry that could be lost, must not be counted
-   * (thesis §3.8). Refusals wait as well; they are rare, and nothing then needs an argument.
+   * (thesis §3.8). Rejections wait as well; they are rare, and nothing then needs an argument.
    */
   send(fields: Outgoing): void {
     const message = createMessage(fields) as Writable<Message>;

@@ -8,7 +8,7 @@
 import { checkInteger, type Config } from "./config.ts";
 import {
   LocalMessageError,
-  MessageRefusedError,
+  MessageRejectedError,
   PeerNotFoundError,
   type RaftError,
   RaftInvariantError,
@@ -149,7 +149,7 @@ export class RawNode {
   /**
    * Proposes several commands as one message: they are appended together or not at all.
    *
-   * @throws ProposalDroppedError when they were not taken, MessageRefusedError when there are none.
+   * @throws ProposalDroppedError when they were not taken, MessageRejectedError when there are none.
    */
   proposeBatch(proposals: readonly Proposal[]): void {
     this.#propose(proposals.map(({ command, context }) => createEntry({ command, context })));
@@ -184,7 +184,7 @@ export class RawNode {
    * is in it: a message that is malformed, impossible or not taken is refused and the refusal
    * returned.
    *
-   * @returns undefined, or PeerNotFoundError, LocalMessageError, MessageRefusedError,
+   * @returns undefined, or PeerNotFoundError, LocalMessageError, MessageRejectedError,
    * ProposalDroppedError or ConfChangeError.
    * @throws RaftInvariantError for a bug of the core or a storage that broke its promise.
    */
@@ -384,7 +384,7 @@ export class RawNode {
   }
 
   #propose(entries: readonly RaftLogEntry[]): void {
-    if (entries.length === 0) throw new MessageRefusedError("a proposal needs an entry");
+    if (entries.length === 0) throw new MessageRejectedError("a proposal needs an entry");
     const message = createMessage({ type: "propose", from: this.id, entries });
     const refusal = step(this.#raft, message);
     if (refusal !== undefined) throw refusal;

@@ -10,7 +10,7 @@ import { messageEventName } from "./events.ts";
 import type { Raft } from "./raft.ts";
 import { stepCandidate } from "./roles/candidate.ts";
 import { noteApplied, noteSnapshotApplied } from "./roles/commit.ts";
-import { handleVoteRequest, isInLease, isTransferVote, refusePreVote } from "./roles/election.ts";
+import { handleVoteRequest, isInLease, isTransferVote, rejectPreVote } from "./roles/election.ts";
 import { stepFollower } from "./roles/follower.ts";
 import { stepLeader } from "./roles/leader.ts";
 import { becomeFollower } from "./roles/transitions.ts";
@@ -83,7 +83,7 @@ function handleLowerTerm(raft: Raft, message: Message): void {
     raft.send({ type: "append-response", to: message.from });
   } else if (type === "pre-vote") {
     // Else a candidate with a shorter log and an older term might never learn that it is behind.
-    refusePreVote(raft, message);
+    rejectPreVote(raft, message);
   } else if (type === "storage-append-response" && message.snapshot !== undefined) {
     // What is stored of another term's entries may be overwritten by a write under way, so it does
     // not count as stable. A snapshot is committed, whatever the term.

@@ -9,7 +9,7 @@ import { RaftError } from "../raft/mod.ts";
 /** The properties a run is checked for. */
 export type Invariant =
   /** All nodes that take part are of one cluster. */
-  | "one-founding"
+  | "one-bootstrap"
   /** At most one leader a term (Raft §5.2). */
   | "election-safety"
   /** A leader never overwrites or deletes entries of its log (Raft §5.3). */

@@ -139,15 +139,15 @@ export interface NodeStorage {
    * 64 MiB each, and the log of a state machine in memory is never compacted.
    */
   readonly directory?: string;
-  /** What was saved last by `saveFounding`; undefined when nothing was. */
-  founding(): string | undefined;
+  /** What was saved last by `saveBootstrap`; undefined when nothing was. */
+  bootstrap(): string | undefined;
   /**
-   * Saves what the node knows of the founding of its cluster, in place of what was saved before: a text of
+   * Saves what the node knows of the bootstrap of its cluster, in place of what was saved before: a text of
    * its host, at most 64 KiB. Durable when it resolves, with every write that was asked for before.
    *
    * @throws StorageError (by rejection), final.
    */
-  saveFounding(founding: string): Promise<void>;
+  saveBootstrap(bootstrap: string): Promise<void>;
   /** The regions stored here, in ascending order. */
   regionIds(): number[];
   /** The storage of a region, or undefined when there is none. The same object at every call. */

@@ -39,8 +39,8 @@ interface MemoryRegion {
 export class MemoryDisk {
   /** Who the contents belong to, once it was opened for the first time. */
   identity: NodeIdentity | undefined = undefined;
-  /** What was saved of the founding of the cluster. */
-  founding: string | undefined = undefined;
+  /** What was saved of the bootstrap of the cluster. */
+  bootstrap: string | undefined = undefined;
   /** Whether a storage is open on it. */
   locked = false;
   /** When set, the next write fails with this error, and so is final. */
@@ -207,17 +207,17 @@ export class MemoryNodeStorage implements NodeStorage {
     }
   }
 
-  /** What was saved of the founding of the cluster. */
-  founding(): string | undefined {
+  /** What was saved of the bootstrap of the cluster. */
+  bootstrap(): string | undefined {
     if (this.#closed) throw closedError();
-    return this.#disk.founding;
+    return this.#disk.bootstrap;
   }
 
-  /** Saves what the node knows of the founding of the cluster. */
-  saveFounding(founding: string): Promise<void> {
+  /** Saves what the node knows of the bootstrap of the cluster. */
+  saveBootstrap(bootstrap: string): Promise<void> {
     return this.#write(() => {
-      checkFounding(founding);
-      this.#disk.founding = founding;
+      checkFounding(bootstrap);
+      this.#disk.bootstrap = bootstrap;
     });
   }
 

@@ -284,14 +284,14 @@ export function checkIdentity(identity: NodeIdentity): void {
   checkInteger("nodeId", nodeId, 1);
 }
 
-/** Most characters that a storage keeps of a founding. */
-const FOUNDING_LENGTH_MAX = 65_536;
+/** Most characters that a storage keeps of a bootstrap. */
+const BOOTSTRAP_LENGTH_MAX = 65_536;
 
 /** @throws StorageError (`STORAGE_OPTION`) when it is no text, or too long. */
-export function checkFounding(founding: string): void {
-  if (typeof founding === "string" && founding.length <= FOUNDING_LENGTH_MAX) return;
-  const found = typeof founding === "string" ? `${founding.length}` : typeof founding;
-  const text = `founding must be a text of at most ${FOUNDING_LENGTH_MAX} characters: ${found}`;
+export function checkFounding(bootstrap: string): void {
+  if (typeof bootstrap === "string" && bootstrap.length <= BOOTSTRAP_LENGTH_MAX) return;
+  const found = typeof bootstrap === "string" ? `${bootstrap.length}` : typeof bootstrap;
+  const text = `bootstrap must be a text of at most ${BOOTSTRAP_LENGTH_MAX} characters: ${found}`;
   refuse("STORAGE_OPTION", text);
 }
 

@@ -26,7 +26,7 @@ import {
 } from "pkijs";
 import { ConfigError } from "../raft/mod.ts";
 import { CertificateError } from "./errors.ts";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 
 /** A certificate and its private key (ECDSA over P-256, PKCS #8), in PEM. */
 export interface KeyPair {
@@ -124,7 +124,7 @@ export class CertificateAuthority {
       );
     } catch (cause) {
       throw new CertificateError(
-        `The authority must be a certificate and an ECDSA P-256 key in PEM: ${messageOf(cause)}`,
+        `The authority must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
         { cause },
       );
     }

@@ -14,7 +14,7 @@ import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { CertificateError } from "./errors.ts";
 import { endOfCertificates, ExpiryWatch } from "./expiry.ts";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 
 /** Where certificates are, and how often they are looked at. */
 export interface CertificateFilesOptions {
@@ -122,7 +122,7 @@ export class CertificateFiles implements CertificateSource {
       if (same(this.found, this.used)) this.lastTrouble = "";
       else if (same(this.found, before)) this.use(this.found);
     } catch (error) {
-      this.keepOld(messageOf(error));
+      this.keepOld(errorMessage(error));
     } finally {
       this.reading = false;
     }
@@ -149,7 +149,7 @@ export class CertificateFiles implements CertificateSource {
       checkCertificates(certificates);
     } catch (error) {
       const files = this.paths.filter((path) => path !== undefined).join(", ");
-      throw new CertificateError(`${messageOf(error)} (files: ${files})`, { cause: error });
+      throw new CertificateError(`${errorMessage(error)} (files: ${files})`, { cause: error });
     }
     return certificates;
   }
@@ -181,7 +181,7 @@ async function readLater(path: string): Promise<Buffer> {
 
 function unreadable(path: string, cause: unknown): CertificateError {
   if (cause instanceof CertificateError) return cause;
-  return new CertificateError(`Cannot read ${path}: ${messageOf(cause)}`, { cause });
+  return new CertificateError(`Cannot read ${path}: ${errorMessage(cause)}`, { cause });
 }
 
 function checkSize(path: string, bytes: Buffer): Buffer {

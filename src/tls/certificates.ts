@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import process from "node:process";
 import type { SecureContextOptions } from "node:tls";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 import { CertificateError } from "./errors.ts";
 
 /** Whether a server asks those who connect for a certificate. */
@@ -58,7 +58,7 @@ export function checkCertificates({ ca, certificate, privateKey }: Certificates)
   try {
     key = createPrivateKey(pemBytes(privateKey));
   } catch (cause) {
-    throw new CertificateError(`The private key cannot be read: ${messageOf(cause)}`, { cause });
+    throw new CertificateError(`The private key cannot be read: ${errorMessage(cause)}`, { cause });
   }
   if (!own.checkPrivateKey(key)) {
     throw new CertificateError("The private key must be that of the certificate: it is another's");
@@ -123,7 +123,9 @@ export function readCertificates(what: string, pem: string | Uint8Array): X509Ce
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      const text = `${what[0].toUpperCase()}${what.slice(1)} cannot be read: ${messageOf(cause)}`;
+      const text = `${what[0].toUpperCase()}${what.slice(1)} cannot be read: ${
+        errorMessage(cause)
+      }`;
       throw new CertificateError(text, { cause });
     }
   });

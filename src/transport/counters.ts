@@ -30,21 +30,21 @@ export class TransportCounters {
   /** Of a local kind, or holding what cannot be written. */
   droppedUnencodable = 0;
   /** Streams refused for another cluster's id. */
-  refusedCluster = 0;
+  rejectedCluster = 0;
   /** Streams refused because they meant another node. */
-  refusedTarget = 0;
+  rejectedTarget = 0;
   /** Streams refused because their node's certificate does not carry its name. */
-  refusedCertificate = 0;
+  rejectedCertificate = 0;
   /** Streams refused for another protocol version, or without a readable opening. */
-  refusedHandshake = 0;
+  rejectedHandshake = 0;
   /** Frames or messages that could not be read. */
-  refusedMalformed = 0;
+  rejectedMalformed = 0;
   /** Messages of a type that is unknown or never travels. */
-  refusedUnknownType = 0;
+  rejectedUnknownType = 0;
   /** Messages with an integer beyond 2^53-1. */
-  refusedIntegerRange = 0;
+  rejectedIntegerRange = 0;
   /** Frames or messages larger than the limit. */
-  refusedOversized = 0;
+  rejectedOversized = 0;
   /** Streams to other nodes that were accepted there. */
   connectionsOpened = 0;
   /** Streams of other nodes that were accepted here. */
@@ -60,7 +60,7 @@ export class TransportCounters {
   /** Snapshots streamed to this node, whole. */
   snapshotsReceived = 0;
   /** Transfers of snapshots to this node that were refused, failed or were given up. */
-  snapshotsRefused = 0;
+  snapshotsRejected = 0;
   /** Transfers of snapshots to this node that went on after their connection had broken. */
   snapshotsResumed = 0;
   /** Bytes of snapshots sent, what was sent again included. */
@@ -73,14 +73,14 @@ export class TransportCounters {
   handlerErrors = 0;
 }
 
-const REFUSALS: Readonly<Record<string, keyof TransportCounters>> = {
-  WIRE_UNKNOWN_TYPE: "refusedUnknownType",
-  WIRE_LOCAL_TYPE: "refusedUnknownType",
-  WIRE_INTEGER_RANGE: "refusedIntegerRange",
-  WIRE_LIMIT: "refusedOversized",
+const REJECTIONS: Readonly<Record<string, keyof TransportCounters>> = {
+  WIRE_UNKNOWN_TYPE: "rejectedUnknownType",
+  WIRE_LOCAL_TYPE: "rejectedUnknownType",
+  WIRE_INTEGER_RANGE: "rejectedIntegerRange",
+  WIRE_LIMIT: "rejectedOversized",
 };
 
 /** The counter of what the wire codec refused, by the code of its error. */
-export function refusalCounter(code: string): keyof TransportCounters {
-  return REFUSALS[code] ?? "refusedMalformed";
+export function rejectionCounter(code: string): keyof TransportCounters {
+  return REJECTIONS[code] ?? "rejectedMalformed";
 }

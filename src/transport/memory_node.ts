@@ -19,7 +19,7 @@ import { NoResponseError, TransportError } from "./errors.ts";
 import { failedTransfer } from "./failed_transfer.ts";
 import { checkBody, withinDeadline } from "./memory_request.ts";
 import { MemorySnapshotTransfer } from "./memory_snapshot.ts";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 
 /** A message on its way. */
 export interface Envelope {
@@ -145,7 +145,7 @@ export class MemoryNode implements Transport {
   /** Takes the offer of a snapshot: where it goes, or why it is refused. */
   offered(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     const response = this.offerToHandler(fromNodeId, snapshot);
-    if (typeof response === "string") this.counts.snapshotsRefused++;
+    if (typeof response === "string") this.counts.snapshotsRejected++;
     return response;
   }
 
@@ -186,7 +186,7 @@ export class MemoryNode implements Transport {
       return body;
     } catch (cause) {
       this.counts.handlerErrors++;
-      throw new NoResponseError(nodeId, messageOf(cause), true, { cause });
+      throw new NoResponseError(nodeId, errorMessage(cause), true, { cause });
     }
   }
 

@@ -13,7 +13,7 @@ import type {
   SnapshotSink,
   SnapshotTransfer,
 } from "./contract.ts";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 
 /** What a transfer asks of its network. */
 export interface MemoryPath {
@@ -80,7 +80,7 @@ export class MemorySnapshotTransfer implements SnapshotTransfer {
       else this.path.later(() => this.continue(sink));
     }, (error) => {
       this.busy = false;
-      this.fail(messageOf(error));
+      this.fail(errorMessage(error));
     });
   }
 

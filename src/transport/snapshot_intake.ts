@@ -8,7 +8,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { freeBytes } from "../base/free_bytes.ts";
-import { messageOf } from "../base/error_message.ts";
+import { errorMessage } from "../base/error_message.ts";
 import type { SnapshotChunk, SnapshotEnd } from "../wire/mod.ts";
 import type { SnapshotSink } from "./contract.ts";
 
@@ -97,7 +97,7 @@ export class SnapshotIntake {
       try {
         await action();
       } catch (error) {
-        const reason = messageOf(error);
+        const reason = errorMessage(error);
         this.over = true;
         this.sink.abort(reason);
         failed(reason);

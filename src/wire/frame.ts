@@ -29,7 +29,7 @@ export interface RegionMessage {
 export const MESSAGES_PER_FRAME_MAX = 65_536;
 
 /** Most refused messages in a frame, 64, before the frame as a whole counts as malformed. */
-export const REFUSED_PER_FRAME_MAX = 64;
+export const REJECTED_PER_FRAME_MAX = 64;
 
 /**
  * A message of less than one part in this many, 8, of the buffer its frame lies in is copied: what is
@@ -93,7 +93,7 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
  * Decodes a frame of messages. `bytes` must not change afterwards: what is decoded holds views of it.
  *
  * @throws WireError when the frame itself cannot be read, holds a hello, more than
- * {@linkcode MESSAGES_PER_FRAME_MAX} messages, or more than {@linkcode REFUSED_PER_FRAME_MAX} that
+ * {@linkcode MESSAGES_PER_FRAME_MAX} messages, or more than {@linkcode REJECTED_PER_FRAME_MAX} that
  * must be refused.
  */
 export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): DecodedFrame {
@@ -107,7 +107,7 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
     try {
       messages.push(decodeRegionMessage(copy ? item.slice() : item, messageBytesMax));
     } catch (error) {
-      if (!(error instanceof WireError) || refused.length >= REFUSED_PER_FRAME_MAX) throw error;
+      if (!(error instanceof WireError) || refused.length >= REJECTED_PER_FRAME_MAX) throw error;
       refused.push(error);
     }
   }

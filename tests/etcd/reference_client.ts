@@ -20,7 +20,7 @@ export type Plain = any;
 const PLAIN = { longs: String, enums: String, bytes: String } as const;
 
 /** What a call failed with. */
-export interface Refusal {
+export interface Rejection {
   /** The number of the gRPC status. */
   readonly code: number;
   readonly text: string;
@@ -56,13 +56,13 @@ export class ReferenceClient {
     this.#client.close();
   }
 
-  /** Calls a method, `KV/Put` for one; rejects with a {@linkcode Refusal}. */
+  /** Calls a method, `KV/Put` for one; rejects with a {@linkcode Rejection}. */
   call(method: string, request: Plain = {}): Promise<Plain> {
     const { path, encode, decode } = describe(method);
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + 30_000 };
       const done = (error: grpc.ServiceError | null, response: Plain): void => {
-        if (error) reject(refusalOf(error));
+        if (error) reject(rejectionOf(error));
         else resolve(response);
       };
       this.#client.makeUnaryRequest(
@@ -78,7 +78,7 @@ export class ReferenceClient {
   }
 
   /** What a call is refused with. */
-  refusal(method: string, request: Plain = {}): Promise<Refusal> {
+  refusal(method: string, request: Plain = {}): Promise<Rejection> {
     return this.call(method, request).then(
       (response) => Promise.reject(new Error(`it is answered: ${JSON.stringify(response)}`)),
       (refusal) => refusal,
@@ -102,7 +102,7 @@ export class ReferenceClient {
     try {
       for await (const response of call) responses.push(response);
     } catch (error) {
-      throw refusalOf(error as grpc.ServiceError);
+      throw rejectionOf(error as grpc.ServiceError);
     }
     return responses;
   }
@@ -125,7 +125,7 @@ export class ReferenceClient {
 class BidiStream implements Stream {
   readonly #call: grpc.ClientDuplexStream<Plain, Plain>;
   readonly #arrived: Plain[] = [];
-  #end: Refusal | undefined;
+  #end: Rejection | undefined;
   #wake = (): void => {};
 
   constructor(call: grpc.ClientDuplexStream<Plain, Plain>) {
@@ -180,7 +180,7 @@ class BidiStream implements Stream {
   }
 }
 
-function refusalOf({ code, details }: grpc.ServiceError): Refusal {
+function rejectionOf({ code, details }: grpc.ServiceError): Rejection {
   return { code, text: details };
 }
 

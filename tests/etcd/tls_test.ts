@@ -8,7 +8,14 @@ import {
   type EtcdClientTls,
   type EtcdError,
 } from "../../src/etcd/mod.ts";
-import { issue, newAuthority, signedBy, trusting, withFolder, yesterday } from "../tls/support.ts";
+import {
+  issue,
+  newAuthority,
+  signedBy,
+  trusting,
+  withDirectory,
+  yesterday,
+} from "../tls/support.ts";
 import { until } from "../transport/support.ts";
 import { withServer } from "./support.ts";
 
@@ -168,7 +175,7 @@ test("a client's certificate never passes for a server's, whatever its common na
 });
 
 test("a server uses certificates that replace its files", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const { authority, ca, server } = await makeCertificates();
     const paths = { certificate: join(folder, "c.pem"), privateKey: join(folder, "k.pem") };
     const write = (pair: typeof server) => {

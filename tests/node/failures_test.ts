@@ -14,7 +14,7 @@ import { ConfigError, createEntry, createMessage } from "../../src/raft/mod.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { foundedBy, settle, TestCluster, withResource } from "./support/cluster.ts";
+import { bootstrappedBy, settle, TestCluster, withResource } from "./support/cluster.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
 import { command, emptyState, ListMachine } from "./support/machines.ts";
 
@@ -240,7 +240,7 @@ test("a message that the core refuses is counted, reported, logged once and chan
   const refused: string[] = [];
   await withResource(
     await TestCluster.open({
-      observer: { messageRefused: (_peer, error) => refused.push(error.code) },
+      observer: { messageRejected: (_peer, error) => refused.push(error.code) },
     }),
     async (cluster) => {
       const leader = await cluster.leader();
@@ -268,12 +268,12 @@ test("a message that the core refuses is counted, reported, logged once and chan
       await settle();
       await network.close();
       assert.deepEqual(refused.sort(), [
-        "MESSAGE_REFUSED",
-        "MESSAGE_REFUSED",
+        "MESSAGE_REJECTED",
+        "MESSAGE_REJECTED",
         "NOT_LEADING",
         "NOT_LEADING",
       ]);
-      assert.equal(cluster.node(leader).status().counters.messagesRefused, 2);
+      assert.equal(cluster.node(leader).status().counters.messagesRejected, 2);
       assert.equal(
         cluster.logger.lines.filter((line) => line.includes("refused a message")).length,
         2,
@@ -358,7 +358,7 @@ test("a node does not start when the log no longer holds what its state machine 
       autoLeave: false,
     },
   };
-  await disk.saveFounding(foundedBy(1, [1]));
+  await disk.saveBootstrap(bootstrappedBy(1, [1]));
   await disk.createRegion({ regionId: 1, peerId: 1, initial });
   const opening = Node.open({
     nodeId: 1,
@@ -412,7 +412,7 @@ test("a lost commit index is recovered from what the state machine has applied",
     learnersNext: [],
     autoLeave: false,
   };
-  await disk.saveFounding(foundedBy(1, [1, 2, 3]));
+  await disk.saveBootstrap(bootstrappedBy(1, [1, 2, 3]));
   const region = await disk.createRegion({
     regionId: 1,
     peerId: 1,

@@ -10,7 +10,7 @@ import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { foundedBy } from "./support/cluster.ts";
+import { bootstrappedBy } from "./support/cluster.ts";
 import { ListMachine } from "./support/machines.ts";
 
 test("limits of a replica are integers from 1, and have defaults", () => {
@@ -33,7 +33,7 @@ test("a region lets 16,384 messages wait for its turn, and drops and counts what
   const start = transport.start.bind(transport);
   transport.start = (given) => start(handler = given);
   const storage = new MemoryNodeStorage({ clusterId: "limits", nodeId: 1 });
-  await storage.saveFounding(foundedBy(1, [1, 2]));
+  await storage.saveBootstrap(bootstrappedBy(1, [1, 2]));
   const node = await Node.open({
     nodeId: 1,
     storage,

@@ -33,7 +33,7 @@ function candidate(): Member {
   return member;
 }
 
-function assertRefused(member: Member, what: Message, code: string, why?: RegExp): void {
+function assertRejected(member: Member, what: Message, code: string, why?: RegExp): void {
   const before = visibleState(member.node);
   const refusal = member.node.step(what) as RaftError | undefined;
   const label = `${what.type} ${JSON.stringify(what)}`;
@@ -43,8 +43,8 @@ function assertRefused(member: Member, what: Message, code: string, why?: RegExp
 }
 
 /** Refuses `what` in every role. */
-function assertRefusedByAll(what: Message, code: string, why?: RegExp): void {
-  for (const make of [follower, candidate, leader]) assertRefused(make(), what, code, why);
+function assertRejectedByAll(what: Message, code: string, why?: RegExp): void {
+  for (const make of [follower, candidate, leader]) assertRejected(make(), what, code, why);
 }
 
 const confState = createConfState({ voters: [1, 2, 3] });
@@ -64,7 +64,7 @@ test("kinds that only the local host makes are refused from anyone", () => {
   ];
   for (const type of local) {
     for (const from of [0, 1, 2, APPEND_THREAD]) {
-      assertRefusedByAll(message(type, { from, term: 3 }), "LOCAL_MESSAGE");
+      assertRejectedByAll(message(type, { from, term: 3 }), "LOCAL_MESSAGE");
     }
   }
 });
@@ -76,17 +76,17 @@ test("storage messages come from the storage threads, and nothing else does", ()
     "storage-apply",
     "storage-apply-response",
   ];
-  for (const type of storage) assertRefusedByAll(message(type, { term: 3 }), "LOCAL_MESSAGE");
+  for (const type of storage) assertRejectedByAll(message(type, { term: 3 }), "LOCAL_MESSAGE");
   for (const from of [APPEND_THREAD, APPLY_THREAD]) {
     for (const type of ["append", "vote", "propose", "append-response"] as const) {
-      assertRefusedByAll(message(type, { from, term: 3 }), "LOCAL_MESSAGE");
+      assertRejectedByAll(message(type, { from, term: 3 }), "LOCAL_MESSAGE");
     }
   }
 });
 
 test("requests to the storage threads are no answers of theirs", () => {
   for (const type of ["storage-append", "storage-apply"] as const) {
-    assertRefusedByAll(message(type, { from: APPEND_THREAD }), "MESSAGE_REFUSED", /unknown/);
+    assertRejectedByAll(message(type, { from: APPEND_THREAD }), "MESSAGE_REJECTED", /unknown/);
   }
 });
 
@@ -100,14 +100,14 @@ test("an answer from someone outside the configuration is refused", () => {
   ];
   for (const type of responses) {
     for (const from of [0, 9]) {
-      assertRefusedByAll(message(type, { from, term: 9 }), "PEER_NOT_FOUND");
+      assertRejectedByAll(message(type, { from, term: 9 }), "PEER_NOT_FOUND");
     }
   }
 });
 
 test("a kind that does not exist is refused", () => {
   const what = message("gossip" as MessageType, { term: 9 });
-  assertRefusedByAll(what, "MESSAGE_REFUSED", /unknown message type gossip/);
+  assertRejectedByAll(what, "MESSAGE_REJECTED", /unknown message type gossip/);
 });
 
 test("a number that is no integer from 0 to 2^53-1 is refused in every field", () => {
@@ -124,19 +124,19 @@ test("a number that is no integer from 0 to 2^53-1 is refused in every field", (
   for (const field of fields) {
     for (const value of [-1, 0.5, NaN, Infinity, 2 ** 53, "7" as unknown as number]) {
       const what = message("vote", { term: 9, [field]: value });
-      assertRefusedByAll(what, "MESSAGE_REFUSED", new RegExp(`${field} must be`));
+      assertRejectedByAll(what, "MESSAGE_REJECTED", new RegExp(`${field} must be`));
     }
   }
   for (const value of [0.5, NaN, -(2 ** 53)]) {
     const what = message("vote", { term: 9, priority: value });
-    assertRefusedByAll(what, "MESSAGE_REFUSED", /priority must be an integer/);
+    assertRejectedByAll(what, "MESSAGE_REJECTED", /priority must be an integer/);
   }
   assert.equal(follower().step(message("vote", { term: 9, priority: -5 })), undefined);
 });
 
 test("a term after which there could be no election is refused", () => {
   const what = message("heartbeat", { term: TERM_MAX + 1 });
-  assertRefusedByAll(what, "MESSAGE_REFUSED", /term must be at most/);
+  assertRejectedByAll(what, "MESSAGE_REJECTED", /term must be at most/);
   const member = follower();
   assert.equal(member.step(message("heartbeat", { term: TERM_MAX })), undefined);
   assert.equal(member.term, TERM_MAX);
@@ -145,9 +145,17 @@ test("a term after which there could be no election is refused", () => {
 test("leaders and candidates have an id, are somebody else and act in a term", () => {
   const types: MessageType[] = ["append", "heartbeat", "snapshot", "vote", "pre-vote"];
   for (const type of types) {
-    assertRefusedByAll(message(type, { from: 0, term: 9 }), "MESSAGE_REFUSED", /sender is missing/);
-    assertRefusedByAll(message(type, { from: 1, term: 9 }), "MESSAGE_REFUSED", /this very replica/);
-    assertRefusedByAll(message(type, { term: 0 }), "MESSAGE_REFUSED", /term is missing/);
+    assertRejectedByAll(
+      message(type, { from: 0, term: 9 }),
+      "MESSAGE_REJECTED",
+      /sender is missing/,
+    );
+    assertRejectedByAll(
+      message(type, { from: 1, term: 9 }),
+      "MESSAGE_REJECTED",
+      /this very replica/,
+    );
+    assertRejectedByAll(message(type, { term: 0 }), "MESSAGE_REJECTED", /term is missing/);
   }
 });
 
@@ -157,7 +165,7 @@ test("an answer without a term counts for the current one", () => {
   assert.equal(member.step(message("append-response", { term: 0, index: lastIndex })), undefined);
   assert.equal(member.node.status().progress?.get(2)?.matchIndex, lastIndex);
   const beyond = message("append-response", { term: 0, index: lastIndex + 1 });
-  assert.equal(member.step(beyond)?.code, "MESSAGE_REFUSED");
+  assert.equal(member.step(beyond)?.code, "MESSAGE_REJECTED");
 });
 
 test("a replica that has seen no term yet may refuse a pre-vote", () => {
@@ -172,14 +180,14 @@ test("a replica that has seen no term yet may refuse a pre-vote", () => {
 });
 
 test("an answer in a replica's own name is refused where it would send to itself", () => {
-  assertRefusedByAll(
+  assertRejectedByAll(
     message("heartbeat-response", { from: 1, term: 4 }),
-    "MESSAGE_REFUSED",
+    "MESSAGE_REJECTED",
     /this very replica/,
   );
-  assertRefusedByAll(
+  assertRejectedByAll(
     message("append-response", { from: 1, term: 4, reject: true, index: 9, requestSnapshot: 3 }),
-    "MESSAGE_REFUSED",
+    "MESSAGE_REJECTED",
     /this very replica/,
   );
 });
@@ -204,13 +212,13 @@ test("a piece of log has no gap, and terms that rise to the leader's at most", (
       /beyond 2\^53-1/,
     ],
   ];
-  for (const [fields, why] of cases) assertRefusedByAll(append(fields), "MESSAGE_REFUSED", why);
+  for (const [fields, why] of cases) assertRejectedByAll(append(fields), "MESSAGE_REJECTED", why);
 });
 
 test("a heartbeat does not commit what this replica does not have", () => {
   for (const make of [follower, candidate]) {
     const what = message("heartbeat", { term: 4, commit: 4 });
-    assertRefused(make(), what, "MESSAGE_REFUSED", /commit 4 is beyond the last index 3/);
+    assertRejected(make(), what, "MESSAGE_REJECTED", /commit 4 is beyond the last index 3/);
   }
   const late = message("heartbeat", { term: 2, commit: 4 });
   assert.equal(follower().step(late), undefined, "of an earlier term it is only ignored");
@@ -219,9 +227,9 @@ test("a heartbeat does not commit what this replica does not have", () => {
 test("a snapshot is of a term that was, and of a configuration that can be", () => {
   const of = (what: ReturnType<typeof snapshot>) =>
     message("snapshot", { term: 9, snapshot: what });
-  assertRefusedByAll(of(snapshot(9, 10)), "MESSAGE_REFUSED", /snapshot of term 10, beyond 9/);
-  assertRefusedByAll(of(snapshot(0.5, 3)), "MESSAGE_REFUSED", /snapshot index must be/);
-  assertRefusedByAll(of(snapshot(9, -1)), "MESSAGE_REFUSED", /snapshot term must be/);
+  assertRejectedByAll(of(snapshot(9, 10)), "MESSAGE_REJECTED", /snapshot of term 10, beyond 9/);
+  assertRejectedByAll(of(snapshot(0.5, 3)), "MESSAGE_REJECTED", /snapshot index must be/);
+  assertRejectedByAll(of(snapshot(9, -1)), "MESSAGE_REJECTED", /snapshot term must be/);
   const invalid = [
     { voters: [1, 1] },
     { voters: [1], learners: [1] },
@@ -233,34 +241,38 @@ test("a snapshot is of a term that was, and of a configuration that can be", () 
   ];
   for (const fields of invalid) {
     const what = of(snapshot(9, 3, createConfState(fields)));
-    assertRefusedByAll(what, "MESSAGE_REFUSED", /invalid configuration/);
+    assertRejectedByAll(what, "MESSAGE_REJECTED", /invalid configuration/);
   }
 });
 
 test("nobody acknowledges, or asks for, what the leader does not have", () => {
   const ack = message("append-response", { term: 4, index: 5 });
-  assertRefused(leader(), ack, "MESSAGE_REFUSED", /index 5 is beyond the last index 4/);
+  assertRejected(leader(), ack, "MESSAGE_REJECTED", /index 5 is beyond the last index 4/);
   const request = message("append-response", {
     term: 4,
     index: 2,
     reject: true,
     requestSnapshot: 5,
   });
-  assertRefused(leader(), request, "MESSAGE_REFUSED", /snapshot of 5 is beyond/);
+  assertRejected(leader(), request, "MESSAGE_REJECTED", /snapshot of 5 is beyond/);
   assert.equal(leader().step(message("append-response", { term: 4, index: 4 })), undefined);
 });
 
 test("a proposal has entries, of kinds that exist", () => {
-  assertRefusedByAll(message("propose"), "MESSAGE_REFUSED", /needs an entry/);
+  assertRejectedByAll(message("propose"), "MESSAGE_REJECTED", /needs an entry/);
   const entries = [createEntry({}), createEntry({ type: "none" as EntryType })];
-  assertRefusedByAll(message("propose", { entries }), "MESSAGE_REFUSED", /unknown entry type none/);
+  assertRejectedByAll(
+    message("propose", { entries }),
+    "MESSAGE_REJECTED",
+    /unknown entry type none/,
+  );
 });
 
 test("a read and its answer carry one context", () => {
   for (const type of ["read-index", "read-index-response"] as const) {
     for (const entries of [[], [createEntry({}), createEntry({})]]) {
       const what = message(type, { term: 4, entries });
-      assertRefusedByAll(what, "MESSAGE_REFUSED", /exactly one entry/);
+      assertRejectedByAll(what, "MESSAGE_REJECTED", /exactly one entry/);
     }
   }
 });
@@ -270,15 +282,20 @@ test("the storage threads cannot have done what they were not given", () => {
     message("storage-append-response", { from: APPEND_THREAD, ...fields });
   const applied = (fields: Partial<Message>) =>
     message("storage-apply-response", { from: APPLY_THREAD, ...fields });
-  assertRefused(follower(), stored({ snapshot: snapshot(3, 2) }), "MESSAGE_REFUSED", /handed out/);
+  assertRejected(
+    follower(),
+    stored({ snapshot: snapshot(3, 2) }),
+    "MESSAGE_REJECTED",
+    /handed out/,
+  );
   const entries = [createEntry({ index: 3, term: 2 })];
-  assertRefused(follower(), applied({ entries }), "MESSAGE_REFUSED", /entry 3 was never handed/);
+  assertRejected(follower(), applied({ entries }), "MESSAGE_REJECTED", /entry 3 was never handed/);
   const half = snapshot(0.5, 2);
-  assertRefused(follower(), stored({ snapshot: half }), "MESSAGE_REFUSED", /snapshot index must/);
+  assertRejected(follower(), stored({ snapshot: half }), "MESSAGE_REJECTED", /snapshot index must/);
   const odd = [createEntry({ index: 1.5, term: 2 })];
-  assertRefused(follower(), applied({ entries: odd }), "MESSAGE_REFUSED", /entry index must be/);
-  assertRefusedByAll(stored({ term: 9 }), "MESSAGE_REFUSED", /term 9 is beyond/);
-  assertRefusedByAll(applied({ term: 9 }), "MESSAGE_REFUSED", /term 9 is beyond/);
+  assertRejected(follower(), applied({ entries: odd }), "MESSAGE_REJECTED", /entry index must be/);
+  assertRejectedByAll(stored({ term: 9 }), "MESSAGE_REJECTED", /term 9 is beyond/);
+  assertRejectedByAll(applied({ term: 9 }), "MESSAGE_REJECTED", /term 9 is beyond/);
 });
 
 test("entries count as applied only once they were handed out to be applied", () => {
@@ -291,7 +308,7 @@ test("entries count as applied only once they were handed out to be applied", ()
   member.drive();
   // Entry 1 is being applied; 2 and 3 are committed and wait.
   const early = message("storage-apply-response", { from: APPLY_THREAD, entries: log.slice(0, 2) });
-  assertRefused(member, early, "MESSAGE_REFUSED", /entry 2 was never handed out/);
+  assertRejected(member, early, "MESSAGE_REJECTED", /entry 2 was never handed out/);
 });
 
 test("a number of a wrong kind in an answer of the storage does not keep it from ending", () => {
@@ -317,6 +334,6 @@ test("late and repeated answers of the storage threads are harmless", () => {
 test("a candidate cannot have an entry of a term that it has not seen", () => {
   const why = /its last entry is of term 6, beyond 5/;
   for (const type of ["vote", "pre-vote"] as const) {
-    assertRefusedByAll(message(type, { term: 5, logTerm: 6, index: 9 }), "MESSAGE_REFUSED", why);
+    assertRejectedByAll(message(type, { term: 5, logTerm: 6, index: 9 }), "MESSAGE_REJECTED", why);
   }
 });

@@ -73,7 +73,7 @@ export class Member {
   readStates: ReadState[] = [];
   /** Everything it wanted to send, in order. */
   sent: Message[] = [];
-  /** Refusals that `step` returned. */
+  /** Rejections that `step` returned. */
   refusals: RaftError[] = [];
   /** With asynchronous writes: work that the storage threads have not done yet. */
   appendQueue: Message[] = [];

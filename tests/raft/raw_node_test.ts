@@ -6,7 +6,7 @@ import {
   createConfState,
   createEntry,
   isEmptyHardState,
-  MessageRefusedError,
+  MessageRejectedError,
   RaftError,
   RaftInvariantError,
   RawNode,
@@ -198,7 +198,7 @@ test("a command and its context travel to the applied entry unchanged", () => {
 
 test("a batch without proposals is refused", () => {
   const leader = makeLeader(single());
-  assert.throws(() => leader.node.proposeBatch([]), MessageRefusedError);
+  assert.throws(() => leader.node.proposeBatch([]), MessageRejectedError);
 });
 
 test("the election timeout can be fixed, for tests and simulation", () => {
@@ -254,10 +254,10 @@ test("a logger is told what happens, and the errors have names and codes", () =>
   const logger = { debug: log, info: log, warn: log, error: log };
   makeLeader(single({ logger }));
   assert.ok(lines.some((line) => line.includes("became leader at term 1")));
-  const error = new MessageRefusedError("why");
+  const error = new MessageRejectedError("why");
   assert.deepEqual([error.name, error.code, error.message], [
-    "MessageRefusedError",
-    "MESSAGE_REFUSED",
+    "MessageRejectedError",
+    "MESSAGE_REJECTED",
     "why",
   ]);
 });

@@ -47,7 +47,7 @@ test("the command of a run repeats it", async () => {
   }
 });
 
-const REFUSED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
+const REJECTED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
   [["--seed", "x"], /--seed .* must be an integer >= 0/],
   [["--seeds", "0"], /--seeds .* must be an integer >= 1/],
   [["--stop-after", "0"], /--stop-after .* must be an integer >= 1/],
@@ -69,7 +69,7 @@ const REFUSED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
   [["--merge", "a.json", "--seeds", "2"], /--merge .* cannot be used with option '--seeds/],
 ];
 
-for (const [args, why] of REFUSED) {
+for (const [args, why] of REJECTED) {
   test(`${args.join(" ")} is refused`, async () => {
     const { code, out, errors } = await run(...args);
     assert.equal(code, 2);

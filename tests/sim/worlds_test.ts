@@ -37,7 +37,7 @@ fullTest("members change by requests, and used ids never come back", async () =>
   assert.ok(count("used peer ids offered again") > SEEDS / 4);
 });
 
-test("a founder keeps its disk while it may be telling a node that joins of the founding", async () => {
+test("a founder keeps its disk while it may be telling a node that joins of the bootstrap", async () => {
   // Else the others found another cluster, and the node that joins is of the first one.
   const { violation } = await simulate({ seed: 124_807, nodes: 3, regions: 1, steps: 2_000 });
   assert.equal(violation, undefined);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { CertificateFiles } from "../../src/tls/mod.ts";
 import { Lines, until } from "../transport/support.ts";
-import { issue, newAuthority, withFolder } from "./support.ts";
+import { issue, newAuthority, withDirectory } from "./support.ts";
 
 interface Watched {
   readonly files: CertificateFiles;
@@ -24,7 +24,7 @@ interface Watched {
 async function withFiles(
   run: (watched: Watched, first: Pair, second: Pair) => Promise<void>,
 ): Promise<void> {
-  await withFolder(async (folder) => {
+  await withDirectory(async (folder) => {
     const paths = {
       ca: join(folder, "ca.pem"),
       certificate: join(folder, "node.pem"),

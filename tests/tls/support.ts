@@ -61,7 +61,7 @@ export async function signedBy(
 }
 
 /** Runs a test with a folder that is removed afterwards. */
-export async function withFolder<T>(run: (folder: string) => Promise<T>): Promise<T> {
+export async function withDirectory<T>(run: (folder: string) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-tls-"));
   try {
     return await run(folder);

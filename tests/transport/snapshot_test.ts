@@ -198,7 +198,7 @@ for (const [name, within] of BOTH) {
       const source = new Source(1000, KIB);
       const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: source }).done;
       assert.deepEqual(outcome, { ok: false, reason: "one is being installed" });
-      assert.equal(receiver.counters().snapshotsRefused, 1);
+      assert.equal(receiver.counters().snapshotsRejected, 1);
       assert.equal(source.read, 0);
     });
   });
@@ -340,7 +340,7 @@ test("a snapshot from another cluster is refused and counted", async () => {
     await stranger.close();
     assert.ok(!outcome.ok);
     assert.match(outcome.reason, /cluster must be "test"/);
-    assert.equal(receiver.counters().refusedCluster, 1);
+    assert.equal(receiver.counters().rejectedCluster, 1);
   });
 });
 
@@ -352,8 +352,8 @@ test("a whole window is under way without a word from the receiver", async () =>
     };
     await until("the silence", () => proxy.backward.isHeld);
     // HTTP/2 alone would stop at 64 KiB.
-    const underWay = (): number => proxy.forward.bytes - transfer.progress().storedBytes;
-    await until("most of a window", () => underWay() > 512 * KIB);
+    const inFlight = (): number => proxy.forward.bytes - transfer.progress().storedBytes;
+    await until("most of a window", () => inFlight() > 512 * KIB);
     proxy.backward.release();
     proxy.forward.onBytes = () => {};
     assert.equal((await transfer.done).ok, true);

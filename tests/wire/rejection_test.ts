@@ -13,7 +13,7 @@ import {
   encodeFrame,
   encodeHello,
   encodeMessage,
-  REFUSED_PER_FRAME_MAX,
+  REJECTED_PER_FRAME_MAX,
   WireError,
 } from "../../src/wire/mod.ts";
 import { encodeBySchema, LOCAL_KINDS, message, record, schema } from "./support.ts";
@@ -260,9 +260,9 @@ test("a message above the limit is refused, one at the limit is not", () => {
 test("a frame of too many refused messages is refused as a whole", () => {
   const bad = encodeBySchemaRaw(1, Uint8Array.of(0x08, 99));
   const frame = (count: number) => Uint8Array.from(Array(count).fill([...bad]).flat());
-  assert.equal(decodeFrame(frame(REFUSED_PER_FRAME_MAX)).refused.length, REFUSED_PER_FRAME_MAX);
+  assert.equal(decodeFrame(frame(REJECTED_PER_FRAME_MAX)).refused.length, REJECTED_PER_FRAME_MAX);
   refuses(
-    () => decodeFrame(frame(REFUSED_PER_FRAME_MAX + 1)),
+    () => decodeFrame(frame(REJECTED_PER_FRAME_MAX + 1)),
     "WIRE_UNKNOWN_TYPE",
   );
 });

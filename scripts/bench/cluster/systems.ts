@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { bundleCommand, COMMAND_FOLDER } from "../../npm/bundle.ts";
+import { bundleCommand, COMMAND_DIRECTORY } from "../../npm/bundle.ts";
 import { findRuntime, type Runtime, RUNTIMES } from "../../npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../project_files.ts";
 import { etcdSystem, flaredbSystem, type RuntimeProgram, type System } from "./cluster.ts";
@@ -55,7 +55,7 @@ function buildCommand(): string {
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   symlinkSync(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
   bundleCommand(folder);
-  return join(folder, COMMAND_FOLDER, "main.js");
+  return join(folder, COMMAND_DIRECTORY, "main.js");
 }
 
 /** The systems to measure that are there; says which are not. */

@@ -48,7 +48,7 @@ export async function observe(
   const clients = endpoints.map((endpoint) => new EtcdClient({ endpoints: [endpoint] }));
   const status = new EtcdClient({ endpoints, deadlineMs: 60_000 });
   const all: number[] = [];
-  const [start, underWay] = [performance.now(), new Set<Promise<void>>()];
+  const [start, inFlight] = [performance.now(), new Set<Promise<void>>()];
   let [recent, failed, recentFailed, term]: [number[], number, number, number] = [[], 0, 0, 0];
   const put = async (client: EtcdClient, number: number): Promise<void> => {
     const before = performance.now();
@@ -77,8 +77,8 @@ export async function observe(
     const first = await look([], 0);
     for (let number = 1; number <= seconds * PUTS_PER_SECOND; number++) {
       const one = put(clients[number % clients.length], number);
-      underWay.add(one);
-      one.finally(() => underWay.delete(one));
+      inFlight.add(one);
+      one.finally(() => inFlight.delete(one));
       await setTimeout(Math.max(0, start + number * 1_000 / PUTS_PER_SECOND - performance.now()));
       if (number % (REPORT_SECONDS * PUTS_PER_SECOND) !== 0) continue;
       const [times, failures] = [recent, recentFailed];
@@ -86,7 +86,7 @@ export async function observe(
       all.push(...times);
       report(await look(times, failures));
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
     all.push(...recent);
     return { first, all: await look(all, failed) };
   } finally {

@@ -11,7 +11,7 @@ import type { Command } from "@commander-js/extra-typings";
 import type { CertificateAuthority, CertificateRequest, KeyPair } from "../../tls/ca.ts";
 import { clientCertificateName, nodeCertificateName } from "../../tls/mod.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
-import { CommandFailedError, failureOf, messageOf, UsageError } from "../common/errors.ts";
+import { CommandFailedError, errorMessage, failureOf, UsageError } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 const DAY_MS = 86_400_000;
@@ -133,7 +133,7 @@ async function openAuthority(directory: string): Promise<CertificateAuthority> {
     };
   } catch (error) {
     throw new CommandFailedError(
-      `cannot read the authority: ${messageOf(error)}. \`flaredb cert ca\` makes one`,
+      `cannot read the authority: ${errorMessage(error)}. \`flaredb cert ca\` makes one`,
       { cause: error },
     );
   }

@@ -14,9 +14,9 @@ import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
 import {
   CommandFailedError,
+  errorMessage,
   EXIT_CODE,
   failureOf,
-  messageOf,
   UsageError,
 } from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
@@ -168,7 +168,7 @@ function hold(lock: EtcdLock, { signal }: Terminal): Promise<number> {
 }
 
 function lostError({ lost }: EtcdLock): CommandFailedError {
-  return new CommandFailedError(`it is lost, and others may have it: ${messageOf(lost.reason)}`);
+  return new CommandFailedError(`it is lost, and others may have it: ${errorMessage(lost.reason)}`);
 }
 
 /** Runs a program, and ends it if the lock is lost. Resolves with its exit code. */

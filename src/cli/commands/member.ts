@@ -7,7 +7,7 @@
 import type { Command } from "@commander-js/extra-typings";
 import { type EtcdClient, EtcdError, formatMemberId, type Member } from "../../etcd/client/mod.ts";
 import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
-import { formatAddress, parseAddress, refuseWildcard } from "../common/addresses.ts";
+import { formatAddress, parseAddress, rejectWildcard } from "../common/addresses.ts";
 import { examples } from "../common/command.ts";
 import { addCallOptions } from "../common/endpoints.ts";
 import { CommandFailedError, UsageError } from "../common/errors.ts";
@@ -97,7 +97,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
 function peerAddress(text: string): string {
   const address = parseAddress("the peer address", text);
-  const refusal = refuseWildcard(address, "--peer-listen");
+  const refusal = rejectWildcard(address, "--peer-listen");
   if (refusal !== undefined) throw new UsageError(refusal);
   if (address.port !== 0) return formatAddress(address);
   throw new UsageError("the port of the peer address must be from 1 to 65535: got 0");

@@ -52,7 +52,7 @@ export function parseAddress(name: string, text: string): Address {
  *
  * @param option where such an address belongs
  */
-export function refuseWildcard(address: Address, option: string): string | undefined {
+export function rejectWildcard(address: Address, option: string): string | undefined {
   if (!isWildcard(address.host)) return undefined;
   const text = formatAddress(address);
   return `cannot advertise wildcard address ${text}: specify a reachable host here and start ` +
@@ -98,8 +98,8 @@ export function parseMembers(text: string): MemberAddress[] {
     const client = match[3] === undefined
       ? undefined
       : parseAddress("a client address in --members", match[3]);
-    const refusal = refuseWildcard(peer, "--peer-listen") ??
-      (client && refuseWildcard(client, "--client-listen"));
+    const refusal = rejectWildcard(peer, "--peer-listen") ??
+      (client && rejectWildcard(client, "--client-listen"));
     if (refusal !== undefined) throw new UsageError(`in --members, ${refusal}`);
     members.push({
       nodeId: parseInteger("an ID in --members", match[1], 1, NODE_ID_MAX),
@@ -112,8 +112,8 @@ export function parseMembers(text: string): MemberAddress[] {
       `--members must list from 1 to ${MEMBERS_MAX} members: got ${members.length}`,
     );
   }
-  refuseRepeated("ID", members.map((member) => String(member.nodeId)));
-  refuseRepeated("address", members.map((member) => formatAddress(member.peer)));
+  rejectRepeated("ID", members.map((member) => String(member.nodeId)));
+  rejectRepeated("address", members.map((member) => formatAddress(member.peer)));
   return members.sort((one, other) => one.nodeId - other.nodeId);
 }
 
@@ -123,7 +123,7 @@ function parseInteger(name: string, text: string, min: number, max: number): num
   throw new UsageError(`${name} must be an integer from ${min} to ${max}: got "${text}"`);
 }
 
-function refuseRepeated(what: string, values: readonly string[]): void {
+function rejectRepeated(what: string, values: readonly string[]): void {
   const seen = new Set<string>();
   for (const value of values) {
     if (seen.has(value)) throw new UsageError(`--members contains duplicate ${what} ${value}`);

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { makePrivateFolder } from "../../base/files.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { makePrivateDirectory } from "../../base/files.ts";
+import { errorMessage } from "../../base/error_message.ts";
 import { RaftError } from "../../raft/errors.ts";
 
-export { messageOf };
+export { errorMessage };
 
 /** The exit codes of `flaredb`; the same for every command. */
 export const EXIT_CODE = {
@@ -48,7 +48,7 @@ export class CommandFailedError extends RaftError {
 /** What to throw when a command cannot go on: `what` it cannot do, and why, unless the error says that. */
 export function failureOf(what: string, cause: unknown): CommandFailedError {
   if (cause instanceof CommandFailedError) return cause;
-  return new CommandFailedError(`${what}: ${messageOf(cause)}`, { cause });
+  return new CommandFailedError(`${what}: ${errorMessage(cause)}`, { cause });
 }
 
 /** Does what may fail. @throws CommandFailedError as {@linkcode failureOf} makes it */
@@ -61,8 +61,8 @@ export function attempt<Result>(what: string, action: () => Result): Result {
 }
 
 /** Makes the folder of a node's data, unless it exists. @throws CommandFailedError */
-export function makeDataFolder(path: string): void {
-  attempt(`cannot make the folder ${path}`, () => makePrivateFolder(path));
+export function makeDataDirectory(path: string): void {
+  attempt(`cannot make the folder ${path}`, () => makePrivateDirectory(path));
 }
 
 /** The exit code of a command that has thrown this. */
@@ -73,5 +73,5 @@ export function exitCodeOf(error: unknown): number {
 /** Errors of ours are sentences; any other error is a bug, of which the stack is needed as well. */
 export function describe(error: unknown): string {
   if (error instanceof RaftError) return error.message;
-  return error instanceof Error && error.stack !== undefined ? error.stack : messageOf(error);
+  return error instanceof Error && error.stack !== undefined ? error.stack : errorMessage(error);
 }

@@ -15,7 +15,7 @@ export const CONTROL_VARIABLE = "FLAREDB_DEV_CONTROL";
 export interface Permissions {
   /** Addresses, `host:port`, it may listen on or connect to. */
   readonly net: readonly string[];
-  /** Folders it may read and write. */
+  /** Directories it may read and write. */
   readonly folders: readonly string[];
   /** Files it may read, such as certificates; that of the thread that writes is added. */
   readonly files?: readonly string[];

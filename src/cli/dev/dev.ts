@@ -14,7 +14,7 @@ import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { startControl } from "./control.ts";
 import { DevNode } from "./node.ts";
 import { ENDPOINT_DEFAULT, findLeader } from "../common/endpoints.ts";
-import { CommandFailedError, EXIT_CODE, makeDataFolder } from "../common/errors.ts";
+import { CommandFailedError, EXIT_CODE, makeDataDirectory } from "../common/errors.ts";
 import { LOG_LEVELS, type LogLevel } from "../common/log.ts";
 import { commandForPeople, runtimeName, runtimeWarning } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -75,7 +75,7 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
   const data = kept === undefined ? mkdtempSync(join(tmpdir(), "flaredb-dev-")) : resolve(kept);
   try {
     const nodes = nodeOptions(clusterId, data, ports, extraArguments);
-    for (const node of nodes) makeDataFolder(node.data);
+    for (const node of nodes) makeDataDirectory(node.data);
     say(`flaredb on ${runtimeName()}: ${NODE_COUNT} nodes, cluster "${clusterId}"\n`);
     const warning = runtimeWarning();
     if (warning !== undefined) say(`warning: ${warning}\n`);

@@ -17,7 +17,13 @@ import {
   mayPass,
   sentenceOf,
 } from "../common/endpoints.ts";
-import { attempt, CommandFailedError, EXIT_CODE, failureOf, messageOf } from "../common/errors.ts";
+import {
+  attempt,
+  CommandFailedError,
+  errorMessage,
+  EXIT_CODE,
+  failureOf,
+} from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
 import { LoadProgress } from "./progress.ts";
 import { initialLoadState, type LoadState, pumpRecords } from "./batch_writer.ts";
@@ -91,7 +97,7 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
   const clients = openClients(await connectionOf(flags, terminal), session);
   const writes = new Map<LoadRecord, SessionWrite>();
   const describe = (error: unknown): string =>
-    error instanceof EtcdError ? sentenceOf(error) : messageOf(error);
+    error instanceof EtcdError ? sentenceOf(error) : errorMessage(error);
   const state = initialLoadState();
   const progress = new LoadProgress(input.totalBytes, performance.now());
   const stopShowing = showProgress(progress, state, terminal);

@@ -6,7 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CommandFailedError, messageOf } from "../common/errors.ts";
+import { CommandFailedError, errorMessage } from "../common/errors.ts";
 
 /** How the input is written. */
 export type LoadFormat = "tsv" | "jsonl";
@@ -97,7 +97,9 @@ function parseJsonLine(bytes: Uint8Array, line: number): [Uint8Array, Uint8Array
   try {
     parsed = JSON.parse(UTF8.decode(bytes));
   } catch (error) {
-    throw new CommandFailedError(`line ${line} is not JSON: ${messageOf(error)}`, { cause: error });
+    throw new CommandFailedError(`line ${line} is not JSON: ${errorMessage(error)}`, {
+      cause: error,
+    });
   }
   if (typeof parsed !== "object" || parsed === null) {
     throw new CommandFailedError(`line ${line} must be a JSON object with a key and a value`);

@@ -10,7 +10,7 @@ import type { Command } from "@commander-js/extra-typings";
 import { parseEndpoints } from "../common/addresses.ts";
 import { examples, type SetExitCode } from "../common/command.ts";
 import { examineCluster, judgeCluster } from "./doctor_cluster.ts";
-import { examineFolder, judgeFolder } from "./doctor_data_directory.ts";
+import { examineDirectory, judgeDirectory } from "./doctor_data_directory.ts";
 import {
   addSecurityOptions,
   type CallFlags,
@@ -41,7 +41,7 @@ export function defineDoctor(command: Command, terminal: Terminal, setExitCode: 
     )
     .action(async (target, flags) => {
       const findings = existsSync(target)
-        ? judgeFolder(await examineFolder(resolve(target)))
+        ? judgeDirectory(await examineDirectory(resolve(target)))
         : judgeCluster(await cluster(target, flags, terminal));
       for (const finding of findings) terminal.out(`! ${finding}\n`);
       if (findings.length === 0) terminal.out(`${target}: nothing is wrong\n`);

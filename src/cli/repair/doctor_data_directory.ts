@@ -8,13 +8,13 @@ import { isOpenToOthers } from "../../base/files.ts";
 import { measureSync } from "../../storage/sqlite/mod.ts";
 import { FREE_PART_MIN, readSpace } from "../start/disk_space.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
-import { messageOf } from "../common/errors.ts";
+import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../common/runtime.ts";
 import { nodeData, STORE_REGION } from "../start/storage_store.ts";
 import { type NodeReport, verifyNode } from "./storage_verify.ts";
 
 /** What is known of a folder. */
-export interface FolderReport {
+export interface DirectoryReport {
   readonly data: Pick<NodeReport, "directory" | "locked" | "problems" | "regions">;
   /** Whether every user of the machine may use it. */
   readonly isOpenToOthers: boolean;
@@ -25,7 +25,7 @@ export interface FolderReport {
 }
 
 /** Looks at a folder. @throws StorageError when it is not that of a node */
-export async function examineFolder(directory: string): Promise<FolderReport> {
+export async function examineDirectory(directory: string): Promise<DirectoryReport> {
   const data = verifyNode(nodeData(directory));
   // Not every file system tells.
   const { free, total } = await readSpace(directory).catch(() => ({ free: 1, total: 1 }));
@@ -41,12 +41,12 @@ function syncMsOf(directory: string): number | string {
   try {
     return measureSync(directory).medianMs;
   } catch (error) {
-    return messageOf(error);
+    return errorMessage(error);
   }
 }
 
 /** What is wrong, as sentences that say what to do. */
-export function judgeFolder({ data, syncMs, freePart, ...report }: FolderReport): string[] {
+export function judgeDirectory({ data, syncMs, freePart, ...report }: DirectoryReport): string[] {
   const { directory } = data;
   const findings = judgeData(data);
   if (report.isOpenToOthers) {
@@ -69,7 +69,7 @@ export function judgeFolder({ data, syncMs, freePart, ...report }: FolderReport)
   return warning === undefined ? findings : [...findings, `${warning}.`];
 }
 
-function judgeData({ locked, problems, regions }: FolderReport["data"]): string[] {
+function judgeData({ locked, problems, regions }: DirectoryReport["data"]): string[] {
   if (locked) {
     return ["A node runs on this data: `flaredb doctor HOST:PORT` asks it, or stop it first."];
   }

@@ -17,7 +17,7 @@ import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import { continueAlone } from "../start/single_member.ts";
-import { newDataFolder, nodeData, STORE_REGION } from "../start/storage_store.ts";
+import { newDataDirectory, nodeData, STORE_REGION } from "../start/storage_store.ts";
 import { verifyNode } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -68,7 +68,7 @@ async function runRecover(
     );
   }
   if (flags.data === undefined) throw new UsageError("--data is required with --yes");
-  const target = newDataFolder(flags.data);
+  const target = newDataDirectory(flags.data);
   try {
     await continueAlone(chosen.directory, target, chosen.identity);
   } catch (error) {
@@ -100,7 +100,7 @@ function survivorOf(directory: string, scratchDirectory: string | undefined): Su
   return { directory, identity, region };
 }
 
-const HEADING = ["FOLDER", "CLUSTER", "NODE", "VOTERS", "LAST TERM", "LAST INDEX"];
+const HEADING = ["DIRECTORY", "CLUSTER", "NODE", "VOTERS", "LAST TERM", "LAST INDEX"];
 
 function row({ directory, identity, region }: Survivor): string[] {
   const { voters } = region.confState;

@@ -11,7 +11,7 @@ import { createPrivateFile, syncDirectory } from "../../base/files.ts";
 import { type EtcdClient, EtcdError, openBackup } from "../../etcd/client/mod.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
-import { CommandFailedError, failureOf, messageOf } from "../common/errors.ts";
+import { CommandFailedError, errorMessage, failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -89,7 +89,7 @@ function syncName(file: string): void {
   } catch (cause) {
     throw new CommandFailedError(
       `${file} is whole, but a power cut may lose its name: cannot sync ${dirname(file)}: ` +
-        messageOf(cause),
+        errorMessage(cause),
       { cause },
     );
   }

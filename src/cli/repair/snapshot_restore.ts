@@ -6,15 +6,15 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makePrivateFolder } from "../../base/files.ts";
+import { makePrivateDirectory } from "../../base/files.ts";
 import { type OpenBackup, openBackup } from "../../etcd/client/mod.ts";
 import { KvStore } from "../../kv/mod.ts";
-import { INITIAL_TERM, restoredFounding } from "../../node/mod.ts";
+import { INITIAL_TERM, restoredBootstrap } from "../../node/mod.ts";
 import { createConfState } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { parseMembers } from "../common/addresses.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
-import { newDataFolder } from "../start/storage_store.ts";
+import { newDataDirectory } from "../start/storage_store.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Creates the data directory of one node from the snapshot in `file`. */
@@ -29,7 +29,7 @@ export async function restore(
   if (!members.some((member) => member.nodeId === nodeId)) {
     throw new UsageError(`--id ${nodeId} is not listed in --members`);
   }
-  const directory = newDataFolder(flags.data);
+  const directory = newDataDirectory(flags.data);
   const identity = { clusterId, nodeId };
   try {
     const backup = await openBackup(file);
@@ -37,7 +37,7 @@ export async function restore(
     const voters = members.map((member) => member.nodeId).sort((a, b) => a - b);
     // A node that was told of other members would count another majority.
     const origin = `${backup.sha256.slice(0, 16)} for ${voters.join(", ")}`;
-    await createLog(directory, identity, voters, index, restoredFounding(origin));
+    await createLog(directory, identity, voters, index, restoredBootstrap(origin));
     terminal.out(
       `restored node ${nodeId} of cluster ${clusterId} in ${directory}: its log begins after index ` +
         `${index}\n`,
@@ -67,7 +67,7 @@ async function restoreStore(
         "could take each other for their own",
     );
   }
-  makePrivateFolder(directory);
+  makePrivateDirectory(directory);
   const store = KvStore.open({ directory });
   try {
     await store.restore(backup.state(), backup.index);
@@ -86,12 +86,12 @@ async function createLog(
   identity: { clusterId: string; nodeId: number },
   voters: readonly number[],
   index: number,
-  founding: string,
+  bootstrap: string,
 ): Promise<void> {
   const storage = await SqliteNodeStorage.open({ directory, identity });
   try {
     const initial = { index, term: INITIAL_TERM, confState: createConfState({ voters }) };
-    await storage.saveFounding(founding);
+    await storage.saveBootstrap(bootstrap);
     await storage.createRegion({ regionId: 1, peerId: identity.nodeId, initial });
   } finally {
     await storage.close();

@@ -100,7 +100,7 @@ function textLine(record: DumpRecord): string | undefined {
       return `  ${record.index} term ${record.term}${type} ${shown(record.command)}${context}`;
     }
     case "damaged":
-      return `  DAMAGED row in ${record.table}: ${record.row.map(shown).join(" ")}`;
+      return `  CORRUPTED row in ${record.table}: ${record.row.map(shown).join(" ")}`;
   }
 }
 

@@ -49,14 +49,14 @@ export async function checkJoining(
     }
   }));
   const standings = responses.filter((response) => response !== undefined);
-  const refusal = refusalOf(options, standings);
+  const refusal = rejectionOf(options, standings);
   if (refusal !== undefined) throw refusal;
   if (standings.length === 0) {
     logger.warn(`node ${nodeId} joins, but none of the others in --members answers: it waits`);
   }
 }
 
-function refusalOf(
+function rejectionOf(
   options: ServerOptions,
   standings: readonly Standing[],
 ): CommandFailedError | undefined {

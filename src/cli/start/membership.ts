@@ -9,7 +9,7 @@ import type { ClusterMember, ClusterMembership } from "../../etcd/mod.ts";
 import type { Node } from "../../node/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { isLoopback } from "../../transport/address.ts";
-import { parseAddress, refuseWildcard } from "../common/addresses.ts";
+import { parseAddress, rejectWildcard } from "../common/addresses.ts";
 import { CommandFailedError, EXIT_CODE } from "../common/errors.ts";
 import type { ServerOptions } from "./server_options.ts";
 
@@ -55,7 +55,7 @@ export function membershipOf(node: Node, options: ServerOptions): ClusterMembers
     promote: (nodeId, call) => node.promote(nodeId, call),
     remove: (nodeId, call) => node.remove(nodeId, call),
     update: (nodeId, address, call) => node.updateMember({ peerId: nodeId, address }, call),
-    refusePeer: (scheme, address) => refusePeer(options, scheme, address),
+    rejectPeer: (scheme, address) => rejectPeer(options, scheme, address),
   };
 }
 
@@ -66,7 +66,7 @@ function isTaken(error: unknown): boolean {
 }
 
 /** Peers must speak as this one does; plaintext leaves the machine only where that was asked for. */
-function refusePeer(
+function rejectPeer(
   { tls, insecurePeer }: ServerOptions,
   scheme: "http" | "https",
   address: string,
@@ -76,7 +76,7 @@ function refusePeer(
     return `the peers of this cluster speak ${expected}, as their certificates decide`;
   }
   const parsed = parseAddress("a peer URL", address);
-  const refusal = refuseWildcard(parsed, "--peer-listen");
+  const refusal = rejectWildcard(parsed, "--peer-listen");
   if (refusal !== undefined) return refusal;
   if (expected === "https" || insecurePeer || isLoopback(parsed.host)) return undefined;
   return `${address} is beyond this machine, and its peers speak plaintext without --insecure-peer`;
@@ -92,7 +92,7 @@ export function explained(
       return lostDataError(options);
     case "REMOVED":
       return removedError(options);
-    case "NOT_A_FOUNDER":
+    case "NOT_AN_INITIAL_MEMBER":
       return new CommandFailedError(
         `cannot start: ${error.message}: \`flaredb member add HOST:PORT\`, then --join`,
         { cause: error },

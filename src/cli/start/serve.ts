@@ -15,7 +15,7 @@ import { CertificateFiles } from "../../tls/mod.ts";
 import { isWildcard } from "../../transport/address.ts";
 import { type Address, formatAddress } from "../common/addresses.ts";
 import { DiskSpaceWatch } from "./disk_space.ts";
-import { CommandFailedError, messageOf } from "../common/errors.ts";
+import { CommandFailedError, errorMessage } from "../common/errors.ts";
 import { checkJoining } from "./join.ts";
 import { livePage } from "./dashboard.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./member_reports.ts";
@@ -166,7 +166,7 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
   try {
     return new Tracing(await import("@opentelemetry/api"));
   } catch (error) {
-    logger.warn(`calls are not traced: ${messageOf(error)}`);
+    logger.warn(`calls are not traced: ${errorMessage(error)}`);
   }
 }
 
@@ -191,7 +191,7 @@ async function openData(
       checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
       logger,
     });
-    if (options.join && storage.founding() === undefined) {
+    if (options.join && storage.bootstrap() === undefined) {
       await checkJoining(options, transport, logger);
     }
     return { storage, store: openStore(data, nodeId, logger) };

@@ -21,7 +21,7 @@ export interface ServerOptions {
   readonly data: string;
   /** The members that are known beforehand, this one included, in ascending order. */
   readonly members: readonly MemberAddress[];
-  /** Without data, wait to be added to a cluster that runs, instead of founding one. */
+  /** Without data, wait to be added to a cluster that runs, instead of bootstrap one. */
   readonly join: boolean;
   /** Where to listen for peers, `host:port`. */
   readonly peerListen: string;

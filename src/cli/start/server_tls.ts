@@ -109,14 +109,14 @@ export function serverTlsOf(flags: ServerTlsFlags, reach: PlaintextReach): Serve
   if (clientCertificates !== (client?.ca !== undefined)) {
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
-  refusePlaintext(flags, "peer", peer, "--peer-cert-file", [
+  rejectPlaintext(flags, "peer", peer, "--peer-cert-file", [
     ["--peer-listen", reach.peerListen],
     ...reach.members.map((member) => ["a peer address in --members", member.peer] as const),
   ]);
-  refusePlaintext(flags, "client", client, "--cert-file", [
+  rejectPlaintext(flags, "client", client, "--cert-file", [
     ["--client-listen", reach.clientListen],
   ]);
-  refuseOpenPort(flags, client, clientCertificates, reach.clientListen);
+  rejectOpenPort(flags, client, clientCertificates, reach.clientListen);
   const clientNames = flags.clientCertAllowedHostname?.split(",")
     .map((name) => name.trim());
   if (clientNames !== undefined && !clientCertificates) {
@@ -149,7 +149,7 @@ function filesOf(
   };
 }
 
-function refusePlaintext(
+function rejectPlaintext(
   flags: ServerTlsFlags,
   who: "peer" | "client",
   files: TlsFiles | undefined,
@@ -169,7 +169,7 @@ function refusePlaintext(
 }
 
 /** Encryption alone keeps nobody out: beyond this machine clients show who they are. */
-function refuseOpenPort(
+function rejectOpenPort(
   flags: ServerTlsFlags,
   files: TlsFiles | undefined,
   clientCertificates: boolean,

@@ -18,8 +18,8 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import { makePrivateFolder, syncDirectory } from "../../base/files.ts";
-import { soleFounding } from "../../node/mod.ts";
+import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
+import { soleBootstrap } from "../../node/mod.ts";
 import { createConfState, createEntry } from "../../raft/mod.ts";
 import type { NodeIdentity } from "../../storage/mod.ts";
 import { SqliteNodeStorage, whileClosed } from "../../storage/sqlite/mod.ts";
@@ -42,7 +42,7 @@ export async function continueAlone(
   const unfinished = join(to, "recovering");
   rmSync(unfinished, { recursive: true, force: true });
   try {
-    makePrivateFolder(unfinished);
+    makePrivateDirectory(unfinished);
     whileClosed(from, () => copyAll(DATA, from, unfinished));
     await becomeSoleMember(unfinished, identity);
     for (const name of DATA.filter((name) => existsSync(join(unfinished, name)))) {
@@ -60,7 +60,7 @@ function copyAll(names: readonly string[], from: string, to: string): void {
     const [source, target] = [join(from, name), join(to, name)];
     const stats = statSync(source, { throwIfNoEntry: false });
     if (stats?.isDirectory()) {
-      makePrivateFolder(target);
+      makePrivateDirectory(target);
       copyAll(readdirSync(source), source, target);
     } else if (stats !== undefined) {
       copyFileSync(source, target, constants.COPYFILE_FICLONE);
@@ -95,7 +95,7 @@ async function becomeSoleMember(directory: string, identity: NodeIdentity): Prom
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
         .sort((one, other) => one - other),
     });
-    await storage.saveFounding(soleFounding(identity.nodeId));
+    await storage.saveBootstrap(soleBootstrap(identity.nodeId));
   } finally {
     await storage.close();
   }

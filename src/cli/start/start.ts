@@ -28,7 +28,7 @@ import {
   describe,
   EXIT_CODE,
   exitCodeOf,
-  makeDataFolder,
+  makeDataDirectory,
   UsageError,
 } from "../common/errors.ts";
 import { jsonFormat, lineLogger, LOG_LEVELS, textFormat } from "../common/log.ts";
@@ -232,7 +232,7 @@ async function run(
   logger.info(`flaredb ${VERSION} on ${runtimeName()}, process ${process.pid}`);
   const warning = runtimeWarning();
   if (warning !== undefined) logger.warn(warning);
-  makeDataFolder(options.data);
+  makeDataDirectory(options.data);
   warnOfOpenFiles(options, logger);
   const server = await open(options);
   const asked = wishToEnd(signal, withStandardInput);

@@ -11,13 +11,13 @@ import { KV_FILE, type StoreReport, verifyStore } from "../../kv/mod.ts";
 import { checkStoredSnapshot, INITIAL_INDEX } from "../../node/mod.ts";
 import { StorageError } from "../../storage/mod.ts";
 import { checkWal, type VerifyOptions, whileUntouched } from "../../storage/sqlite/mod.ts";
-import { CommandFailedError, messageOf } from "../common/errors.ts";
+import { CommandFailedError, errorMessage } from "../common/errors.ts";
 
 /** The region that the key-value store belongs to. */
 export const STORE_REGION = 1;
 
 /** The folder of `--data`, for a node that begins anew. @throws CommandFailedError when it holds data already */
-export function newDataFolder(path: string): string {
+export function newDataDirectory(path: string): string {
   const folder = resolve(path);
   if (["raft.db", "kv.db"].some((name) => existsSync(join(folder, name)))) {
     throw new CommandFailedError(`${folder} holds data already: name another folder`);
@@ -89,7 +89,7 @@ class LazyStore {
     try {
       this.found = findStore(this.#directory, this.#scratchDirectory, report);
     } catch (error) {
-      report(messageOf(error));
+      report(errorMessage(error));
     }
   }
 }

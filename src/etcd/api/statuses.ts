@@ -51,7 +51,7 @@ export const ETCD_STATUS_TEXTS = {
   },
   DATA_LOSS: { corruptCluster: "etcdserver: corrupt cluster" },
   UNAVAILABLE: {
-    changeUnderWay: "etcdserver: another change of the members is under way",
+    changeInFlight: "etcdserver: another change of the members is under way",
     noLeader: "etcdserver: no leader",
     notLeader: "etcdserver: not leader",
     leaderChanged: "etcdserver: leader changed",

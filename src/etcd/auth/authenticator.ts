@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Call, CallRefusal, type Method, type StreamCall } from "../../grpc/mod.ts";
+import { type Call, CallRejection, type Method, type StreamCall } from "../../grpc/mod.ts";
 import { type Caller, NOBODY } from "../../kv/mod.ts";
 import { certificateCommonName } from "../../tls/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
@@ -42,7 +42,7 @@ export class Callers {
     } else this.tokens = new JwtTokens(options.authToken);
   }
 
-  /** Whose a call is. While users do not count it is nobody's. @throws CallRefusal when its token is void */
+  /** Whose a call is. While users do not count it is nobody's. @throws CallRejection when its token is void */
   of(call: Identified): Caller {
     return this.#options.store.authState.isEnabled ? this.#identify(call) : NOBODY;
   }
@@ -50,7 +50,7 @@ export class Callers {
   /**
    * Whose a stream is, for as long as it goes on: also when users count only later.
    *
-   * @throws CallRefusal when users count, and its token is void
+   * @throws CallRejection when users count, and its token is void
    */
   ofStream(call: Identified): Caller {
     try {
@@ -116,7 +116,7 @@ export class Callers {
     const token = tokenOf(call);
     if (token !== undefined) {
       const caller = this.#find(call.metadata, token);
-      if (caller === undefined) throw new CallRefusal(AUTH_STATUS["invalid-token"]);
+      if (caller === undefined) throw new CallRejection(AUTH_STATUS["invalid-token"]);
       return caller;
     }
     const { certificate } = call;

@@ -10,7 +10,7 @@
 
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import { type Call, CallRefusal } from "../../grpc/mod.ts";
+import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
 /** The cost: 32 MiB of memory, and as a rule less than a tenth of a second. */
@@ -39,7 +39,7 @@ interface Hashing {
   readonly calls: PasswordCall[];
   readonly result: Promise<Buffer>;
   readonly begin: () => void;
-  readonly refuse: (error: CallRefusal) => void;
+  readonly refuse: (error: CallRejection) => void;
 }
 
 /** By what is hashed, the one that was asked for last at the end. */
@@ -49,7 +49,7 @@ const running = new Map<string, Hashing>();
 /**
  * The hash of a password, with all that is needed to check another one against it.
  *
- * @throws CallRefusal by rejection when the call has ended, or too many wait
+ * @throws CallRejection by rejection when the call has ended, or too many wait
  */
 export async function hashPassword(password: string, call: PasswordCall): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
@@ -61,7 +61,7 @@ export async function hashPassword(password: string, call: PasswordCall): Promis
 /**
  * Whether this is the password of a hash. Without one it takes as long, and is not.
  *
- * @throws CallRefusal by rejection as `hashPassword`
+ * @throws CallRejection by rejection as `hashPassword`
  */
 export async function isPassword(
   shown: ShownPassword,
@@ -92,7 +92,7 @@ async function derive(
     beginNext();
   }
   const hash = await hashing.result;
-  if (hasGivenUp(call)) throw new CallRefusal(EtcdStatus.timedOut);
+  if (hasGivenUp(call)) throw new CallRejection(EtcdStatus.timedOut);
   return hash;
 }
 
@@ -116,7 +116,7 @@ function beginNext(): void {
   while (waiting.size > 0 && running.size < PASSWORDS_AT_ONCE_MAX) {
     const [key, hashing] = [...waiting].at(-1)!;
     waiting.delete(key);
-    if (hashing.calls.every(hasGivenUp)) hashing.refuse(new CallRefusal(EtcdStatus.timedOut));
+    if (hashing.calls.every(hasGivenUp)) hashing.refuse(new CallRejection(EtcdStatus.timedOut));
     else {
       running.set(key, hashing);
       const end = (): void => {
@@ -131,7 +131,7 @@ function beginNext(): void {
   const all = [...waiting];
   const [key, { refuse }] = all.find(([, { calls }]) => calls.every(hasGivenUp)) ?? all[0]!;
   waiting.delete(key);
-  refuse(new CallRefusal(EtcdStatus.tooManyRequests));
+  refuse(new CallRejection(EtcdStatus.tooManyRequests));
 }
 
 function hasGivenUp({ isOver, deadline }: PasswordCall): boolean {

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import {
-  CallRefusal,
+  CallRejection,
   GrpcStatus,
   type HttpRequest,
   type HttpResponse,
@@ -182,8 +182,8 @@ export class JsonGateway {
   }
 }
 
-function refusal(code: number, details: string): CallRefusal {
-  return new CallRefusal({ code, details });
+function refusal(code: number, details: string): CallRejection {
+  return new CallRejection({ code, details });
 }
 
 function jsonResponse(body: HttpResponse["body"], status = 200): HttpResponse {
@@ -221,7 +221,7 @@ function callOnce(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     method.handle(decode(method, message), request, (error, response) => {
-      if (error !== null) reject(new CallRefusal(error));
+      if (error !== null) reject(new CallRejection(error));
       else resolve(textOf(codec, method.encode(response), (bytes) => request.hold(bytes)));
     });
   });

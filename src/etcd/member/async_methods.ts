@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Call, CallRefusal, type Method } from "../../grpc/mod.ts";
+import { type Call, CallRejection, type Method } from "../../grpc/mod.ts";
 import { type Caller, type Reading, type StoreView, withCaller } from "../../kv/mod.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { type ResponseEncoder, unaryMethod } from "./grpc_methods.ts";
@@ -27,7 +27,7 @@ export class RareMethods {
     this.#options = options;
   }
 
-  /** Registers a method. @param handle may throw a {@linkcode CallRefusal}. */
+  /** Registers a method. @param handle may throw a {@linkcode CallRejection}. */
   add<Request, Response>(
     { path, request, response }: Pick<ApiMethod<Request, unknown>, "path" | "request"> & {
       readonly response: ResponseEncoder<Response>;
@@ -48,7 +48,7 @@ export class RareMethods {
    * Replicates a command, and returns the header of the response.
    *
    * @param caller on whose behalf. Default: that of whoever calls.
-   * @throws CallRefusal by rejection when the store refuses it; the errors of the node
+   * @throws CallRejection by rejection when the store refuses it; the errors of the node
    */
   async propose(
     command: Uint8Array,
@@ -58,7 +58,7 @@ export class RareMethods {
     const deadlineMs = this.handlers.remaining(call);
     const called = withCaller(command, caller);
     const { term, result } = await this.#options.node.propose(called, { deadlineMs });
-    if (result.kind === "failure") throw new CallRefusal(statusOfFailure(result));
+    if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
     return this.handlers.header(term, result.kind === "none" ? undefined : result.revision);
   }
 

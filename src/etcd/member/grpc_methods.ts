@@ -6,7 +6,7 @@
 
 import {
   type Call,
-  CallRefusal,
+  CallRejection,
   GrpcStatus,
   type Respond,
   type StreamCall,
@@ -46,13 +46,13 @@ export function unaryMethod<Request, Response>(
   };
 }
 
-/** Reads what a client sent on a stream. @throws CallRefusal when it is no such message. */
+/** Reads what a client sent on a stream. @throws CallRejection when it is no such message. */
 export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8Array): Message {
   try {
     return codec.decode(bytes);
   } catch (error) {
     const details = `grpc: the request cannot be read: ${(error as Error).message}`;
-    throw new CallRefusal({ code: GrpcStatus.INTERNAL, details });
+    throw new CallRejection({ code: GrpcStatus.INTERNAL, details });
   }
 }
 
@@ -94,7 +94,7 @@ export function duplexMethod(
             if (!isOver) handler?.drained();
           });
         },
-        end: (status) => end(status && new CallRefusal(status)),
+        end: (status) => end(status && new CallRejection(status)),
       });
       call.signal.addEventListener("abort", () => end());
       const readAll = async (handler: DuplexHandler): Promise<void> => {
@@ -119,7 +119,7 @@ export function unimplementedMethod(path: string): StreamMethod<undefined, Uint8
     decode: () => undefined,
     encode: (response) => response,
     handle: () => {
-      throw new CallRefusal({ code: GrpcStatus.UNIMPLEMENTED, details });
+      throw new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
     },
   };
 }

@@ -12,7 +12,7 @@
  * @module
  */
 
-import { CallRefusal } from "../../grpc/mod.ts";
+import { CallRejection } from "../../grpc/mod.ts";
 import { encodeCommand, type Reading } from "../../kv/mod.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
@@ -138,7 +138,7 @@ export class Lessor {
    */
   renew(id: bigint): Promise<number> {
     if (this.#renewals.length === RENEWALS_MAX) {
-      return Promise.reject(new CallRefusal(EtcdStatus.tooManyRequests));
+      return Promise.reject(new CallRejection(EtcdStatus.tooManyRequests));
     }
     return new Promise((resolve, reject) => {
       const count = this.#renewals.push({ id, resolve, reject });

@@ -131,7 +131,7 @@ export interface ClusterMembership {
   /** Says where a member listens for others from now on, `host:port`. */
   update(nodeId: number, peerAddress: string, call: ReplicatedNodeCall): Promise<unknown>;
   /** Why a member must not listen there; undefined when it may. */
-  refusePeer(scheme: "http" | "https", peerAddress: string): string | undefined;
+  rejectPeer(scheme: "http" | "https", peerAddress: string): string | undefined;
 }
 
 /** How a server serves over TLS. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Call, CallRefusal } from "../../grpc/mod.ts";
+import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
 import { AUTH_STATUS, NO_PASSWORD_USER } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
@@ -66,7 +66,7 @@ async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChan
 /**
  * Checks a password. Returns a token, once this member knows it.
  *
- * @throws CallRefusal when it is wrong
+ * @throws CallRejection when it is wrong
  */
 async function logIn(
   shown: ShownPassword,
@@ -78,10 +78,10 @@ async function logIn(
   const { name } = shown;
   for (;;) {
     const { isEnabled, revision } = store.authState;
-    if (!isEnabled) throw new CallRefusal(AUTH_STATUS["auth-not-enabled"]);
+    if (!isEnabled) throw new CallRejection(AUTH_STATUS["auth-not-enabled"]);
     const known = store.as(MEMBER).passwordOf(name);
-    if (known === "") throw new CallRefusal(NO_PASSWORD_USER);
-    if (!await isPassword(shown, known, call)) throw new CallRefusal(AUTH_STATUS["login-failed"]);
+    if (known === "") throw new CallRejection(NO_PASSWORD_USER);
+    if (!await isPassword(shown, known, call)) throw new CallRejection(AUTH_STATUS["login-failed"]);
     try {
       return await tokens.issue(
         name,
@@ -91,7 +91,7 @@ async function logIn(
       );
     } catch (error) {
       // The password was changed while it was checked: it is checked again.
-      const isLate = error instanceof CallRefusal && error.status === AUTH_STATUS["login-failed"];
+      const isLate = error instanceof CallRejection && error.status === AUTH_STATUS["login-failed"];
       if (!isLate) throw error;
     }
   }

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout } from "node:timers";
-import { type Call, CallRefusal } from "../../grpc/mod.ts";
+import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import { type EtcdHandlers, listMembers } from "./kv.ts";
@@ -62,7 +62,7 @@ class ClusterHandlers {
     const peerAddress = this.#peerAddress(request.peerUrls);
     const members = await this.#currentMembers(call);
     // Whoever takes the place of a member may take its address as well.
-    refuseRepeated(members, request.peerUrls, request.replaces);
+    rejectRepeated(members, request.peerUrls, request.replaces);
     const replaces = request.replaces === 0n ? undefined : nodeIdOf(members, request.replaces);
     const { isLearner } = request;
     const nodeId = await this.#change(
@@ -111,7 +111,7 @@ class ClusterHandlers {
     const peerAddress = this.#peerAddress(request.peerUrls);
     const members = await this.#currentMembers(call);
     const nodeId = nodeIdOf(members, request.id);
-    refuseRepeated(members, request.peerUrls, request.id);
+    rejectRepeated(members, request.peerUrls, request.id);
     await this.#change(
       call,
       (limits) => this.#membership.update(nodeId, peerAddress, limits),
@@ -131,7 +131,7 @@ class ClusterHandlers {
       throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
     }
     const [, , address] = match;
-    const refusal = this.#membership.refusePeer(match[1] as "http" | "https", address);
+    const refusal = this.#membership.rejectPeer(match[1] as "http" | "https", address);
     if (refusal !== undefined) throw badUrls(refusal);
     return address;
   }
@@ -169,7 +169,7 @@ class ClusterHandlers {
       try {
         return await change({ deadlineMs: this.#handlers.remaining(call) });
       } catch (error) {
-        if (!isUnderWay(error) || this.#handlers.remaining(call) <= RETRY_WAIT_MS) throw error;
+        if (!isInFlight(error) || this.#handlers.remaining(call) <= RETRY_WAIT_MS) throw error;
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_WAIT_MS));
     }
@@ -179,25 +179,25 @@ class ClusterHandlers {
 /** The node of the member with an id. */
 function nodeIdOf(members: readonly Member[], id: bigint): number {
   const member = members.find((one) => one.id === id);
-  if (member === undefined) throw new CallRefusal(EtcdStatus.memberNotFound);
+  if (member === undefined) throw new CallRejection(EtcdStatus.memberNotFound);
   return member.nodeId;
 }
 
-function isUnderWay(error: unknown): boolean {
+function isInFlight(error: unknown): boolean {
   return error instanceof RaftError &&
     (error.code === "CHANGE_UNDER_WAY" || error.code === "NOT_TAKEN");
 }
 
-function badUrls(detail?: string): CallRefusal {
+function badUrls(detail?: string): CallRejection {
   const { code, details } = EtcdStatus.memberBadUrls;
-  return new CallRefusal({
+  return new CallRejection({
     code,
     details: detail === undefined ? details : `${details}: ${detail}`,
   });
 }
 
 /** Refuses a URL that another member than `self` has, whatever its scheme. */
-function refuseRepeated(
+function rejectRepeated(
   members: readonly Member[],
   urls: readonly string[],
   self: bigint,
@@ -206,5 +206,5 @@ function refuseRepeated(
   const taken = new Set(
     members.filter(({ id }) => id !== self).flatMap(({ peerUrls }) => peerUrls.map(bare)),
   );
-  if (urls.some((url) => taken.has(bare(url)))) throw new CallRefusal(EtcdStatus.peerUrlExists);
+  if (urls.some((url) => taken.has(bare(url)))) throw new CallRejection(EtcdStatus.peerUrlExists);
 }

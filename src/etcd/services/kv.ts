@@ -24,7 +24,7 @@ import {
   type TxnRequest,
   withCaller,
 } from "../../kv/mod.ts";
-import { type Call, CallRefusal, type Respond, type StatusError } from "../../grpc/mod.ts";
+import { type Call, CallRejection, type Respond, type StatusError } from "../../grpc/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Callers } from "../auth/authenticator.ts";
@@ -229,10 +229,10 @@ export class EtcdHandlers {
     });
   }
 
-  /** @throws CallRefusal when the command was refused. */
+  /** @throws CallRejection when the command was refused. */
   *#encode(reading: Reading<KvResult>, term?: number): Reading<Encoded> {
     const result = yield* reading;
-    if (result.kind === "failure") throw new CallRefusal(statusOfFailure(result));
+    if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
     if (result.kind === "done" || result.kind === "none") {
       throw new Error(`unexpected result ${result.kind}`);
     }
@@ -277,7 +277,7 @@ export class EtcdHandlers {
     };
     const proposeWithin = (limit: LimitFunction) =>
       limit(() => {
-        if (call.isOver || Date.now() >= until) throw new CallRefusal(EtcdStatus.timedOut);
+        if (call.isOver || Date.now() >= until) throw new CallRejection(EtcdStatus.timedOut);
         return propose();
       });
     (limit === undefined ? propose() : proposeWithin(limit)).then(
@@ -302,7 +302,7 @@ export class EtcdHandlers {
 
   /** What a call is answered with that failed with this error. */
   statusOf(error: unknown): StatusError {
-    if (error instanceof CallRefusal) return error.status;
+    if (error instanceof CallRejection) return error.status;
     return statusOfError(error, () => knowsLeader(this.#options.node)) ??
       this.#internalErrors.status(error);
   }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Call, CallRefusal } from "../../grpc/mod.ts";
+import { type Call, CallRejection } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { encodeCommand, type Reading } from "../../kv/mod.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
@@ -66,14 +66,14 @@ function* listLeases(methods: RareMethods, lessor: Lessor, call: Call): Reading<
   return chunks;
 }
 
-/** Grants a lease. @throws CallRefusal by rejection */
+/** Grants a lease. @throws CallRejection by rejection */
 export async function grantLease(
   methods: RareMethods,
   { id: asked, ttl }: RequestOf<"leaseGrant">,
   call: Call,
 ): Promise<LeaseGrantResponse> {
-  if (ttl > TTL_MAX) throw new CallRefusal(EtcdStatus.leaseTtlTooLarge);
-  if (!methods.handlers.quota.hasRoom(0)) throw new CallRefusal(EtcdStatus.noSpace);
+  if (ttl > TTL_MAX) throw new CallRejection(EtcdStatus.leaseTtlTooLarge);
+  if (!methods.handlers.quota.hasRoom(0)) throw new CallRejection(EtcdStatus.noSpace);
   for (;;) {
     const id = asked === 0n ? randomId() : asked;
     try {
@@ -83,7 +83,7 @@ export async function grantLease(
       );
       return { header, id, ttl, error: "" };
     } catch (error) {
-      const isTaken = error instanceof CallRefusal && error.status === EtcdStatus.leaseExists;
+      const isTaken = error instanceof CallRejection && error.status === EtcdStatus.leaseExists;
       if (asked !== 0n || !isTaken) throw error;
     }
   }

@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
 import {
-  CallRefusal,
+  CallRejection,
   GrpcStatus,
   type Method,
   type StreamCall,
@@ -171,7 +171,7 @@ export class LockHandlers {
       if (others === 0) this.#calls.delete(id);
       else this.#calls.set(id, others);
       // The client of a member that stops asks another one for the same place.
-      const isSentAway = call.signal.reason instanceof CallRefusal;
+      const isSentAway = call.signal.reason instanceof CallRejection;
       if (!isTold && given === 0n) void this.#insist(() => this.#revokeLease(lease, call));
       // A place that others wait for stays.
       else if (!isTold && !isSentAway && others === 0 && entry?.isFirst === false) {
@@ -209,8 +209,8 @@ export class LockHandlers {
 const SESSION_EXPIRED = "mutex: session is expired";
 const NOT_LEADER = "election: not leader";
 
-function refusal(details: string): CallRefusal {
-  return new CallRefusal({ code: GrpcStatus.UNKNOWN, details });
+function refusal(details: string): CallRejection {
+  return new CallRejection({ code: GrpcStatus.UNKNOWN, details });
 }
 
 function checkLeader(leader: LeaderKey | undefined): Place {

@@ -6,7 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { type Call, CallRefusal, type Respond } from "../../grpc/mod.ts";
+import { type Call, CallRejection, type Respond } from "../../grpc/mod.ts";
 import {
   deleteRangeRequest,
   type KvEvent,
@@ -107,7 +107,7 @@ export class ServedQueue implements QueueStore {
   }
 }
 
-/** Calls a method of keys, and reads its response. @throws CallRefusal by rejection */
+/** Calls a method of keys, and reads its response. @throws CallRejection by rejection */
 function answered<Response>(
   codec: MessageCodec<Response>,
   call: (respond: Respond<Encoded>) => void,
@@ -115,7 +115,7 @@ function answered<Response>(
   return new Promise((resolve, reject) => {
     call((error, parts) => {
       if (error === null) resolve(codec.decode(Buffer.concat(parts!)));
-      else reject(new CallRefusal(error));
+      else reject(new CallRejection(error));
     });
   });
 }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Call, CallRefusal, GrpcStatus } from "../../grpc/mod.ts";
+import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../kv/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { listMembers } from "./kv.ts";
@@ -60,7 +60,7 @@ export function addMaintenanceMethods(methods: RareMethods, options: CheckedServ
  * Resolves once this member sees the new leader. Unlike etcd, whose clients look for the leader first, any
  * member may be asked.
  *
- * @throws CallRefusal, and the errors of the node: leadership may still pass then
+ * @throws CallRejection, and the errors of the node: leadership may still pass then
  */
 async function moveLeader(
   options: CheckedServerOptions,
@@ -70,11 +70,11 @@ async function moveLeader(
   const { node } = options;
   if (node.transferLeader === undefined) {
     const details = "flaredb: this node cannot hand leadership over";
-    throw new CallRefusal({ code: GrpcStatus.UNIMPLEMENTED, details });
+    throw new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
   }
   const target = listMembers(options).find(({ id }) => id === targetId);
   if (target === undefined || target.isLearner) {
-    throw new CallRefusal(EtcdStatus.badLeaderTransferee);
+    throw new CallRejection(EtcdStatus.badLeaderTransferee);
   }
   await node.transferLeader(target.nodeId, { deadlineMs });
 }
@@ -88,16 +88,16 @@ function checkDowngrade(action: number, version: string): string {
   const current = `${major}.${minor}`;
   if (action === CANCEL) return current;
   if (action !== VALIDATE && action !== ENABLE) {
-    throw new CallRefusal({ code: GrpcStatus.UNKNOWN, details: "etcdserver: unknown method" });
+    throw new CallRejection({ code: GrpcStatus.UNKNOWN, details: "etcdserver: unknown method" });
   }
   const target = /^(\d+)\.(\d+)(?:\.\d+(?:-[\w.-]+)?(?:\+[\w.-]+)?)?$/.exec(version);
-  if (target === null) throw new CallRefusal(EtcdStatus.wrongDowngradeVersion);
+  if (target === null) throw new CallRejection(EtcdStatus.wrongDowngradeVersion);
   if (Number(target[1]) !== major || Number(target[2]) !== minor! - 1) {
-    throw new CallRefusal(EtcdStatus.invalidDowngradeVersion);
+    throw new CallRejection(EtcdStatus.invalidDowngradeVersion);
   }
   if (action === VALIDATE) return current;
   const details = "flaredb: there is no older version to downgrade to";
-  throw new CallRefusal({ code: GrpcStatus.UNIMPLEMENTED, details });
+  throw new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
 }
 
 async function handleAlarm(

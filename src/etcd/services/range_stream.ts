@@ -7,7 +7,7 @@
  */
 
 import { setImmediate } from "node:timers/promises";
-import { CallRefusal, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
+import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import {
   type KeyValue,
@@ -58,7 +58,7 @@ async function serve(
   methods: RareMethods,
   responseBytesMax: number,
 ): Promise<void> {
-  refuseUnsupported(request);
+  rejectUnsupported(request);
   const store = methods.storeOf(call);
   if (!methods.handlers.isLocal(request)) await methods.barrier(call);
   const source = request.sortTarget === SortTarget.key && !request.countOnly
@@ -81,9 +81,9 @@ async function serve(
   }
 }
 
-function refuseUnsupported(request: RangeRequest): void {
+function rejectUnsupported(request: RangeRequest): void {
   const refused = checkRange(request);
-  if (refused !== undefined) throw new CallRefusal(refused);
+  if (refused !== undefined) throw new CallRejection(refused);
   const { sortOrder, sortTarget } = request;
   if (
     sortOrder === SortOrder.descend || sortOrder !== SortOrder.none && sortTarget !== SortTarget.key
@@ -96,9 +96,9 @@ function refuseUnsupported(request: RangeRequest): void {
   }
 }
 
-function unsupported(what: string): CallRefusal {
+function unsupported(what: string): CallRejection {
   const details = `RangeStream does not support ${what}`;
-  return new CallRefusal({ code: GrpcStatus.UNIMPLEMENTED, details });
+  return new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
 }
 
 /** What is read of a range in one turn: some pairs, nothing to be sent, or the end. */

@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { addressKey, type Call, CallRefusal, type Respond } from "../../grpc/mod.ts";
+import { addressKey, type Call, CallRejection, type Respond } from "../../grpc/mod.ts";
 import type { Caller } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 import type { Encoded } from "../api/codec.ts";
@@ -41,7 +41,7 @@ export function addSessionMethods(
     return { id: await openSessionId.call(node, limits) };
   });
   methods.add(METHODS.sessionClose, async ({ id }, call) => {
-    if (id === "") throw new CallRefusal(EtcdStatus.sessionExpired);
+    if (id === "") throw new CallRejection(EtcdStatus.sessionExpired);
     const owner = userOf(call);
     await closeSessionId.call(node, id, { deadlineMs: handlers.remaining(call), owner });
     return {};

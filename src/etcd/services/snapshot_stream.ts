@@ -8,7 +8,7 @@
 
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { CallRefusal, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
+import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
 import { backupChunks } from "../api/backup_format.ts";
 import type { Callers } from "../auth/authenticator.ts";
 import { METHODS } from "../api/methods.ts";
@@ -20,21 +20,21 @@ export function snapshotMethod(
   options: CheckedServerOptions,
   callers: Callers,
 ): StreamMethod<undefined, Uint8Array> {
-  let underWay = 0;
+  let inFlight = 0;
   return {
     kind: "stream",
     decode: () => undefined,
     encode: (response) => response,
     handle: async (call) => {
-      if (underWay === CLIENT_SNAPSHOTS_MAX) {
-        const details = `${underWay} snapshots are read by clients already: try again later`;
-        throw new CallRefusal({ code: GrpcStatus.RESOURCE_EXHAUSTED, details });
+      if (inFlight === CLIENT_SNAPSHOTS_MAX) {
+        const details = `${inFlight} snapshots are read by clients already: try again later`;
+        throw new CallRejection({ code: GrpcStatus.RESOURCE_EXHAUSTED, details });
       }
-      underWay++;
+      inFlight++;
       try {
         await serveSnapshot(call, options, callers);
       } finally {
-        underWay--;
+        inFlight--;
       }
     },
   };
@@ -52,7 +52,7 @@ async function serveSnapshot(
   const giveUp = (why: string): never => {
     logger.warn(`A snapshot for ${call.peer} is given up at ${sentBytes} bytes: ${why}`);
     const details = `the snapshot is given up: ${why}`;
-    throw new CallRefusal({ code: GrpcStatus.ABORTED, details });
+    throw new CallRejection({ code: GrpcStatus.ABORTED, details });
   };
   let sentBytes = 0;
   // Whatever leaves the loop gives the state up, and with it what the store keeps for it.

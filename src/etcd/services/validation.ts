@@ -15,7 +15,7 @@ import {
   type TxnOperation,
   type TxnRequest,
 } from "../../kv/mod.ts";
-import { CallRefusal, type StatusError } from "../../grpc/mod.ts";
+import { CallRejection, type StatusError } from "../../grpc/mod.ts";
 import { WireError } from "../../proto/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import type { ApiMethod } from "../api/methods.ts";
@@ -62,7 +62,7 @@ export function withTxnLimit<Request, Response>(
       return method.request.decode(bytes, limits);
     } catch (error) {
       const isTooMany = error instanceof WireError && error.limit === "elementsMax";
-      throw isTooMany ? new CallRefusal(EtcdStatus.tooManyOperations) : error;
+      throw isTooMany ? new CallRejection(EtcdStatus.tooManyOperations) : error;
     }
   };
   return { ...method, request: { encode: (request) => method.request.encode(request), decode } };

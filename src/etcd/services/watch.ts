@@ -170,7 +170,7 @@ class WatchStream implements DuplexHandler {
     const { store, header } = this.#options;
     const key = given.key.length === 0 ? SMALLEST_KEY : given.key;
     const view = store.as(this.#call.caller);
-    const refusal = this.#refusalOf({ ...given, key }, view);
+    const refusal = this.#rejectionOf({ ...given, key }, view);
     if (refusal !== undefined) {
       const cancelReason = refusal;
       const head = { watchId: NO_WATCH, created: true, canceled: true, cancelReason };
@@ -189,7 +189,7 @@ class WatchStream implements DuplexHandler {
     watch.watch = view.watch(request, this.#sinkOf(watchId, watch));
   }
 
-  #refusalOf(request: WatchCreateRequest, view: StoreView): string | undefined {
+  #rejectionOf(request: WatchCreateRequest, view: StoreView): string | undefined {
     const { key, rangeEnd, startRevision, watchId } = request;
     if (startRevision < 0) return EtcdStatus.compacted.details;
     try {

@@ -34,7 +34,7 @@ function statusHeaders({ code, details }: StatusError): OutgoingHttpHeaders {
 }
 
 /** Answers with a status and nothing else. */
-export function refuseStream(stream: ServerHttp2Stream, status: StatusError): void {
+export function rejectStream(stream: ServerHttp2Stream, status: StatusError): void {
   stream.on("error", ignore);
   stream.respond({ ...RESPONSE_HEADERS, ...statusHeaders(status), ...ENCODINGS }, WITHOUT_BODY);
   stopReading(stream);
@@ -167,7 +167,7 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
     this.finish(status?.code ?? GrpcStatus.OK);
     const { stream } = this;
     if (!stream.headersSent) {
-      if (status !== undefined) return refuseStream(stream, status);
+      if (status !== undefined) return rejectStream(stream, status);
       this.respond();
     }
     this.#status = status;

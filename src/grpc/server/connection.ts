@@ -293,7 +293,7 @@ export class Connection {
   }
 
   /** Ends all calls under way with a status. */
-  refuseCalls(status: StatusError): void {
+  rejectCalls(status: StatusError): void {
     for (const call of this.calls.values()) call.refuse(status);
   }
 

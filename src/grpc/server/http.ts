@@ -18,7 +18,7 @@ import {
   type HttpResponse,
   textResponse,
 } from "./http_messages.ts";
-import { refuseForeign } from "./http_origin.ts";
+import { rejectForeign } from "./http_origin.ts";
 import { readTimeoutMs } from "../metadata.ts";
 
 /** A request with the way back, of either version of HTTP. */
@@ -94,7 +94,7 @@ export class HttpSide {
     connection: Connection,
     signal: AbortSignal,
   ): Promise<HttpResponse> {
-    const refusal = refuseForeign(headers, this.#isSecure, this.#isKnown);
+    const refusal = rejectForeign(headers, this.#isSecure, this.#isKnown);
     if (refusal !== undefined) return refusal;
     // HTTP/1 allows a whole URL as well, as for a proxy.
     const url = path.startsWith("/") ? `http://localhost${path}` : path;

@@ -26,7 +26,7 @@ function isLoopback(host: string): boolean {
  * resolve to this server; so in plaintext the host must be an address, or a name that is known. Over TLS
  * the certificate sees to that.
  */
-export function refuseForeign(
+export function rejectForeign(
   headers: IncomingHttpHeaders,
   isSecure: boolean,
   isKnown: (name: string) => boolean,

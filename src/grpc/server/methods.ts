@@ -42,7 +42,7 @@ export type Respond<Response> = (error: StatusError | null, response?: Response)
 
 /** How messages become bytes and back. */
 export interface Codec<Request, Response, Bytes = Uint8Array> {
-  /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRefusal`. */
+  /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRejection`. */
   readonly decode: (bytes: Uint8Array) => Request;
   /** Writes a response. The bytes are copied before anything else is encoded. */
   readonly encode: (response: Response) => Bytes;
@@ -68,7 +68,7 @@ export interface StreamCall<Request, Response> extends Call {
   readonly requests: AsyncIterable<Request>;
   /**
    * Aborted when the call ends before its handler does: the client has gone, or gave it up. The reason is a
-   * `CallRefusal` where the server has ended it, as when it closes.
+   * `CallRejection` where the server has ended it, as when it closes.
    */
   readonly signal: AbortSignal;
   /**
@@ -83,7 +83,7 @@ export interface StreamMethod<Request, Response> extends Codec<Request, Response
   readonly kind: "stream";
   /**
    * Serves a call. It ends with OK when the promise resolves, and with the status of the
-   * `CallRefusal` when it rejects with one.
+   * `CallRejection` when it rejects with one.
    */
   readonly handle: (call: StreamCall<Request, Response>) => Promise<void>;
 }

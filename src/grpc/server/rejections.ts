@@ -10,7 +10,7 @@ import type { Logger } from "../../raft/mod.ts";
 const PAUSE_MS = 60_000;
 
 /** What was refused for one reason. */
-interface Refused {
+interface Rejected {
   /** How long ago the last line was written. */
   sinceMs: number;
   /** How many came after it. */
@@ -18,10 +18,10 @@ interface Refused {
   last: string;
 }
 
-/** Refusals by their reasons. */
-export class RefusalLog {
+/** Rejections by their reasons. */
+export class RejectionLog {
   readonly #logger: Logger;
-  readonly #refused = new Map<string, Refused>();
+  readonly #refused = new Map<string, Rejected>();
 
   constructor(logger: Logger) {
     this.#logger = logger;

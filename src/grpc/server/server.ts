@@ -18,7 +18,7 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timer
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import { Addresses } from "./addresses.ts";
 import { Budget } from "./budget.ts";
-import { refuseStream } from "./call.ts";
+import { rejectStream } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
 import { Connection, peerOf, type ServerContext } from "./connection.ts";
 import { HttpSide } from "./http.ts";
@@ -28,8 +28,8 @@ import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits
 import { Listener, type ServerTls, type SocketSink } from "./listener.ts";
 import { readTimeoutMs } from "../metadata.ts";
 import type { Method, Methods } from "./methods.ts";
-import { RefusalLog } from "./rejections.ts";
-import { CallRefusal, GrpcStatus, type StatusError } from "../status.ts";
+import { RejectionLog } from "./rejections.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
 
@@ -44,7 +44,7 @@ export interface GrpcServerOptions {
   /** Whether a name, in lower case, is one of this server; see {@linkcode HttpSide}. Default: none. */
   readonly isKnownAs?: (name: string) => boolean;
   /**
-   * What a call is answered with whose handler threw this, unless it is a `CallRefusal`. Default:
+   * What a call is answered with whose handler threw this, unless it is a `CallRejection`. Default:
    * `INTERNAL`, and nothing of the error.
    */
   readonly statusOf?: (error: unknown) => StatusError;
@@ -65,7 +65,7 @@ export class GrpcServer implements SocketSink {
   readonly #tls: ServerTls | "insecure";
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
   readonly #context: ServerContext;
-  readonly #refusals: RefusalLog;
+  readonly #refusals: RejectionLog;
   readonly #addresses = new Addresses();
   /** By address and port: over TLS one connection has two sockets. */
   readonly #connections = new Map<string, Connection>();
@@ -90,7 +90,7 @@ export class GrpcServer implements SocketSink {
     this.#methods = new Map(
       [...methods].map(([path, method]) => [path, { method, counts: newCallCounts() }]),
     );
-    this.#refusals = new RefusalLog(options.logger ?? SILENT_LOGGER);
+    this.#refusals = new RejectionLog(options.logger ?? SILENT_LOGGER);
     const { statusOf = () => CALL_FAILED } = options;
     this.#context = {
       limits,
@@ -102,7 +102,7 @@ export class GrpcServer implements SocketSink {
       },
       refused: (reason) => this.#refusals.add("connection", reason),
       traffic: { receivedBytes: 0, sentBytes: 0 },
-      statusOf: (error) => error instanceof CallRefusal ? error.status : statusOf(error),
+      statusOf: (error) => error instanceof CallRejection ? error.status : statusOf(error),
     };
     this.#tickMs = Math.min(
       TICK_MS_MAX,
@@ -188,14 +188,14 @@ export class GrpcServer implements SocketSink {
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, connection: Connection): void {
     const { refusal } = connection;
     if (refusal !== undefined) {
-      return refuseStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: refusal });
+      return rejectStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: refusal });
     }
     if (!connection.takeStream()) {
       const { budgets: { streams }, limits } = this.#context;
       const text = `a call of ${connection.peer} is refused: ${streams.used} are under way, and ` +
         `at most ${limits.streamsMax} may be`;
       this.#refusals.add("streams", text);
-      return refuseStream(stream, TOO_MANY_CALLS);
+      return rejectStream(stream, TOO_MANY_CALLS);
     }
     if (!headers["content-type"]?.startsWith("application/grpc")) {
       releaseOnClose(stream, connection);
@@ -204,14 +204,14 @@ export class GrpcServer implements SocketSink {
     const served = this.#methods.get(headers[":path"] ?? "");
     if (served === undefined) {
       const details = `grpc: unknown method ${headers[":path"] ?? ""}`;
-      return refuseCall(stream, connection, { code: GrpcStatus.UNIMPLEMENTED, details });
+      return rejectCall(stream, connection, { code: GrpcStatus.UNIMPLEMENTED, details });
     }
     const encoding = headers["grpc-encoding"];
     if (encoding !== undefined && encoding !== "identity" && encoding !== "gzip") {
-      return refuseCall(stream, connection, unknownEncoding(String(encoding)));
+      return rejectCall(stream, connection, unknownEncoding(String(encoding)));
     }
     const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
-    if (timeoutMs === undefined) return refuseCall(stream, connection, MALFORMED_TIMEOUT);
+    if (timeoutMs === undefined) return rejectCall(stream, connection, MALFORMED_TIMEOUT);
     const deadline = timeoutMs === Infinity ? Infinity : Date.now() + timeoutMs;
     const { method, counts } = served;
     if (method.kind === "unary") {
@@ -248,7 +248,7 @@ export class GrpcServer implements SocketSink {
     for (const connection of this.#connections.values()) connection.close();
     await this.#allClosedWithin(graceMs);
     // Clients try again elsewhere then, which not all do after a stream that was cut.
-    for (const connection of this.#connections.values()) connection.refuseCalls(STOPPED);
+    for (const connection of this.#connections.values()) connection.rejectCalls(STOPPED);
     await this.#allClosedWithin(LAST_STATUS_MS);
     for (const connection of this.#connections.values()) connection.destroy();
     clearInterval(this.#timer);
@@ -272,13 +272,13 @@ function releaseOnClose(stream: ServerHttp2Stream, connection: Connection): void
 }
 
 /** Refuses a call that has taken a place. */
-function refuseCall(
+function rejectCall(
   stream: ServerHttp2Stream,
   connection: Connection,
   status: StatusError,
 ): void {
   releaseOnClose(stream, connection);
-  refuseStream(stream, status);
+  rejectStream(stream, status);
 }
 
 const STOPPED: StatusError = {

@@ -12,7 +12,7 @@ import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
-import { CallRefusal, GrpcStatus, type StatusError } from "../status.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 
 /** The longest that a timer waits, in milliseconds. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -170,11 +170,11 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   }
 
   override refuse(status: StatusError): void {
-    this.#end(status, new CallRefusal(status));
+    this.#end(status, new CallRejection(status));
   }
 
   /** @param reason why the handler is told to stop, where that matters to it. */
-  #end(status: StatusError | undefined, reason?: CallRefusal): void {
+  #end(status: StatusError | undefined, reason?: CallRejection): void {
     this.endWith(status);
     this.#aborted.abort(reason);
     this.#wakeUp();

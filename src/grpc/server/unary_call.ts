@@ -13,7 +13,7 @@ import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { UnaryMethod } from "./methods.ts";
 import { frameOf, PREFIX_BYTES } from "./frame.ts";
-import { CallRefusal, GrpcStatus, type StatusError } from "../status.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 
 function internal(details: string): StatusError {
   return { code: GrpcStatus.INTERNAL, details: `grpc: ${details}` };
@@ -55,7 +55,7 @@ export class UnaryCall extends OpenCall {
     try {
       request = this.#method.decode(this.#request);
     } catch (error) {
-      if (error instanceof CallRefusal) return this.endWith(error.status);
+      if (error instanceof CallRejection) return this.endWith(error.status);
       return this.endWith(internal(`the request cannot be read: ${(error as Error).message}`));
     }
     this.#request = undefined;

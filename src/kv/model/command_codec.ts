@@ -88,7 +88,7 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
 }
 
 /** A command that cannot be applied: the same finding on every member of this version. */
-export interface CommandRefusal {
+export interface CommandRejection {
   /** Tells it from results. */
   readonly kind: "refused";
   /** Why. */
@@ -101,7 +101,7 @@ export interface CommandRefusal {
 export type CalledCommand = KvCommand & { readonly caller?: Caller };
 
 /** Reads a command. Never throws because of the bytes: what cannot be applied is a refusal. */
-export function decodeCommand(bytes: Uint8Array): CalledCommand | CommandRefusal {
+export function decodeCommand(bytes: Uint8Array): CalledCommand | CommandRejection {
   try {
     return decodeEnvelope(bytes);
   } catch (error) {
@@ -110,7 +110,7 @@ export function decodeCommand(bytes: Uint8Array): CalledCommand | CommandRefusal
   }
 }
 
-function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRefusal {
+function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRejection {
   let envelope: pb.Command;
   try {
     envelope = ENVELOPE.decode(bytes);
@@ -147,7 +147,7 @@ function fromEnvelope(envelope: pb.Command, field: RequestField, bytes: Uint8Arr
   return { kind: "auth", request: { method, request } } as KvCommand;
 }
 
-function unknownVersion(version: number): CommandRefusal {
+function unknownVersion(version: number): CommandRejection {
   return {
     kind: "refused",
     reason: "unknown-command-version",

@@ -7,7 +7,7 @@
 import type { Database, Query } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { NO_BYTES } from "../model/types.ts";
-import { CURRENT_DAMAGED, DAMAGED_NEWEST } from "./version_rows.ts";
+import { CORRUPTED_NEWEST, CURRENT_CORRUPTED } from "./version_rows.ts";
 
 /** A key, and the lease that it is attached to. */
 export interface AttachedKey {
@@ -28,12 +28,12 @@ export class AttachedKeys {
   constructor(database: Database) {
     this.#path = database.path;
     this.#ofLease = database.query(
-      `SELECT c.key, ${CURRENT_DAMAGED} FROM current c WHERE c.lease = ? AND c.key >= ? ` +
+      `SELECT c.key, ${CURRENT_CORRUPTED} FROM current c WHERE c.lease = ? AND c.key >= ? ` +
         "ORDER BY c.key LIMIT ?",
       ["bytes", "integer"],
     );
     this.#attached = database.query(
-      `SELECT CAST(c.lease AS TEXT), c.key, ${CURRENT_DAMAGED} ` +
+      `SELECT CAST(c.lease AS TEXT), c.key, ${CURRENT_CORRUPTED} ` +
         "FROM current c INDEXED BY current_lease " +
         "WHERE c.lease IS NOT NULL AND (c.lease, c.key) > (?, ?) ORDER BY c.lease, c.key LIMIT ?",
       ["long", "bytes", "integer"],
@@ -67,6 +67,6 @@ export class AttachedKeys {
   }
 
   #damaged(): KvCorruptError {
-    return new KvCorruptError(this.#path, `${DAMAGED_NEWEST} fails its checksum`);
+    return new KvCorruptError(this.#path, `${CORRUPTED_NEWEST} fails its checksum`);
   }
 }

@@ -44,10 +44,10 @@ export const SUM_HOLDS = `h.sum = ${HISTORY_SUM_SQL}`;
  * Whether those of a row `c` are not. Bytes count as 0 in a sum, and as more than any number where it
  * matters whether a key exists.
  */
-export const CURRENT_DAMAGED = `(c.sum <> ${CURRENT_SUM_SQL} OR typeof(c.version) <> 'integer')`;
+export const CURRENT_CORRUPTED = `(c.sum <> ${CURRENT_SUM_SQL} OR typeof(c.version) <> 'integer')`;
 
 /** What a damaged row is called that was found by its key. */
-export const DAMAGED_NEWEST = "a row of current, or the row of history that it leads to,";
+export const CORRUPTED_NEWEST = "a row of current, or the row of history that it leads to,";
 
 /** One row of `history`. */
 export interface Version extends ChainNode, ChainLink {

@@ -18,8 +18,8 @@ import { currentSum, historyChecksum, historySum, keyChecksum } from "../sqlite/
 import { NO_LEASE } from "../model/types.ts";
 import { type ChainNode, jumpAfter, versionAt } from "./version_chain.ts";
 import {
-  CURRENT_DAMAGED,
-  DAMAGED_NEWEST,
+  CORRUPTED_NEWEST,
+  CURRENT_CORRUPTED,
   type HistoryRow,
   leaseFromColumn,
   leaseToColumn,
@@ -52,14 +52,14 @@ const COUNTED_ROWS = 8 * 1024;
 
 /** Whether a row of `current` and the one of `history` it leads to are sound and fit each other. */
 const NEWEST_SOUND =
-  `(c.key = h.key AND c.version = h.version AND NOT ${CURRENT_DAMAGED} AND ${SUM_HOLDS})`;
+  `(c.key = h.key AND c.version = h.version AND NOT ${CURRENT_CORRUPTED} AND ${SUM_HOLDS})`;
 /**
  * The same for one key, which statements take twice. Sub-queries instead of joins: Bun takes ten times
  * as long to join two tables, the others the same.
  */
 const ONE_SOUND =
   `(h.key = ? AND ${SUM_HOLDS} AND EXISTS (SELECT 1 FROM current c WHERE c.key = h.key AND ` +
-  `c.version = h.version AND NOT ${CURRENT_DAMAGED}))`;
+  `c.version = h.version AND NOT ${CURRENT_CORRUPTED}))`;
 const ONE = "FROM history h WHERE h.sequence = (SELECT sequence FROM current WHERE key = ?)";
 /** The value where it is needed to check a lease: they share a checksum. */
 const VALUE_OF_LEASE = "CASE WHEN h.lease IS NOT NULL THEN h.value END";
@@ -128,7 +128,7 @@ export class VersionTable {
   #read(key: Uint8Array, query: Query<typeof VERSION_TYPES>): Version | undefined {
     const row = query.first(key, key);
     if (row === undefined) return this.#absent(key);
-    const newest = versionOf(row, this.#database.path, DAMAGED_NEWEST);
+    const newest = versionOf(row, this.#database.path, CORRUPTED_NEWEST);
     // Compaction removes tombstones.
     if (newest.version > 0) this.#kept.set(newest);
     return newest;
@@ -238,15 +238,15 @@ export class VersionTable {
   /** A key without a row of `history` has none in `current` either, else that row leads nowhere. */
   #absent(key: Uint8Array): undefined {
     if (this.#isCurrent.first(key) !== undefined) {
-      this.#corrupt(`${DAMAGED_NEWEST} fails its checksum`);
+      this.#corrupt(`${CORRUPTED_NEWEST} fails its checksum`);
     }
     return undefined;
   }
 
   /** The first keys of a range that exist, in their order. */
   newestKeys(range: KeyRange, count: number): Uint8Array[] {
-    // Damaged rows are not passed over: reading them finds the damage.
-    const rest = `AND (c.version > 0 OR ${CURRENT_DAMAGED}) ORDER BY c.key LIMIT ?`;
+    // Corrupted rows are not passed over: reading them finds the damage.
+    const rest = `AND (c.version > 0 OR ${CURRENT_CORRUPTED}) ORDER BY c.key LIMIT ?`;
     const query = this.#rangeQuery(`SELECT c.key FROM current c ${WHERE}`, rest, range, ["bytes"]);
     return query.all(...bounds(range), count).map(([key]) => key);
   }
@@ -272,7 +272,7 @@ export class VersionTable {
     );
     const { path } = this.#database;
     return query.all(last, ...bounds(range), rows).map((row) =>
-      versionOf(row, path, DAMAGED_NEWEST)
+      versionOf(row, path, CORRUPTED_NEWEST)
     );
   }
 
@@ -285,7 +285,7 @@ export class VersionTable {
     const page = { key: range.key, end: next ?? range.end };
     const query = this.#rangeQuery(
       "SELECT total(c.version > 0 AND c.sequence <= ?), total(c.sequence > ?), " +
-        `total(${CURRENT_DAMAGED}) FROM current c ${WHERE}`,
+        `total(${CURRENT_CORRUPTED}) FROM current c ${WHERE}`,
       "",
       page,
       ["integer", "integer", "integer"],

@@ -9,7 +9,7 @@
 import type { Access } from "../auth/access.ts";
 import type { AuthFailureReason } from "../model/auth_messages.ts";
 import { NOBODY } from "../model/caller.ts";
-import type { CalledCommand, CommandRefusal } from "../model/command_codec.ts";
+import type { CalledCommand, CommandRejection } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import { ComparisonLimit, holds } from "../mvcc/comparison.ts";
 import { keyRangeOf, successor } from "../model/key_range.ts";
@@ -91,7 +91,7 @@ export class Executor {
 
   /** Carries out one command of a log entry, a few keys at a time. */
   *execute(
-    command: CalledCommand | CommandRefusal,
+    command: CalledCommand | CommandRejection,
     entry: { term: number; index: number },
   ): Execution {
     if (command.kind === "refused") return this.#failure(command.reason, command.message);

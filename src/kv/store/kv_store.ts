@@ -14,7 +14,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { makePrivateFolder, rewriteFile, syncDirectory } from "../../base/files.ts";
+import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../base/files.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/contract/clock.ts";
 import type {
@@ -42,7 +42,7 @@ import { checkStoreOptions, type KvStoreOptions, type StoreLimits } from "./opti
 import { type StoreListener, StoreTables } from "./tables.ts";
 import { StoreView } from "./view.ts";
 import type { Alarm, KvHash, KvOutcome, Lease } from "../model/types.ts";
-import { Upkeep } from "./maintenance.ts";
+import { Maintenance } from "./maintenance.ts";
 import { WatchHub } from "../watch/dispatcher.ts";
 
 /** The name of the store's file in its directory. */
@@ -79,7 +79,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   readonly #limits: StoreLimits;
   readonly #clock: Clock;
   readonly #database: LiveDatabase;
-  readonly #upkeep: Upkeep;
+  readonly #upkeep: Maintenance;
   readonly #watchers: WatchHub;
   #readsUntil = -Infinity;
 
@@ -91,9 +91,9 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.#database = new LiveDatabase(this.path);
     this.failed = this.#database.failed;
     this.#watchers = new WatchHub((read) => this.#readInBackground(read), clock, watchLimits);
-    this.#upkeep = new Upkeep(this.#database, clock);
+    this.#upkeep = new Maintenance(this.#database, clock);
     withKvErrors("open the store", this.path, () => {
-      makePrivateFolder(options.directory);
+      makePrivateDirectory(options.directory);
       checkStored(this.path);
       removeRestoration(this.path);
     });

@@ -21,7 +21,7 @@ const REST_MS = 2;
 const RELEASED_PAGES = 128;
 
 /** Does the work. */
-export class Upkeep {
+export class Maintenance {
   readonly #database: LiveDatabase;
   readonly #clock: Clock;
   #purging: Promise<void> | undefined;

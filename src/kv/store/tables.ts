@@ -9,7 +9,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import type { ApplyBatch } from "../../node/contract/state_machine.ts";
 import { Access, type AccessListener } from "../auth/access.ts";
 import { AuthTable } from "../auth/table.ts";
-import type { CalledCommand, CommandRefusal } from "../model/command_codec.ts";
+import type { CalledCommand, CommandRejection } from "../model/command_codec.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { type Execution, Executor } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
@@ -76,7 +76,7 @@ export class StoreTables {
   /** Carries out a batch, a piece at a time. The counters move at its end. */
   *execute(
     batch: ApplyBatch,
-    commands: readonly (CalledCommand | CommandRefusal)[],
+    commands: readonly (CalledCommand | CommandRejection)[],
   ): Execution<KvOutcome[]> {
     const meta = Object.assign(this.#nextMeta, this.meta);
     const results: KvOutcome[] = [];

@@ -29,7 +29,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../model/types.ts";
-import type { Upkeep } from "./maintenance.ts";
+import type { Maintenance } from "./maintenance.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 import type { WatchHub } from "../watch/dispatcher.ts";
 import type { Watch, WatchRequest, WatchSink } from "../watch/watcher.ts";
@@ -51,11 +51,11 @@ const EVERYTHING: Permission = {
 export class StoreView {
   readonly #database: LiveDatabase;
   readonly #watchers: WatchHub;
-  readonly #upkeep: Upkeep;
+  readonly #upkeep: Maintenance;
   readonly #caller: Caller;
 
   /** @internal Made by `KvStore.as`. */
-  constructor(database: LiveDatabase, watchers: WatchHub, upkeep: Upkeep, caller: Caller) {
+  constructor(database: LiveDatabase, watchers: WatchHub, upkeep: Maintenance, caller: Caller) {
     this.#database = database;
     this.#watchers = watchers;
     this.#upkeep = upkeep;

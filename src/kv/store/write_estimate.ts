@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { CommandRefusal } from "../model/command_codec.ts";
+import type { CommandRejection } from "../model/command_codec.ts";
 import { keyRangeOf } from "../model/key_range.ts";
 import type { KvCommand, TxnOperation } from "../model/types.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
@@ -16,14 +16,14 @@ export const CHANGED_AT_ONCE_MAX = 1_000;
 /** Whether commands delete more keys, or renew more leases, than are changed at once. */
 export function changeMany(
   versions: VersionTable,
-  commands: readonly (KvCommand | CommandRefusal)[],
+  commands: readonly (KvCommand | CommandRejection)[],
 ): boolean {
   return sumUpTo(versions, commands, CHANGED_AT_ONCE_MAX + 1) > CHANGED_AT_ONCE_MAX;
 }
 
 function sumUpTo(
   versions: VersionTable,
-  commands: readonly (KvCommand | CommandRefusal | TxnOperation)[],
+  commands: readonly (KvCommand | CommandRejection | TxnOperation)[],
   max: number,
 ): number {
   let sum = 0;
@@ -37,7 +37,7 @@ function sumUpTo(
 /** Of a transaction both branches count, as nobody knows yet which is taken. */
 function changedBy(
   versions: VersionTable,
-  command: KvCommand | CommandRefusal | TxnOperation,
+  command: KvCommand | CommandRejection | TxnOperation,
   max: number,
 ): number {
   switch (command.kind) {

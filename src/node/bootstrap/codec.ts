@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import * as pb from "../../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
-import type { FoundingDisks, FoundingRecord, FoundingReport } from "./protocol.ts";
+import type { BootstrapDisks, BootstrapRecord, FoundingReport } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
@@ -48,7 +48,7 @@ function toMessage(report: FoundingReport): pb.BootstrapReport {
     origin: report.origin,
     initialNodes: report.founders,
     disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
-    complete: report.isFounded,
+    complete: report.isBootstrapped,
   };
 }
 
@@ -63,13 +63,13 @@ function fromMessage(message: pb.BootstrapReport): FoundingReport {
   if (complete && disks.length === 0) {
     throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
   }
-  return { disk: diskId, origin, founders: initialNodes, disks, isFounded: complete };
+  return { disk: diskId, origin, founders: initialNodes, disks, isBootstrapped: complete };
 }
 
 /** Encodes the stored bootstrap record. */
-export function encodeFoundingRecord(record: FoundingRecord): string {
-  const { disk, origin, disks, isFounded } = record;
-  return JSON.stringify({ version: RECORD_VERSION, disk, origin, disks, isFounded });
+export function encodeBootstrapRecord(record: BootstrapRecord): string {
+  const { disk, origin, disks, isBootstrapped } = record;
+  return JSON.stringify({ version: RECORD_VERSION, disk, origin, disks, isBootstrapped });
 }
 
 /**
@@ -77,34 +77,34 @@ export function encodeFoundingRecord(record: FoundingRecord): string {
  *
  * @throws RecoveryError if its format is unknown.
  */
-export function decodeFoundingRecord(text: string): FoundingRecord {
-  const { version, disk, origin, disks, isFounded } = parseObject(text);
+export function decodeBootstrapRecord(text: string): BootstrapRecord {
+  const { version, disk, origin, disks, isBootstrapped } = parseObject(text);
   const isKnown = version === RECORD_VERSION && isDisk(disk) && isDisks(disks);
-  if (isKnown && typeof origin === "string" && typeof isFounded === "boolean") {
-    return { disk, origin, disks, isFounded };
+  if (isKnown && typeof origin === "string" && typeof isBootstrapped === "boolean") {
+    return { disk, origin, disks, isBootstrapped };
   }
   throw new RecoveryError(
-    "what the data says of the founding of the cluster cannot be read: a newer version wrote it",
+    "what the data says of the bootstrap of the cluster cannot be read: a newer version wrote it",
   );
 }
 
 /**
- * What `NodeStorage.saveFounding` takes beside a region that was restored, as from a backup, before the
+ * What `NodeStorage.saveBootstrap` takes beside a region that was restored, as from a backup, before the
  * first start. The founders found the cluster when all of them run, as always, and only with the same origin.
  *
  * @param origin names what was restored, such as by a hash, and for which members: the same on all founders.
  */
-export function restoredFounding(origin: string): string {
-  return encodeFoundingRecord({ disk: randomDisk(), origin, disks: [], isFounded: false });
+export function restoredBootstrap(origin: string): string {
+  return encodeBootstrapRecord({ disk: randomDisk(), origin, disks: [], isBootstrapped: false });
 }
 
 /**
- * What `NodeStorage.saveFounding` takes on a node that goes on alone, as the first one of a new cluster:
+ * What `NodeStorage.saveBootstrap` takes on a node that goes on alone, as the first one of a new cluster:
  * nodes of the old one are refused from then on, whatever the two are called.
  */
-export function soleFounding(nodeId: number): string {
+export function soleBootstrap(nodeId: number): string {
   const disk = randomDisk();
-  return encodeFoundingRecord({ disk, origin: "", disks: [[nodeId, disk]], isFounded: true });
+  return encodeBootstrapRecord({ disk, origin: "", disks: [[nodeId, disk]], isBootstrapped: true });
 }
 
 function parseObject(text: string): Record<string, unknown> {
@@ -123,7 +123,7 @@ function isDisk(value: unknown): value is string {
   return typeof value === "string" && DISK.test(value);
 }
 
-function isDisks(value: unknown): value is FoundingDisks {
+function isDisks(value: unknown): value is BootstrapDisks {
   return Array.isArray(value) &&
     value.every((pair) => Array.isArray(pair) && isId(pair[0]) && isDisk(pair[1]));
 }

@@ -1,5 +1,5 @@
 /**
- * The founding of the cluster in a node: asks the other founders, saves what they agree on, and keeps
+ * The bootstrap of the cluster in a node: asks the other founders, saves what they agree on, and keeps
  * callers waiting until the node takes part. The rules are those of `protocol.ts`.
  *
  * @module
@@ -13,13 +13,13 @@ import {
   StoppedError,
   TimedOutError,
 } from "../contract/errors.ts";
-import { Founding, type FoundingRecord, type FoundingReport } from "./protocol.ts";
+import { Bootstrap, type BootstrapRecord, type FoundingReport } from "./protocol.ts";
 import {
+  decodeBootstrapRecord,
   decodeBootstrapResponse,
-  decodeFoundingRecord,
+  encodeBootstrapRecord,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
-  encodeFoundingRecord,
 } from "./codec.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import type { SharedParts } from "../region/node_context.ts";
@@ -30,11 +30,11 @@ const REQUEST_MS = 2_000;
 /** How often the log repeats whom the node waits for, in rounds of requests. */
 const ROUNDS_BETWEEN_LINES = 120;
 
-/** Most callers that wait for the founding. */
+/** Most callers that wait for the bootstrap. */
 const WAITING_MAX = 16_384;
 
 /** What the work is made of. */
-export interface FoundingWorkParts extends SharedParts {
+export interface BootstrapCoordinatorOptions extends SharedParts {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
   /** Ticks between two rounds of requests. */
@@ -57,11 +57,11 @@ function randomDisk(entropy: () => number): string {
   return words.map((word) => word.toString(16).padStart(12, "0")).join("").slice(-32);
 }
 
-/** Carries the founding out. */
-export class FoundingWork {
-  readonly #parts: FoundingWorkParts;
+/** Carries the bootstrap out. */
+export class BootstrapCoordinator {
+  readonly #parts: BootstrapCoordinatorOptions;
   readonly #waiters = new Set<Waiter>();
-  #founding: Founding | undefined;
+  #bootstrap: Bootstrap | undefined;
   #saving: Promise<void> | undefined;
   #isComplete = false;
   #stopped = false;
@@ -70,7 +70,7 @@ export class FoundingWork {
   #told = "";
   #waitsFor = "it starts";
 
-  constructor(parts: FoundingWorkParts) {
+  constructor(parts: BootstrapCoordinatorOptions) {
     this.#parts = parts;
   }
 
@@ -79,7 +79,7 @@ export class FoundingWork {
     return this.#isComplete;
   }
 
-  /** What the founding waits for, as a clause; undefined once the node takes part. */
+  /** What the bootstrap waits for, as a clause; undefined once the node takes part. */
   get waitsFor(): string | undefined {
     return this.#isComplete ? undefined : this.#waitsFor;
   }
@@ -88,31 +88,31 @@ export class FoundingWork {
    * Reads what is on the disk. A node that needs no other one takes part when this resolves: one that did
    * before, and one that founds a cluster alone.
    *
-   * @throws RecoveryError when it cannot be read, FoundingError when the node must not run, StorageError.
+   * @throws RecoveryError when it cannot be read, BootstrapError when the node must not run, StorageError.
    */
   async open(): Promise<void> {
     const { nodeId, options: { storage, founders: others = [] }, checked } = this.#parts;
-    const text = storage.founding();
+    const text = storage.bootstrap();
     const founders = new Set<number>();
     const members = new Set<number>();
     for (const region of checked.regions) {
       for (const member of region.members) (region.join ? members : founders).add(member.nodeId);
     }
     if (founders.size > 0) { for (const id of others) founders.add(id); }
-    this.#founding = new Founding({
+    this.#bootstrap = new Bootstrap({
       nodeId,
       founders: [...founders].sort((a, b) => a - b),
       members: [...members],
       disk: randomDisk(checked.entropy),
-      record: text === undefined ? undefined : decodeFoundingRecord(text),
+      record: text === undefined ? undefined : decodeBootstrapRecord(text),
     });
-    const step = this.#founding.next();
+    const step = this.#bootstrap.next();
     if (step.type === "refuse") throw step.error;
-    if (step.type === "save" && step.record.isFounded) {
-      await storage.saveFounding(encodeFoundingRecord(step.record));
-      this.#founding.saved(step.record);
+    if (step.type === "save" && step.record.isBootstrapped) {
+      await storage.saveBootstrap(encodeBootstrapRecord(step.record));
+      this.#bootstrap.saved(step.record);
     }
-    if (this.#founding.isFounded) this.#complete();
+    if (this.#bootstrap.isBootstrapped) this.#complete();
   }
 
   /** Begins to ask the others, once the transport runs. */
@@ -132,18 +132,18 @@ export class FoundingWork {
     }
     if (++this.#ticks % this.#parts.roundTicks !== 0) return;
     this.#tell();
-    this.#founding!.askAgain();
+    this.#bootstrap!.askAgain();
     this.#proceed();
   }
 
   /** Answers another node that founds or joins the cluster. @throws StoppedError by rejection */
   async respond(fromNodeId: number, request: FoundingReport): Promise<Uint8Array> {
-    const founding = this.#founding!;
-    founding.asked(fromNodeId, request);
+    const bootstrap = this.#bootstrap!;
+    bootstrap.asked(fromNodeId, request);
     // What is being saved must not be denied.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#stopped) throw new StoppedError(false);
-    const response = encodeBootstrapResponse(founding.report);
+    const response = encodeBootstrapResponse(bootstrap.report);
     this.#proceed();
     return response;
   }
@@ -185,25 +185,25 @@ export class FoundingWork {
   /** Does what is to be done, and asks whom there is to ask. */
   #proceed(): void {
     if (this.#stopped || this.#isComplete || this.#saving !== undefined) return;
-    const founding = this.#founding!;
-    const step = founding.next();
+    const bootstrap = this.#bootstrap!;
+    const step = bootstrap.next();
     if (step.type === "refuse") return this.#parts.fail(step.error);
     if (step.type === "wait") this.#waitsFor = step.reason;
     if (step.type === "save") {
       this.#saving = this.#save(step.record).catch((error) => this.#parts.fail(error));
       return;
     }
-    const asked = founding.ask();
+    const asked = bootstrap.ask();
     if (asked.length === 0) return;
-    const report = encodeBootstrapRequest(founding.report);
+    const report = encodeBootstrapRequest(bootstrap.report);
     for (const { nodeId, request } of asked) void this.#ask(nodeId, request, report);
   }
 
-  async #save(record: FoundingRecord): Promise<void> {
-    await this.#parts.options.storage.saveFounding(encodeFoundingRecord(record));
-    this.#founding!.saved(record);
+  async #save(record: BootstrapRecord): Promise<void> {
+    await this.#parts.options.storage.saveBootstrap(encodeBootstrapRecord(record));
+    this.#bootstrap!.saved(record);
     this.#saving = undefined;
-    if (!record.isFounded) return this.#proceed();
+    if (!record.isBootstrapped) return this.#proceed();
     if (this.#stopped) return;
     await this.#parts.begin();
     this.#complete();
@@ -217,9 +217,9 @@ export class FoundingWork {
       response = decodeBootstrapResponse(bytes);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      logger.debug(`the founding: ${error.message}`);
+      logger.debug(`the bootstrap: ${error.message}`);
     }
-    this.#founding!.answered(nodeId, request, response);
+    this.#bootstrap!.answered(nodeId, request, response);
     if (response !== undefined) this.#proceed();
   }
 
@@ -227,7 +227,7 @@ export class FoundingWork {
     this.#isComplete = true;
     const { logger, nodeId } = this.#parts;
     if (this.#told !== "") logger.info(`node ${nodeId} takes part in its cluster from now on`);
-    this.#parts.transport.identify(this.#founding!.identity);
+    this.#parts.transport.identify(this.#bootstrap!.identity);
     for (const { resolve } of this.#waiters) resolve();
     this.#waiters.clear();
   }

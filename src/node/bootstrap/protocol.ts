@@ -1,5 +1,5 @@
 /**
- * The founding of a cluster: its first nodes agree on the disks that they found it with, before any of
+ * The bootstrap of a cluster: its first nodes agree on the disks that they found it with, before any of
  * them votes or acknowledges anything. A node whose disk is lost comes back with another one, which is
  * not on that list, and so never votes again as if it had forgotten nothing.
  *
@@ -9,7 +9,7 @@
  *    disk is new to a cluster that is not. Once all others have answered, and none takes part, it records
  *    the disks of all.
  * 2. *Recorded*: it takes no part yet. When another founder names a new disk, it records that one instead.
- * 3. *Founded*: all others have recorded the same disks, or one of them takes part already. From here on
+ * 3. *Bootstrapped*: all others have recorded the same disks, or one of them takes part already. From here on
  *    the node takes part, and its record never changes.
  *
  * Two lists can never both be founded. Each of the disks on a list must have said that it has recorded
@@ -19,27 +19,27 @@
  *
  * A node that joins a cluster records the list of the first member that it reaches.
  *
- * This is pure: no I/O, clock or randomness. `FoundingWork` drives it in a `Node`, the simulator in its own
+ * This is pure: no I/O, clock or randomness. `BootstrapCoordinator` drives it in a `Node`, the simulator in its own
  * nodes.
  *
  * @module
  */
 
-import { FoundingError } from "../contract/errors.ts";
+import { BootstrapError } from "../contract/errors.ts";
 
 /** The disks that found a cluster, by node, in ascending order. */
-export type FoundingDisks = readonly (readonly [nodeId: number, disk: string])[];
+export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
 
-/** What a node knows of the founding for good. */
-export interface FoundingRecord {
+/** What a node knows of the bootstrap for good. */
+export interface BootstrapRecord {
   /** The disk it is on: 32 hexadecimal digits. */
   readonly disk: string;
   /** What was restored on it beforehand, the same on all founders; "" for nothing. */
   readonly origin: string;
   /** Those that found the cluster; none while that is not known. */
-  readonly disks: FoundingDisks;
+  readonly disks: BootstrapDisks;
   /** Whether they have: the node takes part. */
-  readonly isFounded: boolean;
+  readonly isBootstrapped: boolean;
 }
 
 /** What a node says of itself, in its requests and its responses. */
@@ -51,13 +51,13 @@ export interface FoundingReport {
   /** The founders it was started with, in ascending order; none when it joins. */
   readonly founders: readonly number[];
   /** What it has recorded; none: nothing. */
-  readonly disks: FoundingDisks;
+  readonly disks: BootstrapDisks;
   /** Whether it takes part. */
-  readonly isFounded: boolean;
+  readonly isBootstrapped: boolean;
 }
 
-/** What a founding is started with. */
-export interface FoundingOptions {
+/** What a bootstrap is started with. */
+export interface BootstrapOptions {
   /** This node. */
   readonly nodeId: number;
   /** The nodes that found the cluster, this one included; none: it joins one. */
@@ -67,15 +67,15 @@ export interface FoundingOptions {
   /** Names the disk while nothing is recorded on it: 32 random hexadecimal digits. */
   readonly disk: string;
   /** What is on the disk. */
-  readonly record: FoundingRecord | undefined;
+  readonly record: BootstrapRecord | undefined;
 }
 
 /** What is to be done. */
-export type FoundingStep =
+export type BootstrapStep =
   /** Make this durable, then say `saved`; requests wait for that. */
-  | { readonly type: "save"; readonly record: FoundingRecord }
+  | { readonly type: "save"; readonly record: BootstrapRecord }
   /** The node must not run. */
-  | { readonly type: "refuse"; readonly error: FoundingError }
+  | { readonly type: "refuse"; readonly error: BootstrapError }
   /** Others are waited for: whom, as a clause. */
   | { readonly type: "wait"; readonly reason: string }
   /** The node takes part. */
@@ -93,15 +93,15 @@ interface Other {
   isDue: boolean;
 }
 
-/** The founding as one node sees it. */
-export class Founding {
-  readonly #options: FoundingOptions;
+/** The bootstrap as one node sees it. */
+export class Bootstrap {
+  readonly #options: BootstrapOptions;
   readonly #others = new Map<number, Other>();
-  #record: FoundingRecord | undefined;
+  #record: BootstrapRecord | undefined;
   #requests = 0;
 
   /** Goes on from what the disk has recorded. */
-  constructor(options: FoundingOptions) {
+  constructor(options: BootstrapOptions) {
     this.#options = options;
     this.#record = options.record;
     const { nodeId, founders, members } = options;
@@ -112,24 +112,24 @@ export class Founding {
   }
 
   /** Whether the node takes part. */
-  get isFounded(): boolean {
-    return this.#record?.isFounded === true;
+  get isBootstrapped(): boolean {
+    return this.#record?.isBootstrapped === true;
   }
 
   /** What names the cluster once it is founded: 32 hexadecimal digits; "" before. */
   get identity(): string {
-    return this.isFounded ? identityOf(this.#record!.disks) : "";
+    return this.isBootstrapped ? identityOf(this.#record!.disks) : "";
   }
 
   /** What this node says of itself. */
   get report(): FoundingReport {
     const { founders, disk } = this.#options;
-    return { disk, origin: "", founders, disks: [], isFounded: false, ...this.#record };
+    return { disk, origin: "", founders, disks: [], isBootstrapped: false, ...this.#record };
   }
 
   /** Begins requests to those that are to be asked now: whom, and the number to answer with. */
   ask(): { readonly nodeId: number; readonly request: number }[] {
-    if (this.isFounded) return [];
+    if (this.isBootstrapped) return [];
     const asked = [];
     for (const [nodeId, other] of this.#others) {
       if (!other.isDue || other.request > 0) continue;
@@ -166,23 +166,23 @@ export class Founding {
   }
 
   /** What a step wanted to be saved is durable. */
-  saved(record: FoundingRecord): void {
+  saved(record: BootstrapRecord): void {
     this.#record = record;
     this.askAgain();
   }
 
   /** What is to be done, by all that is known. */
-  next(): FoundingStep {
-    if (this.isFounded) return { type: "done" };
+  next(): BootstrapStep {
+    if (this.isBootstrapped) return { type: "done" };
     const { nodeId, founders } = this.#options;
     for (const [other, { report }] of this.#others) {
-      if (report?.isFounded === true) return this.#follow(other, report.disks);
+      if (report?.isBootstrapped === true) return this.#follow(other, report.disks);
     }
     if (founders.length === 0) return wait("a member of its cluster", [...this.#others.keys()]);
     const { disks, origin } = this.report;
     const recorded = disks.map(([id]) => id);
     if (recorded.length > 0 && !isSame(recorded, founders)) {
-      return refuseOtherFounders(recorded, founders);
+      return rejectOtherFounders(recorded, founders);
     }
     for (const [other, { report }] of this.#others) {
       if (report === undefined) continue;
@@ -199,31 +199,31 @@ export class Founding {
   }
 
   /** All others have answered, and none takes part. */
-  #agree(): FoundingStep {
+  #agree(): BootstrapStep {
     const { nodeId, founders } = this.#options;
     const { disk, origin } = this.report;
     const disks = founders.map((id) =>
       [id, id === nodeId ? disk : this.#others.get(id)!.report!.disk] as const
     );
     const behind = [...this.#others].filter(([, { report }]) => !isSame(report!.disks, disks));
-    const isFounded = behind.length === 0;
-    if (isFounded || !isSame(this.#record?.disks, disks)) {
-      return { type: "save", record: { disk, origin, disks, isFounded } };
+    const isBootstrapped = behind.length === 0;
+    if (isBootstrapped || !isSame(this.#record?.disks, disks)) {
+      return { type: "save", record: { disk, origin, disks, isBootstrapped } };
     }
-    return wait("all founders to record the founding", behind.map(([id]) => id));
+    return wait("all founders to record the bootstrap", behind.map(([id]) => id));
   }
 
   /** Another node takes part: this one does too, if the cluster was founded with its disk or it joins. */
-  #follow(other: number, disks: FoundingDisks): FoundingStep {
+  #follow(other: number, disks: BootstrapDisks): BootstrapStep {
     const { nodeId, founders } = this.#options;
     const { disk, origin } = this.report;
     const own = disks.find(([id]) => id === nodeId)?.[1];
     if (founders.length === 0 || own === disk) {
-      return { type: "save", record: { disk, origin, disks, isFounded: true } };
+      return { type: "save", record: { disk, origin, disks, isBootstrapped: true } };
     }
     return own === undefined
-      ? refuseStranger(nodeId, founders, disks.map(([id]) => id))
-      : refuseNewDisk(nodeId, other);
+      ? rejectStranger(nodeId, founders, disks.map(([id]) => id))
+      : rejectNewDisk(nodeId, other);
   }
 
   #silent(): number[] {
@@ -232,7 +232,7 @@ export class Founding {
 }
 
 /** Names the cluster that these disks found: random, as they are. */
-export function identityOf(disks: FoundingDisks): string {
+export function identityOf(disks: BootstrapDisks): string {
   const sum = disks.reduce((sum, [, disk]) => sum ^ BigInt(`0x${disk}`), 0n);
   return sum.toString(16).padStart(32, "0");
 }
@@ -241,40 +241,40 @@ function isSame(one: unknown, other: unknown): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
-function wait(what: string, nodes: readonly number[]): FoundingStep {
+function wait(what: string, nodes: readonly number[]): BootstrapStep {
   return { type: "wait", reason: `it waits for ${what}: ${nodeList(nodes)}` };
 }
 
-function refuseOtherFounders(
+function rejectOtherFounders(
   recorded: readonly number[],
   founders: readonly number[],
-): FoundingStep {
+): BootstrapStep {
   const text = `the data was made to found a cluster of ${nodeList(recorded)}, and the node is ` +
     `started to found one of ${nodeList(founders)}. Nothing was written or voted yet: correct ` +
     "the members it is started with, or remove the data and start again";
-  return { type: "refuse", error: new FoundingError("FOUNDERS_DIFFER", text) };
+  return { type: "refuse", error: new BootstrapError("INITIAL_MEMBERS_DIFFER", text) };
 }
 
-function refuseStranger(
+function rejectStranger(
   nodeId: number,
   founders: readonly number[],
   found: readonly number[],
-): FoundingStep {
+): BootstrapStep {
   const text =
     `the cluster runs already: it was founded by ${nodeList(found)}, and node ${nodeId} is ` +
     `started to found one of ${
       nodeList(founders)
     }. Add it as a new member, and start it to join: ` +
     "with `--join`, or by `open` with `address` and without itself in `members`";
-  return { type: "refuse", error: new FoundingError("NOT_A_FOUNDER", text) };
+  return { type: "refuse", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
 }
 
-function refuseNewDisk(nodeId: number, other: number): FoundingStep {
+function rejectNewDisk(nodeId: number, other: number): BootstrapStep {
   const text =
     `node ${nodeId} has founded the cluster, as node ${other} says, on another disk than ` +
     "this one, which is empty. If that data is elsewhere, start the node with it. If it is lost, so is " +
     "what the node voted and acknowledged: replace it by a new member with an id never used";
-  return { type: "refuse", error: new FoundingError("DISK_LOST", text) };
+  return { type: "refuse", error: new BootstrapError("DISK_LOST", text) };
 }
 
 function startedWith(nodeId: number, founders: readonly number[]): string {

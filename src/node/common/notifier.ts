@@ -40,12 +40,12 @@ export class Notifier {
     this.#logger.warn(`node ${this.#nodeId}: ${text}`);
   }
 
-  messageRefused(peer: KnownPeer, error: RaftError): void {
+  messageRejected(peer: KnownPeer, error: RaftError): void {
     this.warnOnce(
       `refused ${peer.regionId}/${error.code}`,
       `region ${peer.regionId} peer ${peer.id} refused a message: ${error.message}`,
     );
-    this.#tell(() => this.#observer.messageRefused?.(observed(peer), error));
+    this.#tell(() => this.#observer.messageRejected?.(observed(peer), error));
   }
 
   committed(peer: KnownPeer, { commands }: ApplyBatch): void {

@@ -237,15 +237,19 @@ export class RecoveryError extends RaftError {
  *
  * - `DISK_LOST`: the cluster knows another disk of this node, which had voted and acknowledged.
  * - `REMOVED`: it was removed from all its regions.
- * - `NOT_A_FOUNDER`: the cluster runs already, and this node was not among its founders.
- * - `FOUNDERS_DIFFER`: its data was made to found a cluster with other nodes.
+ * - `NOT_AN_INITIAL_MEMBER`: the cluster runs already, and this node was not among its founders.
+ * - `INITIAL_MEMBERS_DIFFER`: its data was made to found a cluster with other nodes.
  */
-export type FoundingErrorCode = "DISK_LOST" | "REMOVED" | "NOT_A_FOUNDER" | "FOUNDERS_DIFFER";
+export type BootstrapErrorCode =
+  | "DISK_LOST"
+  | "REMOVED"
+  | "NOT_AN_INITIAL_MEMBER"
+  | "INITIAL_MEMBERS_DIFFER";
 
 /** The node must not take part in its cluster; `code` says why. */
-export class FoundingError extends RaftError {
+export class BootstrapError extends RaftError {
   /** Says what was found, and what to do. */
-  constructor(code: FoundingErrorCode, message: string) {
+  constructor(code: BootstrapErrorCode, message: string) {
     super(code, message);
   }
 }

@@ -41,7 +41,7 @@ export interface Observer {
     batch: { readonly commands: number; readonly lastApplied: number },
   ): void;
   /** A message was refused, by the core or before it. Called for every one. */
-  messageRefused?(peer: ObservedPeer, error: RaftError): void;
+  messageRejected?(peer: ObservedPeer, error: RaftError): void;
   /**
    * The replica was removed from its region: its log or the other members say so. It takes no part any
    * more, and its data is of no use. Told once.

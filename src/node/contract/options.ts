@@ -91,7 +91,7 @@ export interface NodeOptions {
   readonly storage: NodeStorage;
   /** The node's network. The node owns it: it starts it, and closes it when it stops. */
   readonly transport: Transport;
-  /** Refuse members beyond this machine, as where nodes talk without TLS. Default false. */
+  /** Reject members beyond this machine, as where nodes talk without TLS. Default false. */
   readonly localOnly?: boolean;
   /** Most snapshots that are streamed to other nodes at a time; others wait. Default 2. */
   readonly snapshotSendsMax?: number;

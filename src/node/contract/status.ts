@@ -24,7 +24,7 @@ export class SessionCounters {
   /** Commands that were not applied, as they had been before. */
   sessionDuplicates = 0;
   /** Commands that were not applied, as their session or number was of the past, or too far ahead. */
-  sessionRefusals = 0;
+  sessionRejections = 0;
   /** Results that were too large to be kept. */
   sessionResultsForgotten = 0;
 }
@@ -68,7 +68,7 @@ export class PeerCounters {
   /** Messages to other peers. */
   messagesSent = 0;
   /** Received messages that were refused; see the log for the first of each kind. */
-  messagesRefused = 0;
+  messagesRejected = 0;
   /** How often leadership was given up because the disk hung. */
   diskHangs = 0;
 }

@@ -8,7 +8,7 @@
 
 import type { PeerId } from "../../raft/mod.ts";
 import { lostVoterError } from "../peer/core_input.ts";
-import { FoundingError } from "../contract/errors.ts";
+import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import { requestStanding } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
@@ -132,7 +132,7 @@ export class MemberWatch {
     if (![...regions.values()].every((one) => this.#of(one).removalTold)) return;
     const text = `node ${nodeId} was removed from its cluster, and its id is never used again: ` +
       "its data is of no use any more";
-    fail(new FoundingError("REMOVED", text));
+    fail(new BootstrapError("REMOVED", text));
   }
 
   #change(region: Region, watched: Watched, change: MemberChange): void {
@@ -162,7 +162,7 @@ export class MemberWatch {
       if (role === "removed") this.#tellRemoval(region, watched);
       if (role === "voter" && region.peer.status().lastIndex === 0) {
         const { message } = lostVoterError(peerId, `node ${nodeId} has it as a voter`);
-        this.#parts.fail(new FoundingError("DISK_LOST", message));
+        this.#parts.fail(new BootstrapError("DISK_LOST", message));
       }
       if (role === "none" && region.peer.lastApplied === 0) this.#tellWait(region, watched, nodeId);
     }).catch((error) => logger.debug(`region ${regionId}: ${error.message}`))

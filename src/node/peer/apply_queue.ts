@@ -64,7 +64,7 @@ export interface AppliedState {
 }
 
 /** A batch that was handed to the state machine. */
-interface UnderWay {
+interface InFlight {
   readonly batch: ApplyBatch;
   readonly entries: readonly RaftLogEntry[];
 }
@@ -79,7 +79,7 @@ export class ApplyQueue {
   #confStateIndex: number;
   #lacksState: boolean;
   #members: MemberList;
-  #underWay: UnderWay | undefined;
+  #inFlight: InFlight | undefined;
   #savingConfiguration = false;
   /** How many entries a batch may have, going by how long those before took. */
   #entriesMax = ENTRIES_FIRST;
@@ -118,7 +118,7 @@ export class ApplyQueue {
   /** Takes a `storage-apply` message. */
   push(message: Message): void {
     const { entries, responses } = message;
-    const waiting = this.#entries.at(-1) ?? this.#underWay?.entries.at(-1);
+    const waiting = this.#entries.at(-1) ?? this.#inFlight?.entries.at(-1);
     const expected = Math.max(this.#lastApplied, waiting?.index ?? 0);
     if (entries.length === 0 || entries[0].index !== expected + 1) {
       throw new RaftInvariantError(
@@ -155,7 +155,7 @@ export class ApplyQueue {
 
   /** The next work, when none is under way and something waits. */
   next(applyConfChange: ApplyConfChange): ApplyWork | undefined {
-    const isBusy = this.#underWay !== undefined || this.#savingConfiguration || this.#lacksState;
+    const isBusy = this.#inFlight !== undefined || this.#savingConfiguration || this.#lacksState;
     if (isBusy || this.#entries.length === 0) return undefined;
     const first = this.#entries[0];
     return this.#changesConfiguration(first)
@@ -189,7 +189,7 @@ export class ApplyQueue {
     this.#counters.applyCommands += commands.length;
     const lastApplied = entries[entries.length - 1].index;
     const batch: ApplyBatch = { commands, lastApplied };
-    this.#underWay = { batch, entries };
+    this.#inFlight = { batch, entries };
     return { type: "batch", batch };
   }
 
@@ -211,7 +211,7 @@ export class ApplyQueue {
 
   /** Takes note of how long the batch under way kept everything else waiting, in milliseconds. */
   pace(heldMs: number): void {
-    const length = this.#underWay?.entries.length ?? 0;
+    const length = this.#inFlight?.entries.length ?? 0;
     if (heldMs > BATCH_MS) this.#entriesMax = Math.max(1, Math.floor(length * BATCH_MS / heldMs));
     else if (length === this.#entriesMax) this.#entriesMax *= 2;
   }
@@ -222,12 +222,12 @@ export class ApplyQueue {
    * @throws StateMachineError when there is not one result a command.
    */
   applied(results: readonly unknown[]): AppliedEntries {
-    if (this.#underWay === undefined) throw new RaftInvariantError("no batch is being applied");
-    const { batch, entries } = this.#underWay;
+    if (this.#inFlight === undefined) throw new RaftInvariantError("no batch is being applied");
+    const { batch, entries } = this.#inFlight;
     if (results.length !== batch.commands.length) {
       throw resultCountError(batch.commands.length, results.length);
     }
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     this.#lastApplied = Math.max(this.#lastApplied, batch.lastApplied);
     return {
       batch,

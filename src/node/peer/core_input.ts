@@ -1,6 +1,6 @@
 /**
  * What reaches a peer's core from outside. What other peers send is checked first; what is refused is
- * counted and reported, and changes nothing. Refused are, besides what the core refuses itself:
+ * counted and reported, and changes nothing. Rejected are, besides what the core refuses itself:
  *
  * - forwarded proposals that could be applied twice, or use the id of a removed member again,
  * - snapshots without their state, which comes by a call of its own,
@@ -89,7 +89,7 @@ export class CoreInput {
     const { core, counters, lostLog, news } = this.#parts;
     counters.messagesReceived++;
     if (!lostLog.admits(message, () => core.status())) return;
-    const refusal = this.refusalOf(message) ?? this.#refusalOfForged(message);
+    const refusal = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
     if (refusal !== undefined) return this.refuse(refusal, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
     news.heard(message, effects.messages);
@@ -108,7 +108,7 @@ export class CoreInput {
    * Why this replica must not take part in what a message asks for, as it has lost its data; undefined
    * when it may. Asked about snapshots before their state is sent, too.
    */
-  refusalOf({ type, snapshot }: Message): RaftError | undefined {
+  rejectionOf({ type, snapshot }: Message): RaftError | undefined {
     if (this.#hasLog) return undefined;
     const { id, storage } = this.#parts;
     this.#hasLog = storage.lastIndex() > 0;
@@ -141,11 +141,11 @@ export class CoreInput {
 
   /** Counts and reports what was refused. */
   refuse(error: RaftError, effects: PeerEffects): void {
-    this.#parts.counters.messagesRefused++;
+    this.#parts.counters.messagesRejected++;
     effects.refused.push(error);
   }
 
-  #refusalOfForged({ type, from, term }: Message): RaftError | undefined {
+  #rejectionOfForged({ type, from, term }: Message): RaftError | undefined {
     if (from === this.#parts.id && TO_ITSELF.has(type)) {
       return new MessageRejectedError("OWN_NAME", `a ${type} in its own name`);
     }

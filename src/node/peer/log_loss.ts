@@ -15,7 +15,7 @@ import type { AppendWork, PeerEffects } from "../contract/events.ts";
 import type { PeerStorage } from "../contract/peer_options.ts";
 
 /** For how many ticks a follower refuses before the leader warns: a network may repeat messages. */
-const REFUSALS_TOLD = 5;
+const REJECTIONS_TOLD = 5;
 
 const ADVICE =
   "Remove it from its region, and add a new member with an id never used and an empty folder";
@@ -108,7 +108,7 @@ export class LostLogWatch {
       if (held === undefined) continue;
       follower.held = undefined;
       due.push(held);
-      if (++follower.refusals !== REFUSALS_TOLD) continue;
+      if (++follower.refusals !== REJECTIONS_TOLD) continue;
       this.#logger.warn(
         `${this.#name} peer ${peerId} lacks entries that it has acknowledged, up to ${held.index}: part ` +
           `of its log is lost, and it cannot catch up. ${ADVICE}`,

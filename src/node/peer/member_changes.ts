@@ -104,7 +104,7 @@ export class MemberChanges {
   }
 
   /** All that follows from the events is under way. */
-  settleRefused(effects: PeerEffects): void {
+  settleRejected(effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined || pending.index !== 0) return;
     this.#pending = undefined;
@@ -163,22 +163,22 @@ export class MemberChanges {
     }
     switch (change.kind) {
       case "add-learner":
-        return this.#refuseAdding(change.member, confState);
+        return this.#rejectAdding(change.member, confState);
       case "update":
         return isMember(change.member.peerId, confState)
           ? undefined
           : unknownPeer(change.member.peerId);
       case "promote":
-        return this.#refusePromotion(change.peerId, status);
+        return this.#rejectPromotion(change.peerId, status);
       case "remove":
-        return this.#refuseRemoval(change.peerId, change.force, status);
+        return this.#rejectRemoval(change.peerId, change.force, status);
       case "swap":
-        return refuseReplacing(change.removed, confState) ??
-          this.#refusePromotion(change.promoted, status);
+        return rejectReplacing(change.removed, confState) ??
+          this.#rejectPromotion(change.promoted, status);
     }
   }
 
-  #refuseAdding(
+  #rejectAdding(
     { peerId, nodeId, replaces }: MemberRecord,
     confState: ConfState,
   ): RequestError | undefined {
@@ -191,12 +191,12 @@ export class MemberChanges {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is a member already`, false);
     }
     const other = members.find((member) => this.#peers.nodeOf(member) === nodeId);
-    if (other === undefined) return refuseReplacing(replaces, confState);
+    if (other === undefined) return rejectReplacing(replaces, confState);
     const text = `node ${nodeId} has peer ${other} of this region already`;
     return new MembershipError("ALREADY_MEMBER", text, false);
   }
 
-  #refusePromotion(
+  #rejectPromotion(
     peerId: PeerId,
     { confState, progress, lastIndex }: Status,
   ): RequestError | undefined {
@@ -220,7 +220,7 @@ export class MemberChanges {
   }
 
   /** A removal must leave a voter, and a quorum of members that are alive, unless it is forced. */
-  #refuseRemoval(
+  #rejectRemoval(
     peerId: PeerId,
     force: boolean,
     { id, confState }: Status,
@@ -246,7 +246,7 @@ function unknownPeer(peerId: PeerId): MembershipError {
   return new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
 }
 
-function refuseReplacing(
+function rejectReplacing(
   peerId: PeerId | undefined,
   { voters }: ConfState,
 ): RequestError | undefined {

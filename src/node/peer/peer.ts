@@ -228,7 +228,7 @@ export class Peer {
     this.#output.takeReady(effects);
     this.#refresh();
     this.#beginReads(effects);
-    this.#changes.settleRefused(effects);
+    this.#changes.settleRejected(effects);
     effects.apply = this.#applies.next((change) => {
       this.#news.tellAll(effects.messages);
       return this.#core.applyConfChange(change);
@@ -417,8 +417,8 @@ export class Peer {
   }
 
   /** Why a snapshot that another member offers to stream must not come; undefined when it may. */
-  refusalOf(message: Message): RaftError | undefined {
-    return this.#input.refusalOf(message);
+  rejectionOf(message: Message): RaftError | undefined {
+    return this.#input.rejectionOf(message);
   }
 
   #isSilent(): boolean {

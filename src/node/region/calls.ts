@@ -40,7 +40,7 @@ const HANDSHAKE_POLL_MS = 20;
 export interface CallParts extends SharedParts {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
-  readonly founding: {
+  readonly bootstrap: {
     readonly isComplete: boolean;
     wait(what: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
   };
@@ -141,7 +141,7 @@ export class Calls {
   /** Starts an election, if the node takes part. */
   campaign(regionId: number | undefined): void {
     const region = this.region(regionId);
-    if (this.#parts.founding.isComplete) region.inbox.push({ type: "campaign" });
+    if (this.#parts.bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
 
   /** Changes the members. @param isPatient see `MemberForwarding.change`. */
@@ -164,12 +164,12 @@ export class Calls {
   }
 
   #run<Result>(what: string, options: RequestOptions, begin: Begin<Result>): Promise<Result> {
-    const { founding } = this.#parts;
+    const { bootstrap } = this.#parts;
     try {
       const region = this.region(options.regionId);
       const deadline = this.deadline(options);
-      if (founding.isComplete) return begin(region, deadline);
-      return founding.wait(what, deadline, options.signal).then(() => {
+      if (bootstrap.isComplete) return begin(region, deadline);
+      return bootstrap.wait(what, deadline, options.signal).then(() => {
         const deadlineMs = Math.max(0, deadline - this.now());
         return this.#run(what, { ...options, deadlineMs }, begin);
       });

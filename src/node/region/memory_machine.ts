@@ -22,7 +22,7 @@ import type {
   StateMachine,
 } from "../contract/state_machine.ts";
 import { joinBytes } from "../../base/join_bytes.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 /** Bytes of a chunk: a state comes in one piece, or in very many. */
 const CHUNK_BYTES = 256 * 1024;
@@ -138,7 +138,7 @@ export class MemoryMachine implements DurableStateMachine {
       return this.#commands === undefined ? bytes : this.#commands.decode(bytes);
     } catch (cause) {
       throw new StateMachineError(
-        `the codec of the commands cannot decode that of index ${index}: ${messageOf(cause)}; ` +
+        `the codec of the commands cannot decode that of index ${index}: ${errorMessage(cause)}; ` +
           "start a version of the program that knows it",
         { cause },
       );
@@ -154,7 +154,7 @@ export class MemoryMachine implements DurableStateMachine {
       result = this.#machine.apply(command, { ...place, bytes });
     } catch (error) {
       if (isOfThisMember(error)) throw error;
-      const text = `the state machine refused the command: ${messageOf(error)}`;
+      const text = `the state machine refused the command: ${errorMessage(error)}`;
       return new ApplyError(text, { cause: error });
     }
     if (!(result instanceof Promise)) return result;
@@ -201,7 +201,7 @@ function codecWithErrors(codec: Codec): Codec {
       } catch (error) {
         if (isOfThisMember(error)) throw error;
         return writeError(
-          `the command took effect, and its result cannot be kept: ${messageOf(error)}`,
+          `the command took effect, and its result cannot be kept: ${errorMessage(error)}`,
         );
       }
     },

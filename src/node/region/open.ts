@@ -45,12 +45,12 @@ interface RegionOpening {
  */
 export async function hostRegion(
   region: CheckedRegion,
-  isFounded: boolean,
+  isBootstrapped: boolean,
   opening: RegionOpening,
 ): Promise<Region> {
   const { options, checked, directory, snapshots, wake, fail } = opening;
   const { regionId, peerId, stateMachine, commands } = region;
-  const storage = isFounded
+  const storage = isBootstrapped
     ? await openRegion(options.storage, region)
     : options.storage.region(regionId) ?? untouchedLog(bootstrapOf(region));
   const logger: Logger = checked.logger;

@@ -14,7 +14,7 @@ import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contrac
 import type { Member } from "../contract/options.ts";
 import { REPLACE_ADVICE, type SnapshotStore, type StoredSnapshot } from "../snapshots/store.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 /** The index of the snapshot that the first members start from. */
 export const INITIAL_INDEX = 1;
@@ -178,7 +178,7 @@ export function restorationError(
 ): StateMachineError {
   return new StateMachineError(
     `the state machine of region ${regionId} could not be restored from the snapshot of index ` +
-      `${index} (${place}): ${messageOf(cause)}; the log begins after it, so the next start ` +
+      `${index} (${place}): ${errorMessage(cause)}; the log begins after it, so the next start ` +
       `tries that again: if it cannot either, ${REPLACE_ADVICE}`,
     { cause },
   );

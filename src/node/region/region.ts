@@ -34,7 +34,7 @@ import type {
   DurableStateMachine,
   SnapshotChunks,
 } from "../contract/state_machine.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 /** What a region is made of. */
 export interface RegionParts {
@@ -343,14 +343,14 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#fail(
       error instanceof RaftError
         ? error
-        : new StorageFailedError(`the storage failed: ${messageOf(error)}`, { cause: error }),
+        : new StorageFailedError(`the storage failed: ${errorMessage(error)}`, { cause: error }),
     );
   }
 
   #stateMachineFailed(cause: unknown): void {
     this.#fail(
       new StateMachineError(
-        `the state machine of region ${this.regionId} failed: ${messageOf(cause)}`,
+        `the state machine of region ${this.regionId} failed: ${errorMessage(cause)}`,
         { cause },
       ),
     );

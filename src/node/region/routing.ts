@@ -36,7 +36,7 @@ export interface RouterParts extends SharedParts {
   /** Asks a known member who the others are, as `nodeId` speaks for a peer that is not known. */
   readonly inquire: (region: Region, nodeId: number) => void;
   /** Whether this node takes part in its cluster. */
-  readonly founding: { readonly isComplete: boolean };
+  readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
   /** Whether a state machine of this node has a codec for results. */
   readonly servesSessions: boolean;
@@ -58,7 +58,7 @@ export class Router implements TransportHandler {
 
   /** Messages of another node arrived. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    if (this.#stopped || !this.#parts.founding.isComplete) return;
+    if (this.#stopped || !this.#parts.bootstrap.isComplete) return;
     const { regions, notifier, counters } = this.#parts;
     for (const { regionId, message } of batch) {
       const region = regions.get(regionId);
@@ -71,7 +71,7 @@ export class Router implements TransportHandler {
         );
         continue;
       }
-      if (this.#refusalOf(region, message, fromNodeId) !== undefined) continue;
+      if (this.#rejectionOf(region, message, fromNodeId) !== undefined) continue;
       if (!region.inbox.receive(message)) {
         counters.messagesOverflowed++;
         notifier.warnOnce(
@@ -87,17 +87,17 @@ export class Router implements TransportHandler {
     const { nodeId, regions, receiver, notifier, counters } = this.#parts;
     const { regionId, message } = snapshot;
     if (this.#stopped) return "the node stops";
-    if (!this.#parts.founding.isComplete) return "the node takes no part yet";
+    if (!this.#parts.bootstrap.isComplete) return "the node takes no part yet";
     const region = regions.get(regionId);
     if (region?.peerId !== message.to) {
       counters.messagesMisrouted++;
       return `peer ${message.to} of region ${regionId} does not live on node ${nodeId}`;
     }
-    const unauthorized = this.#refusalOf(region, message, fromNodeId);
+    const unauthorized = this.#rejectionOf(region, message, fromNodeId);
     if (unauthorized !== undefined) return unauthorized;
-    const refusal = region.peer.refusalOf(message);
+    const refusal = region.peer.rejectionOf(message);
     if (refusal !== undefined) {
-      notifier.messageRefused(region.peer, refusal);
+      notifier.messageRejected(region.peer, refusal);
       return refusal.message;
     }
     return receiver.receive(region, fromNodeId, snapshot);
@@ -130,7 +130,7 @@ export class Router implements TransportHandler {
   }
 
   /** Why a message from a node is refused, which is counted and logged; undefined when it is not. */
-  #refusalOf(region: Region, message: Message, fromNodeId: number): string | undefined {
+  #rejectionOf(region: Region, message: Message, fromNodeId: number): string | undefined {
     const reason = this.#reason(region, message, fromNodeId);
     if (reason === undefined) return undefined;
     const { notifier, counters } = this.#parts;

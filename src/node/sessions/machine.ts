@@ -12,7 +12,7 @@
  * @module
  */
 
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
 import type {
   ApplyBatch,
@@ -24,7 +24,7 @@ import { SessionCounters, type SessionStatus } from "../contract/status.ts";
 import { SESSION_CLOCK_MS_DEFAULT, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
 import { decodeSessionEntry, encodeSessionEntry } from "./operation.ts";
 import type { KeptResult } from "./session.ts";
-import { type SessionOutcome, type SessionRefusal, SessionTable } from "./table.ts";
+import { type SessionOutcome, type SessionRejection, SessionTable } from "./table.ts";
 
 /** What sessions need of a state machine. */
 export type SessionKeeper = Pick<DurableStateMachine, "apply" | "sessionRows">;
@@ -177,14 +177,14 @@ export class SessionMachine {
       try {
         return this.#codec.decode(bytes);
       } catch (cause) {
-        const reason = `${text} cannot be read: ${messageOf(cause)}`;
+        const reason = `${text} cannot be read: ${errorMessage(cause)}`;
         return new SessionError("RESULT_FORGOTTEN", reason, true, { cause });
       }
     });
   }
 }
 
-function refusal(reason: SessionRefusal): SessionError {
+function refusal(reason: SessionRejection): SessionError {
   switch (reason) {
     case "SESSION_EXPIRED":
       return new SessionError(

@@ -27,7 +27,7 @@ import {
 } from "./session.ts";
 
 /** Why an entry that names a session has no effect. */
-export type SessionRefusal =
+export type SessionRejection =
   /** There is no such session: it expired, was evicted or closed, or never was. */
   | "SESSION_EXPIRED"
   /** The client has said that it waits for no result of this number. */
@@ -46,7 +46,7 @@ export type SessionOutcome =
   /** It did what it says, and there is no result. */
   | { readonly type: "done" }
   /** It has no effect. */
-  | { readonly type: "refused"; readonly reason: SessionRefusal };
+  | { readonly type: "refused"; readonly reason: SessionRejection };
 
 /** Where in the log an entry is. */
 type Place = Pick<LogCommand, "index" | "term">;
@@ -275,8 +275,8 @@ export class SessionTable {
     this.#ended.add(index);
   }
 
-  #refuse(reason: SessionRefusal): SessionOutcome {
-    this.#counters.sessionRefusals++;
+  #refuse(reason: SessionRejection): SessionOutcome {
+    this.#counters.sessionRejections++;
     return { type: "refused", reason };
   }
 }

@@ -8,7 +8,7 @@ import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { createPrivateFile, makePrivateFolder, syncDirectory } from "../../base/files.ts";
+import { createPrivateFile, makePrivateDirectory, syncDirectory } from "../../base/files.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
@@ -59,7 +59,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   #makeDirectory(): void {
-    makePrivateFolder(this.#directory);
+    makePrivateDirectory(this.#directory);
     if (this.#directoryIsDurable) return;
     syncDirectory(dirname(this.#directory));
     this.#directoryIsDurable = true;

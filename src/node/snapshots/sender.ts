@@ -9,7 +9,7 @@ import { createMessage, type Logger, type Message, type PeerId } from "../../raf
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks, SnapshotTransfer, Transport } from "../../transport/contract.ts";
 import type { OutgoingSnapshotStatus } from "../contract/status.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 /** What a sender of snapshots asks of a region. */
 export interface SendingRegion {
@@ -120,11 +120,11 @@ export class SnapshotSender {
   /** Starts what waits, as far as the limit allows. */
   start(): void {
     if (this.#queue.size === 0 || this.#stopped) return;
-    let underWay = 0;
-    for (const { transfer } of this.#queue.values()) if (transfer !== undefined) underWay++;
+    let inFlight = 0;
+    for (const { transfer } of this.#queue.values()) if (transfer !== undefined) inFlight++;
     for (const queued of this.#queue.values()) {
-      if (underWay >= this.#sendsMax) return;
-      if (queued.transfer === undefined && this.#open(queued)) underWay++;
+      if (inFlight >= this.#sendsMax) return;
+      if (queued.transfer === undefined && this.#open(queued)) inFlight++;
     }
   }
 
@@ -176,7 +176,7 @@ export class SnapshotSender {
     try {
       opened = region.openSnapshot(message.snapshot!.metadata.index);
     } catch (error) {
-      this.#ended(queued, `the state machine could not make it: ${messageOf(error)}`);
+      this.#ended(queued, `the state machine could not make it: ${errorMessage(error)}`);
       return false;
     }
     if (opened === undefined) return false;

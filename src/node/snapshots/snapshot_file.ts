@@ -17,7 +17,7 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 
@@ -120,5 +120,5 @@ function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
 
 /** Why a file of snapshots cannot be used. */
 export function fileError(attempt: string, cause: unknown): SnapshotStoreError {
-  return new SnapshotStoreError(`Cannot ${attempt}: ${messageOf(cause)}`, { cause });
+  return new SnapshotStoreError(`Cannot ${attempt}: ${errorMessage(cause)}`, { cause });
 }

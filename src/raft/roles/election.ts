@@ -82,7 +82,7 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
 }
 
 /** Refuses a pre-vote for a past term, so that a candidate that is behind learns of the term. */
-export function refusePreVote(raft: Raft, message: Message): void {
+export function rejectPreVote(raft: Raft, message: Message): void {
   raft.send({ type: "pre-vote-response", to: message.from, term: raft.term, reject: true });
 }
 

@@ -29,7 +29,7 @@ export function stepLeader(raft: Raft, message: Message): RaftError | undefined 
   switch (message.type) {
     case "append-response":
       peer.recentActive = true;
-      if (message.reject) handleRefusal(raft, peer, message);
+      if (message.reject) handleRejection(raft, peer, message);
       else handleAcknowledgement(raft, peer, message.index);
       break;
     case "heartbeat-response":
@@ -78,7 +78,7 @@ export function noteSnapshotSent(raft: Raft, id: PeerId, ok: boolean): void {
  * peer's entry there is; whatever of the leader's log above has a larger term cannot match either, so
  * one probe a term is enough (Raft §5.3, end).
  */
-function handleRefusal(raft: Raft, peer: ReplicationState, message: Message): void {
+function handleRejection(raft: Raft, peer: ReplicationState, message: Message): void {
   if (message.requestSnapshot !== 0) {
     if (!peer.maybeRequestSnapshot(message.index, message.requestSnapshot)) return;
   } else {

@@ -60,7 +60,7 @@ function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Atte
   const { world } = cluster;
   const members = membersOf(region);
   const replica = members[world.steps % members.length];
-  const attempt = region.truth.propose(command);
+  const attempt = region.oracle.propose(command);
   // What a leader that is full drops stays open until its term ends, or its deadline: without one it
   // would take the room of those that follow.
   const { electionTick, tickUs } = world.environment;
@@ -92,7 +92,7 @@ function unrest(cluster: Cluster, region: SimRegion): string | undefined {
   if (down !== undefined) return `${down.name} does not run`;
   const leaders = members.filter((replica) => replica.peer!.state === "leader");
   if (leaders.length !== 1) return `there are ${leaders.length} leaders`;
-  if (region.truth.configuration.votersOutgoing.length > 0) return "the configuration is joint";
+  if (region.oracle.configuration.votersOutgoing.length > 0) return "the configuration is joint";
   for (const replica of members) {
     const reason = difference(leaders[0], replica);
     if (reason !== undefined) return reason;
@@ -119,8 +119,8 @@ function difference(leader: Replica, replica: Replica): string | undefined {
 }
 
 /** The members that are not lost. */
-function membersOf({ truth, replicas }: SimRegion): Replica[] {
-  const { voters, learners, votersOutgoing } = truth.configuration;
+function membersOf({ oracle, replicas }: SimRegion): Replica[] {
+  const { voters, learners, votersOutgoing } = oracle.configuration;
   const ids = new Set([...voters, ...learners, ...votersOutgoing]);
   const members = [...ids].map((id) => replicas.get(id));
   return members.filter((replica) => replica !== undefined);

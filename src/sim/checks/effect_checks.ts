@@ -1,6 +1,6 @@
 /**
  * What a peer wants done is inspected before anything of it happens: messages against what is
- * durable, writes against the log and the truth, commits against the quorum that must hold them.
+ * durable, writes against the log and the oracle, commits against the quorum that must hold them.
  *
  * @module
  */
@@ -45,7 +45,7 @@ function checkFailure(replica: Replica, effects: PeerEffects): void {
 
 function noteLeader(replica: Replica, term: number): void {
   if (term > replica.ledTerm) replica.ledTerm = term;
-  if (replica.truth.leads(replica.peerId, term)) {
+  if (replica.oracle.leads(replica.peerId, term)) {
     replica.world.coverage.add("elections");
     noteInheritedEntries(replica);
   }
@@ -117,11 +117,11 @@ function inspectMessage(replica: Replica, message: Message): void {
 }
 
 function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
-  const { truth, written, peer } = replica;
+  const { oracle, written, peer } = replica;
   const { entries, snapshot } = write;
   if (snapshot !== undefined) {
     const { index, term, confState } = snapshot.metadata;
-    if (truth.committedTerm(index) !== term) {
+    if (oracle.committedTerm(index) !== term) {
       violated("state-machine-safety", `a snapshot of ${term}/${index} is of another history`);
     }
     replica.confState = confState;
@@ -145,9 +145,9 @@ function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
 }
 
 function noteEntries(replica: Replica, entries: readonly RaftLogEntry[], leads: boolean): void {
-  const { truth, written, peer } = replica;
+  const { oracle, written, peer } = replica;
   for (const entry of entries) {
-    const hash = truth.written(entry, written.termAt(entry.index - 1));
+    const hash = oracle.written(entry, written.termAt(entry.index - 1));
     replica.world.trace.add(mix(hash, entry.index));
     if (entry.type !== "normal" && leads && entry.term === peer!.term) {
       checkChangesApplied(replica, entry.index, `appends a change at ${entry.index}`);
@@ -195,7 +195,7 @@ function inspectPositions(replica: Replica, replicas: Replicas): void {
   replica.seenApplied = lastApplied;
   const leads = peer.state === "leader";
   if (leads && !(replica.seenState === "leader" && replica.wasTerm === term)) {
-    replica.truth.checkComplete(replica.peerId, term, replica.written);
+    replica.oracle.checkComplete(replica.peerId, term, replica.written);
     noteOtherLeaders(replica, replicas);
   }
   if (replica.seenState === "leader" && !leads) replica.world.coverage.add("leaders stepped down");
@@ -208,21 +208,21 @@ function isCandidate(state: Peer["state"]): boolean {
 }
 
 function inspectCommit(replica: Replica, commitIndex: number, replicas: Replicas): void {
-  const { truth, written } = replica;
+  const { oracle, written } = replica;
   let isNews = false;
   const first = Math.max(replica.seenCommit, written.truncatedIndex) + 1;
   for (let index = first; index <= commitIndex; index++) {
-    if (truth.commits(index, written.termAt(index))) isNews = true;
+    if (oracle.commits(index, written.termAt(index))) isNews = true;
   }
   if (!isNews) return;
   if (replica.ledTerm === 0) {
     violated("durability", `${replica.name} commits ${commitIndex} first, and has never led`);
   }
-  truth.committedBy(replica.ledTerm, commitIndex);
+  oracle.committedBy(replica.ledTerm, commitIndex);
   checkQuorum(replica, commitIndex, replicas);
   for (const other of replicas.values()) {
     if (other.peer?.state === "leader" && other.peer.term > replica.ledTerm) {
-      truth.checkComplete(other.peerId, other.peer.term, other.written);
+      oracle.checkComplete(other.peerId, other.peer.term, other.written);
     }
   }
 }
@@ -262,7 +262,7 @@ function inspectApply(replica: Replica, work: ApplyWork): void {
   const { coverage } = replica.world;
   if (work.type === "batch") {
     const { lastApplied } = work.batch;
-    const term = replica.truth.committedTerm(lastApplied);
+    const term = replica.oracle.committedTerm(lastApplied);
     if (term !== undefined && !holds(replica.durable, term, lastApplied)) {
       violated("durability", `${replica.name} applies ${lastApplied} before it is durable`);
     }
@@ -276,7 +276,7 @@ function inspectApply(replica: Replica, work: ApplyWork): void {
   const before = replica.confState;
   replica.confState = work.confState;
   replica.confIndex = work.index;
-  if (!replica.truth.configured(work.index, work.confState)) return;
+  if (!replica.oracle.configured(work.index, work.confState)) return;
   for (const event of membershipEvents(before, work.confState)) coverage.add(event);
   const leads = replica.peer!.state === "leader";
   if (leads && !work.confState.voters.includes(replica.peerId)) coverage.add("leaders removed");

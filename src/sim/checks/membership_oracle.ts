@@ -11,7 +11,7 @@ import { violated } from "../errors.ts";
 const decoder = new TextDecoder();
 
 /** All requests of a region. */
-export class RequestTruth {
+export class RequestOracle {
   /** Where each took effect, by number; 0 while it did not. */
   readonly #indexes: number[] = [];
   readonly #withoutEffect = new Set<number>();

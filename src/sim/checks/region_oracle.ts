@@ -11,8 +11,8 @@ import type { ApplyBatch, SessionOperation } from "../../node/mod.ts";
 import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
-import { OpenChanges, RequestTruth } from "./membership_oracle.ts";
-import type { SessionFate, SessionTruth } from "./session_oracle.ts";
+import { OpenChanges, RequestOracle } from "./membership_oracle.ts";
+import type { SessionFate, SessionOracle } from "./session_oracle.ts";
 import { hashBytes, hashValue, mix } from "../world/trace.ts";
 
 /** One entry that was written somewhere. Another entry of the same index has another term. */
@@ -38,12 +38,12 @@ export interface Attempt {
   withoutEffect: boolean;
 }
 
-/** The whole truth about a region. */
-export class RegionTruth {
+/** The whole oracle about a region. */
+export class RegionOracle {
   /** Leaders by term. */
   readonly leaders = new Map<number, PeerId>();
   /** What became of requests to change the members. */
-  readonly requests: RequestTruth = new RequestTruth();
+  readonly requests: RequestOracle = new RequestOracle();
   readonly #known: KnownEntry[][] = [];
   readonly #committed: (KnownEntry | undefined)[] = [];
   /** The highest index that a leader of each term committed. */
@@ -55,14 +55,14 @@ export class RegionTruth {
   readonly #attempts: Attempt[] = [];
   readonly #removed = new Set<PeerId>();
   readonly #openChanges = new OpenChanges();
-  readonly #sessions: SessionTruth;
+  readonly #sessions: SessionOracle;
   /** What each committed entry comes to. */
   readonly #fates: (SessionFate | undefined)[] = [];
   #decidedIndex: number;
   #lastConfiguration = 0;
   #commitIndex: number;
 
-  constructor(initialIndex: number, initial: ConfState, sessions: SessionTruth) {
+  constructor(initialIndex: number, initial: ConfState, sessions: SessionOracle) {
     this.#commitIndex = this.#decidedIndex = initialIndex;
     this.#sessions = sessions;
     this.#configurations.set(initialIndex, initial);

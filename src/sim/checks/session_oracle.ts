@@ -45,7 +45,7 @@ const APPLIED: SessionFate = { type: "applied" };
 const DONE: SessionFate = { type: "done" };
 
 /** The sessions as the committed log makes them. */
-export class SessionTruth {
+export class SessionOracle {
   readonly #coverage: Coverage;
   readonly #limits: SessionLimits;
   /** The results that must be kept. */

@@ -15,9 +15,9 @@ import type { SimStateMachine, Workload } from "../workload/machine.ts";
 import { Network, type NetworkHandler } from "./network.ts";
 import type { Packet } from "./packet.ts";
 import { ProbeRead } from "../workload/calls.ts";
-import { RegionTruth } from "../checks/region_oracle.ts";
+import { RegionOracle } from "../checks/region_oracle.ts";
 import { Replica } from "./replica.ts";
-import { SessionTruth } from "../checks/session_oracle.ts";
+import { SessionOracle } from "../checks/session_oracle.ts";
 import type { World } from "../world/world.ts";
 
 /** Peer ids of region r are node ids plus (r - 1) times this. */
@@ -31,14 +31,14 @@ export const STREAMS = {
   network: 1,
   hosts: 2,
   clients: 3,
-  founding: 4,
+  bootstrap: 4,
   faults: 1000,
 } as const;
 
-/** A region: its replicas, its clients, and the truth about it. */
+/** A region: its replicas, its clients, and the oracle about it. */
 export interface SimRegion {
   readonly regionId: number;
-  readonly truth: RegionTruth;
+  readonly oracle: RegionOracle;
   /** The replicas by peer id; those on lost disks are missing. */
   readonly replicas: Map<PeerId, Replica>;
   /** All replicas there ever were. */
@@ -76,7 +76,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     for (let regionId = 1; regionId <= parts.regions; regionId++) this.#createRegion(regionId);
     // Machines are never switched on at one moment.
     const { startsWithinUs } = parts.world.environment;
-    const chance = new Chance(parts.seed, STREAMS.founding);
+    const chance = new Chance(parts.seed, STREAMS.bootstrap);
     for (const host of this.hosts.values()) {
       this.world.schedule(chance.below(startsWithinUs), () => host.start());
     }
@@ -129,7 +129,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   probe(region: SimRegion, replica: Replica): ProbeRead {
     const host = this.hostOf(replica);
     const deadline = host.clock.nowMs + PROBE_TIMEOUT_MS;
-    const probe = new ProbeRead(replica, region.truth.commitIndex, deadline);
+    const probe = new ProbeRead(replica, region.oracle.commitIndex, deadline);
     host.read(region.regionId, probe.request);
     return probe;
   }
@@ -154,36 +154,38 @@ export class Cluster implements HostHandler, NetworkHandler {
    * lost until it takes part again, as it may where nobody took part before.
    */
   forget(host: Host): void {
-    if (!this.isFoundedWithout(host)) {
+    if (!this.isBootstrappedWithout(host)) {
       this.world.coverage.add("disks lost before the cluster was founded");
     }
     host.crash(false);
     this.refused(host);
-    host.contents.founding = undefined;
+    host.contents.bootstrap = undefined;
     host.contents.snapshots.clear();
     for (const replica of host.replicas.values()) replica.forget();
   }
 
   /** Whether another founder than `host` knows that the cluster is founded, and can tell the rest. */
-  isFoundedWithout(host: Host): boolean {
+  isBootstrappedWithout(host: Host): boolean {
     return this.#founders.some((id) => {
-      const { isLost, isDamaged, hasFounded } = this.hosts.get(id)!;
-      return id !== host.id && !isLost && !isDamaged && hasFounded;
+      const { isLost, isCorrupted, hasBootstrapped } = this.hosts.get(id)!;
+      return id !== host.id && !isLost && !isCorrupted && hasBootstrapped;
     });
   }
 
   /**
    * Whether a cluster that no other founder takes part in can still be founded on another disk: nobody is gone
-   * for good, and no node that joins was told of the founding. One that runs may be told just now.
+   * for good, and no node that joins was told of the bootstrap. One that runs may be told just now.
    */
-  get mayBeFoundedAnew(): boolean {
+  get mayBeBootstrappedAnew(): boolean {
     const hosts = [...this.hosts.values()];
     const [founders, joining] = [true, false].map((founds) =>
       hosts.filter(({ id }) => this.#founders.includes(id) === founds)
     );
-    const isFounded = founders.some(({ hasFounded }) => hasFounded);
+    const isBootstrapped = founders.some(({ hasBootstrapped }) => hasBootstrapped);
     return founders.every(({ isLost }) => !isLost) &&
-      joining.every(({ hasFounded, isRunning }) => !hasFounded && !(isFounded && isRunning));
+      joining.every(({ hasBootstrapped, isRunning }) =>
+        !hasBootstrapped && !(isBootstrapped && isRunning)
+      );
   }
 
   began(host: Host): void {
@@ -230,20 +232,26 @@ export class Cluster implements HostHandler, NetworkHandler {
     const ids = [...this.hosts.keys()].map((id) => this.peerOn(regionId, id));
     const confState = createConfState({ voters: ids });
     const { coverage, environment } = this.world;
-    const sessions = new SessionTruth(coverage, environment.sessionLimits ?? SESSION_LIMITS);
-    const truth = new RegionTruth(INITIAL_INDEX, confState, sessions);
+    const sessions = new SessionOracle(coverage, environment.sessionLimits ?? SESSION_LIMITS);
+    const oracle = new RegionOracle(INITIAL_INDEX, confState, sessions);
     const replicas = new Map<PeerId, Replica>();
     const { world, seed, createWorkload, clients: count } = this.#parts;
     const clients = new Clients({
       world,
-      truth,
+      oracle,
       regionId,
       chance: new Chance(seed, STREAMS.clients + 16 * regionId),
       workload: createWorkload(),
       count,
       hosts: () => this.#awakeHosts(regionId),
     });
-    const region = { regionId, truth, replicas, everyReplica: new Map<PeerId, Replica>(), clients };
+    const region = {
+      regionId,
+      oracle,
+      replicas,
+      everyReplica: new Map<PeerId, Replica>(),
+      clients,
+    };
     this.regions.push(region);
     for (const host of this.hosts.values()) {
       this.#createReplica(region, host, INITIAL_INDEX, confState);
@@ -260,13 +268,13 @@ export class Cluster implements HostHandler, NetworkHandler {
   }
 
   #createReplica(region: SimRegion, host: Host, index: number, confState: ConfState): Replica {
-    const { regionId, truth } = region;
+    const { regionId, oracle } = region;
     const term = index === 0 ? 0 : INITIAL_TERM;
     const peerId = this.peerOn(regionId, host.id);
     const replica = new Replica({
       world: this.world,
       chance: new Chance(this.#parts.seed, STREAMS.hosts + 16 * peerId + 1),
-      truth,
+      oracle,
       regionId,
       nodeId: host.id,
       peerId,

@@ -24,7 +24,7 @@ export class Disk {
   readonly #chance: Chance;
   readonly #fail: (error: StorageError) => void;
   #waiting: DiskWrite[] = [];
-  #underWay: DiskWrite[] | undefined;
+  #inFlight: DiskWrite[] | undefined;
   /** Counts transactions and crashes: a transaction of the past does not complete. */
   #era = 0;
   #stalledUntil = 0;
@@ -46,7 +46,7 @@ export class Disk {
   /** Adds a write to the next transaction. */
   submit(write: DiskWrite): void {
     this.#waiting.push(write);
-    if (this.#underWay === undefined) this.#begin();
+    if (this.#inFlight === undefined) this.#begin();
   }
 
   /** Nothing completes until `time`, in microseconds. */
@@ -58,7 +58,7 @@ export class Disk {
   resume(): void {
     if (this.#world.now >= this.#stalledUntil) return;
     this.#stalledUntil = 0;
-    if (this.#underWay !== undefined) this.#wait();
+    if (this.#inFlight !== undefined) this.#wait();
   }
 
   /** Every transaction until `time` fails for lack of space. */
@@ -87,8 +87,8 @@ export class Disk {
   crash(): void {
     this.#era++;
     this.#waiting = [];
-    const lost = this.#underWay;
-    this.#underWay = undefined;
+    const lost = this.#inFlight;
+    this.#inFlight = undefined;
     if (lost === undefined) return;
     if (this.#chance.hits(400)) {
       this.#world.coverage.add("transactions landed unacknowledged");
@@ -100,7 +100,7 @@ export class Disk {
 
   #begin(): void {
     if (this.#waiting.length === 0) return;
-    this.#underWay = this.#waiting.splice(0, this.#world.environment.transactionWritesMax);
+    this.#inFlight = this.#waiting.splice(0, this.#world.environment.transactionWritesMax);
     this.#wait();
   }
 
@@ -121,8 +121,8 @@ export class Disk {
   #complete(): void {
     const failure = this.#failure();
     if (failure !== undefined) return this.#fail(failure);
-    const writes = this.#underWay!;
-    this.#underWay = undefined;
+    const writes = this.#inFlight!;
+    this.#inFlight = undefined;
     const era = this.#era;
     for (const write of writes) write.commit();
     for (const write of writes) {
@@ -130,7 +130,7 @@ export class Disk {
       if (this.#era !== era) return;
       write.done();
     }
-    if (this.#underWay === undefined) this.#begin();
+    if (this.#inFlight === undefined) this.#begin();
   }
 
   #failure(): StorageError | undefined {

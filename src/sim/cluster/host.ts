@@ -6,9 +6,9 @@
  */
 
 import {
+  BootstrapError,
   type Clock,
   createPeerEffects,
-  FoundingError,
   type NodeOptions,
   type PeerEffects,
   type PeerEvent,
@@ -65,7 +65,7 @@ export class Host {
   readonly id: number;
   readonly disk: Disk;
   /** What the disk holds besides the logs. */
-  readonly contents: DiskContents = { founding: undefined, snapshots: new Set() };
+  readonly contents: DiskContents = { bootstrap: undefined, snapshots: new Set() };
   readonly clock: HostClock;
   readonly replicas = new Map<number, Replica>();
   /** The network as its process has it. */
@@ -77,7 +77,7 @@ export class Host {
   /** Whether it never runs again: its disk is lost, or it was removed. */
   isLost = false;
   /** Whether its disk is damaged, so that it will be lost at the next start. */
-  isDamaged = false;
+  isCorrupted = false;
   /** Counts its processes. */
   incarnation = 0;
   /** The process ends at this point of its next turn. */
@@ -116,9 +116,9 @@ export class Host {
   }
 
   /** Whether its disk says that the cluster is founded. */
-  get hasFounded(): boolean {
-    const { founding } = this.contents;
-    return founding !== undefined && JSON.parse(founding).isFounded === true;
+  get hasBootstrapped(): boolean {
+    const { bootstrap } = this.contents;
+    return bootstrap !== undefined && JSON.parse(bootstrap).isBootstrapped === true;
   }
 
   /** Starts the process, which takes part once the cluster is founded. */
@@ -162,8 +162,8 @@ export class Host {
       (error) => enter(() => this.#failed(error)),
     );
     this.#parts = parts;
-    await parts.founding.open();
-    if (parts.founding.isComplete) await begin();
+    await parts.bootstrap.open();
+    if (parts.bootstrap.isComplete) await begin();
     else await openRegions(parts, false);
     if (this.incarnation === incarnation) await startTicking(parts);
   }
@@ -174,7 +174,7 @@ export class Host {
     const isFounder = this.#founders.length > 0;
     // Who comes back is told who the members are now: all that it knew may have been replaced.
     const founds = isFounder &&
-      !(this.hasFounded && [...this.replicas.values()].every(({ isCreated }) => isCreated));
+      !(this.hasBootstrapped && [...this.replicas.values()].every(({ isCreated }) => isCreated));
     const others = founds ? this.#founders : [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     this.transport = new HostTransport({
@@ -264,7 +264,7 @@ export class Host {
       if (!another || another === identity) continue;
       const text =
         `node ${this.id} is of the cluster ${identity}, and node ${other.id} of ${another}`;
-      violated("one-founding", text);
+      violated("one-bootstrap", text);
     }
   }
 
@@ -317,11 +317,11 @@ export class Host {
   #failed(error: RaftError): void {
     const violation = violationIn(error);
     if (violation !== undefined) return this.#world.fail(violation);
-    if (!(error instanceof FoundingError)) return this.#world.fail(error);
+    if (!(error instanceof BootstrapError)) return this.#world.fail(error);
     if (error.code === "DISK_LOST") return this.#refuse("lost disks refused");
     if (error.code !== "REMOVED") return this.#world.fail(error);
-    for (const { truth, peerId, name } of this.replicas.values()) {
-      const { voters, votersOutgoing } = truth.configuration;
+    for (const { oracle, peerId, name } of this.replicas.values()) {
+      const { voters, votersOutgoing } = oracle.configuration;
       if (![...voters, ...votersOutgoing].includes(peerId)) continue;
       return this.#world.fail(new InvariantViolation("convergence", `voter ${name} ends`));
     }

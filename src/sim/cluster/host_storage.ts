@@ -20,7 +20,7 @@ export type Write = (commit: () => void) => Promise<void>;
 
 /** What the disk of a node holds besides the logs of its regions. */
 export interface DiskContents {
-  founding: string | undefined;
+  bootstrap: string | undefined;
   readonly snapshots: Set<StoredSnapshot>;
 }
 
@@ -45,12 +45,12 @@ export class HostStorage implements NodeStorage {
     for (const replica of replicas.values()) if (replica.isCreated) this.#open(replica);
   }
 
-  founding(): string | undefined {
-    return this.#contents.founding;
+  bootstrap(): string | undefined {
+    return this.#contents.bootstrap;
   }
 
-  saveFounding(founding: string): Promise<void> {
-    return this.#write(() => this.#contents.founding = founding);
+  saveBootstrap(bootstrap: string): Promise<void> {
+    return this.#write(() => this.#contents.bootstrap = bootstrap);
   }
 
   regionIds(): number[] {

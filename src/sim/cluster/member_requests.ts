@@ -9,21 +9,21 @@ import { type MemberChange, MemberChangeRequest } from "../../node/mod.ts";
 import type { MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { Coverage } from "../world/coverage.ts";
 import { violated } from "../errors.ts";
-import type { RegionTruth } from "../checks/region_oracle.ts";
-import { RequestTruth } from "../checks/membership_oracle.ts";
+import type { RegionOracle } from "../checks/region_oracle.ts";
+import { RequestOracle } from "../checks/membership_oracle.ts";
 
 /** A request of the operator. */
 export function operatorRequest(
   change: MemberChange,
-  truth: RegionTruth,
+  oracle: RegionOracle,
   coverage: Coverage,
   nodeOf: (peerId: PeerId) => number,
   deadline: number,
 ): MemberChangeRequest {
-  const { voters, learners } = truth.configuration;
+  const { voters, learners } = oracle.configuration;
   const ids = [...voters, ...learners].filter((peerId) => nodeOf(peerId) !== 0);
-  const number = truth.requests.add();
-  const address = RequestTruth.addressOf(number);
+  const number = oracle.requests.add();
+  const address = RequestOracle.addressOf(number);
   const members: MemberRecord[] = ids.map((peerId) => ({
     peerId,
     nodeId: nodeOf(peerId),
@@ -39,12 +39,12 @@ export function operatorRequest(
     resolve({ index }) {
       answerOnce();
       coverage.add("requests to change members carried out");
-      truth.requests.answered(number, index);
+      oracle.requests.answered(number, index);
     },
     reject({ mayHaveTakenEffect }) {
       answerOnce();
       coverage.add("requests to change members refused");
-      if (!mayHaveTakenEffect) truth.requests.answered(number, 0);
+      if (!mayHaveTakenEffect) oracle.requests.answered(number, 0);
     },
   });
 }

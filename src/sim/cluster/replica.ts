@@ -13,14 +13,14 @@ import { violated } from "../errors.ts";
 import type { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine } from "../workload/machine.ts";
 import { ReplicatedState, type SavedState } from "./replicated_state.ts";
-import type { RegionTruth } from "../checks/region_oracle.ts";
+import type { RegionOracle } from "../checks/region_oracle.ts";
 import type { World } from "../world/world.ts";
 
 /** What a replica is made of. */
 export interface ReplicaParts {
   readonly world: World;
   readonly chance: Chance;
-  readonly truth: RegionTruth;
+  readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly nodeId: number;
   readonly peerId: PeerId;
@@ -32,7 +32,7 @@ export interface ReplicaParts {
 export class Replica {
   readonly world: World;
   readonly chance: Chance;
-  readonly truth: RegionTruth;
+  readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly nodeId: number;
   readonly peerId: PeerId;
@@ -74,7 +74,7 @@ export class Replica {
   constructor(parts: ReplicaParts) {
     this.world = parts.world;
     this.chance = parts.chance;
-    this.truth = parts.truth;
+    this.oracle = parts.oracle;
     this.regionId = parts.regionId;
     this.nodeId = parts.nodeId;
     this.peerId = parts.peerId;
@@ -98,8 +98,8 @@ export class Replica {
 
   /** A process starts from what is durable. @returns false when the disk is damaged. */
   recover(): boolean {
-    const { durable, truth } = this;
-    if (!this.isIntact || !durable.entries.every((entry) => truth.isIntact(entry))) return false;
+    const { durable, oracle } = this;
+    if (!this.isIntact || !durable.entries.every((entry) => oracle.isIntact(entry))) return false;
     this.written = durable.clone();
     this.confState = this.confBefore = this.written.state.confState;
     this.state = new ReplicatedState(this.#createMachine());
@@ -170,9 +170,9 @@ export class Replica {
     batch: ApplyBatch,
     apply: () => unknown[] | Promise<unknown[]>,
   ): Promise<unknown[]> {
-    this.truth.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
+    this.oracle.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
     const results = await apply();
-    this.world.trace.add(this.truth.checkState(batch, results, this.state.digest()));
+    this.world.trace.add(this.oracle.checkState(batch, results, this.state.digest()));
     return results;
   }
 
@@ -184,6 +184,6 @@ export class Replica {
     );
     const digest = this.state.digest();
     this.world.trace.add(digest);
-    this.truth.checkDigest(this.state.lastApplied(), digest);
+    this.oracle.checkDigest(this.state.lastApplied(), digest);
   }
 }

@@ -106,7 +106,7 @@ export class Faults {
     "bit-flip": ({ host, chance }) => {
       if (!this.#mayLose(host)) return;
       host.crash(false);
-      host.isDamaged = true;
+      host.isCorrupted = true;
       flipBit(host, chance);
       this.#restartLater(host, chance.between(5_000, 50_000));
     },
@@ -117,7 +117,7 @@ export class Faults {
     },
     "forget": ({ host, chance }) => {
       // A cluster that is not founded needs all its founders, on whatever disks.
-      if (!this.#mayLose(host, this.#cluster.mayBeFoundedAnew)) return;
+      if (!this.#mayLose(host, this.#cluster.mayBeBootstrappedAnew)) return;
       this.#world.coverage.add("nodes that came back without their data");
       this.#cluster.forget(host);
       this.#restartLater(host, chance.between(1_000, 50_000));
@@ -285,7 +285,7 @@ export class Faults {
   /** Whether the others do without a node's disk; `isFoundable`: also where nobody has founded the cluster. */
   #mayLose(host: Host, isFoundable = false): boolean {
     return !host.isLost && this.#membership.maySpare(host.id) &&
-      (this.#cluster.isFoundedWithout(host) || isFoundable);
+      (this.#cluster.isBootstrappedWithout(host) || isFoundable);
   }
 
   #someReplica({ region, chance }: Target): Replica | undefined {

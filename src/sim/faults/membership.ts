@@ -48,7 +48,7 @@ export class Membership {
 
   /** Asks for a change of this kind, if there is one that makes sense. */
   change(region: SimRegion, kind: MembershipChange, chance: Chance): void {
-    const confState = region.truth.configuration;
+    const confState = region.oracle.configuration;
     if (this.#reusesId(region, kind, chance)) return;
     const steps = this.#steps(region, confState, kind, chance);
     if (steps === undefined) return;
@@ -70,7 +70,7 @@ export class Membership {
   /** Offers the id of a member that was removed, in vain. */
   #reusesId(region: SimRegion, kind: MembershipChange, chance: Chance): boolean {
     const { world } = this.#cluster;
-    const { removed, configuration } = region.truth;
+    const { removed, configuration } = region.oracle;
     if (kind !== "add-learner" || removed.length === 0) return false;
     if (configuration.votersOutgoing.length > 0 || !chance.hits(250)) return false;
     world.coverage.add("used peer ids offered again");
@@ -118,7 +118,7 @@ export class Membership {
    * for good, and leaves joint configurations.
    */
   tend(region: SimRegion, chance: Chance): void {
-    const { configuration } = region.truth;
+    const { configuration } = region.oracle;
     for (const id of [...configuration.voters, ...configuration.learners]) {
       const replica = region.replicas.get(id);
       if (replica === undefined || !this.#isAlone(region, replica)) continue;
@@ -144,7 +144,7 @@ export class Membership {
    * Whether a member has no leader and finds none by itself: it lagged while others were replaced, and
    * those that it knows, or that these know, are no majority any more.
    */
-  #isAlone({ truth, everyReplica }: SimRegion, replica: Replica): boolean {
+  #isAlone({ oracle, everyReplica }: SimRegion, replica: Replica): boolean {
     if (!this.#cluster.isLive(replica) || replica.peer!.leader !== NO_PEER) return false;
     const found = new Set([replica]);
     for (const each of found) {
@@ -155,11 +155,11 @@ export class Membership {
         if (other !== undefined && !this.#cluster.hostOf(other).isLost) found.add(other);
       }
     }
-    return !isQuorum(truth.configuration, (id) => found.has(everyReplica.get(id)!));
+    return !isQuorum(oracle.configuration, (id) => found.has(everyReplica.get(id)!));
   }
 
   #replace(region: SimRegion, lost: PeerId, chance: Chance): void {
-    const { configuration } = region.truth;
+    const { configuration } = region.oracle;
     const steps: ConfChangeSingle[] = [{ type: "remove-node", peerId: lost }];
     if (configuration.voters.includes(lost)) {
       steps.unshift({ type: "add-node", peerId: this.#fresh(region).peerId });
@@ -174,7 +174,7 @@ export class Membership {
   /** Whether a node's disk may be lost without endangering the group. */
   maySpare(nodeId: number): boolean {
     return this.#cluster.regions.every((region) => {
-      const { configuration } = region.truth;
+      const { configuration } = region.oracle;
       const { voters, votersOutgoing, learners } = configuration;
       const isMember = (id: PeerId): boolean =>
         this.#cluster.nodeOf(region.regionId, id) === nodeId;
@@ -193,8 +193,8 @@ export class Membership {
    * here is what ends them, and nothing else is committed until then.
    */
   #isSettled(region: SimRegion): boolean {
-    const { truth } = region;
-    const { configuration, configurationIndex } = truth;
+    const { oracle } = region;
+    const { configuration, configurationIndex } = oracle;
     for (const id of [...configuration.voters, ...configuration.learners]) {
       const replica = region.replicas.get(id);
       if (replica !== undefined && replica.durable.state.confStateIndex < configurationIndex) {
@@ -205,10 +205,10 @@ export class Membership {
       if (isRetired) continue;
       for (const entry of [...written.entries, ...durable.entries]) {
         const isChange = entry.type !== "normal" && entry.index > configurationIndex;
-        if (isChange && truth.committedTerm(entry.index) === entry.term) return false;
+        if (isChange && oracle.committedTerm(entry.index) === entry.term) return false;
       }
     }
-    return truth.changesAreDecided;
+    return oracle.changesAreDecided;
   }
 
   #steps(
@@ -256,7 +256,7 @@ export class Membership {
 
   /** Where the members live, as every change says. */
   #contextOf(region: SimRegion, steps: readonly ConfChangeSingle[]): Uint8Array {
-    const { voters, learners } = region.truth.configuration;
+    const { voters, learners } = region.oracle.configuration;
     const ids = new Set([...voters, ...learners, ...steps.map(({ peerId }) => peerId)]);
     const members = [...ids].map((peerId) => ({
       peerId,
@@ -274,7 +274,7 @@ export class Membership {
     if (world.trace.verbose) world.line(`operator asks ${leader.name}: ${JSON.stringify(change)}`);
     const nodeOf = (peerId: PeerId): number => this.#cluster.nodeOf(region.regionId, peerId);
     const deadline = host.clock.nowMs + REQUEST_TIMEOUT_MS;
-    const request = operatorRequest(change, region.truth, world.coverage, nodeOf, deadline);
+    const request = operatorRequest(change, region.oracle, world.coverage, nodeOf, deadline);
     host.push(region.regionId, { type: "change-members", request });
   }
 
@@ -308,16 +308,16 @@ export class Membership {
   #living(region: SimRegion, members: readonly PeerId[]): PeerId[] {
     return members.filter((id) => {
       const replica = region.replicas.get(id);
-      return replica !== undefined && !this.#cluster.hostOf(replica).isDamaged;
+      return replica !== undefined && !this.#cluster.hostOf(replica).isCorrupted;
     });
   }
 
   /** A replica that was never a member: one that waits already, or a new one. */
   #fresh(region: SimRegion): Replica {
-    const { voters, learners } = region.truth.configuration;
+    const { voters, learners } = region.oracle.configuration;
     for (const replica of region.replicas.values()) {
       const { peerId, durable } = replica;
-      if (this.#cluster.hostOf(replica).isDamaged || region.truth.isRemoved(peerId)) continue;
+      if (this.#cluster.hostOf(replica).isCorrupted || region.oracle.isRemoved(peerId)) continue;
       if (durable.lastIndex > 0 || voters.includes(peerId) || learners.includes(peerId)) continue;
       return replica;
     }

@@ -21,7 +21,7 @@ import type { HistoryOperation } from "../checks/history.ts";
 import type { Host } from "../cluster/host.ts";
 import { inspectRead } from "../checks/effect_checks.ts";
 import type { Operation, Workload } from "./machine.ts";
-import type { Attempt, RegionTruth } from "../checks/region_oracle.ts";
+import type { Attempt, RegionOracle } from "../checks/region_oracle.ts";
 import type { World } from "../world/world.ts";
 
 /** How many of a thousand reads are of a member's own state, without a barrier. */
@@ -37,7 +37,7 @@ const NO_COMMAND = new Uint8Array(0);
 export interface ClientParts {
   readonly world: World;
   readonly chance: Chance;
-  readonly truth: RegionTruth;
+  readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly workload: Workload;
   readonly count: number;
@@ -146,7 +146,7 @@ export class Clients {
   }
 
   #ask(purpose: Purpose): void {
-    const { chance, truth, world } = this.#parts;
+    const { chance, oracle, world } = this.#parts;
     const hosts = this.#parts.hosts();
     if (hosts.length === 0) return this.#think(() => this.#ask(purpose));
     const host = this.#choose(hosts);
@@ -158,8 +158,8 @@ export class Clients {
     const call: Call = {
       purpose,
       host,
-      floor: truth.commitIndex,
-      attempt: isRead ? undefined : truth.propose(this.#encode(purpose), purpose.session),
+      floor: oracle.commitIndex,
+      attempt: isRead ? undefined : oracle.propose(this.#encode(purpose), purpose.session),
       request: undefined,
       isAnswered: false,
     };
@@ -205,12 +205,12 @@ export class Clients {
 
   /** A read of a member's own state: not the newest, but one that was committed. */
   #readSerializably(host: Host, { input }: Operation): void {
-    const { workload, truth, world, regionId } = this.#parts;
+    const { workload, oracle, world, regionId } = this.#parts;
     const { state } = host.replicas.get(regionId)!;
     const index = state.lastApplied();
-    if (index > 0) truth.checkDigest(index, state.digest());
+    if (index > 0) oracle.checkDigest(index, state.digest());
     world.coverage.add("serializable reads answered");
-    if (index < truth.commitIndex) world.coverage.add("serializable reads of an old state");
+    if (index < oracle.commitIndex) world.coverage.add("serializable reads of an old state");
     workload.read(state.machine, input);
   }
 
@@ -246,12 +246,12 @@ export class Clients {
   }
 
   #written(call: Call, index: number, result: unknown): void {
-    const { world, truth } = this.#parts;
+    const { world, oracle } = this.#parts;
     const { purpose, attempt } = call;
     const isKept = index < attempt!.committedIndex;
     traceResponse(world.trace, isKept ? "kept" : "applied", index);
     answerOnce(call);
-    truth.answered(attempt!, index, result);
+    oracle.answered(attempt!, index, result);
     if (isKept) world.coverage.add("answers that were kept");
     if (isUndertaking(purpose)) {
       world.coverage.add("writes answered");
@@ -282,21 +282,21 @@ export class Clients {
   }
 
   #rejected(call: Call, { mayHaveTakenEffect, code }: RequestError): void {
-    const { world, truth } = this.#parts;
+    const { world, oracle } = this.#parts;
     traceResponse(world.trace, code, 0);
     answerOnce(call);
     const { attempt, purpose } = call;
     if (code === "OVERLOADED") world.coverage.add("requests refused by limits");
     if (code === "TIMED_OUT") world.coverage.add("deadlines that passed");
-    const isRefusal = code === "SESSION_EXPIRED" || code === "SEQUENCE_PASSED" ||
+    const isRejection = code === "SESSION_EXPIRED" || code === "SEQUENCE_PASSED" ||
       code === "SEQUENCE_AHEAD";
     if (code === "RESULT_FORGOTTEN") {
-      truth.refused(attempt!, code);
+      oracle.refused(attempt!, code);
       world.coverage.add("answers too large to be kept");
       // It took effect, and nobody can say what it answered.
       (purpose as Undertaking).isUncertain = true;
-    } else if (isRefusal) {
-      truth.refused(attempt!, code);
+    } else if (isRejection) {
+      oracle.refused(attempt!, code);
       const operation = purpose.session;
       if (code === "SESSION_EXPIRED" && operation!.kind !== "open") {
         this.#sessions.lost(purpose.client, operation!.session);
@@ -304,7 +304,7 @@ export class Clients {
     } else if (mayHaveTakenEffect) {
       return this.#lose(call);
     } else if (attempt !== undefined) {
-      truth.dropped(attempt);
+      oracle.dropped(attempt);
     }
     if (!this.#open.delete(call)) return;
     // This attempt had no effect; an earlier one may have.

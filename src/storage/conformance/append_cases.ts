@@ -20,7 +20,7 @@ import {
 } from "./harness.ts";
 
 /** Each refused write, on a log of entries 1 to 5 of term 2 with commit index 3, term 4, vote 2. */
-const REFUSED: readonly (readonly [what: string, code: string, write: LogWrite])[] = [
+const REJECTED: readonly (readonly [what: string, code: string, write: LogWrite])[] = [
   ["a gap after the log", "STORAGE_GAP", { entries: [entry(7, 4)] }],
   ["a gap between entries", "STORAGE_GAP", { entries: [entry(6, 4), entry(8, 4)] }],
   ["entries in descending order", "STORAGE_GAP", { entries: [entry(6, 4), entry(5, 4)] }],
@@ -37,7 +37,7 @@ const REFUSED: readonly (readonly [what: string, code: string, write: LogWrite])
   ["a commit index beyond the log", "STORAGE_RANGE", { hardState: hardState(4, 2, 6) }],
 ];
 
-const REFUSALS: Cases = Object.fromEntries(REFUSED.map(([what, code, write]) => [
+const REJECTIONS: Cases = Object.fromEntries(REJECTED.map(([what, code, write]) => [
   `${what} is refused and changes nothing`,
   async (region, scenario) => {
     const before = { entries: entriesOf(1, 5, 2), hardState: hardState(4, 2, 3) };
@@ -161,7 +161,7 @@ export const APPEND_CASES: Cases = {
       expectEqual([region.regionId, region.peerId], [regionId, peerId], "the ids");
     });
   },
-  ...REFUSALS,
+  ...REJECTIONS,
   "a refused write changes nothing and is final for its region alone": async (region, scenario) => {
     const other = await scenario.create({ regionId: 2 });
     await region.append({ entries: entriesOf(1, 3, 1) });

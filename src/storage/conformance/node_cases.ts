@@ -28,16 +28,16 @@ export const NODE_CASES: Cases = {
     expectEqual(scenario.node.region(2), undefined, "a region that does not exist");
     expectEqual(scenario.node.identity, IDENTITY, "the identity");
   },
-  "what is saved of the founding replaces what was, survives reopening, and is refused if too long":
+  "what is saved of the bootstrap replaces what was, survives reopening, and is refused if too long":
     async (_, scenario) => {
-      expectEqual(scenario.node.founding(), undefined, "the founding on new data");
-      await scenario.node.saveFounding("first");
-      await scenario.node.saveFounding("second, with \u00e9 and \u{1f525}");
-      expectEqual(scenario.node.founding(), "second, with \u00e9 and \u{1f525}", "the founding");
-      const tooLong = scenario.node.saveFounding("x".repeat(65_537));
-      await expectRejects(tooLong, "STORAGE_OPTION", "a founding that is too long");
+      expectEqual(scenario.node.bootstrap(), undefined, "the bootstrap on new data");
+      await scenario.node.saveBootstrap("first");
+      await scenario.node.saveBootstrap("second, with \u00e9 and \u{1f525}");
+      expectEqual(scenario.node.bootstrap(), "second, with \u00e9 and \u{1f525}", "the bootstrap");
+      const tooLong = scenario.node.saveBootstrap("x".repeat(65_537));
+      await expectRejects(tooLong, "STORAGE_OPTION", "a bootstrap that is too long");
       const node = await scenario.reopen();
-      expectEqual(node.founding(), "second, with \u00e9 and \u{1f525}", "after reopening");
+      expectEqual(node.bootstrap(), "second, with \u00e9 and \u{1f525}", "after reopening");
       expectEqual(node.regionIds(), [1], "the regions");
     },
   "creating a region that exists is refused, and not final": async (region, scenario) => {
@@ -113,13 +113,13 @@ export const NODE_CASES: Cases = {
       region.compact(0),
       region.saveConfState(voters(1), 0),
       node.createRegion({ regionId: 9, peerId: 1 }),
-      node.saveFounding("late"),
+      node.saveBootstrap("late"),
     ];
     for (const write of writes) await expectRejects(write, "STORAGE_CLOSED", "a write");
     expectThrows(() => region.lastIndex(), "STORAGE_CLOSED", "lastIndex");
     expectThrows(() => region.initialState(), "STORAGE_CLOSED", "initialState");
     expectThrows(() => node.regionIds(), "STORAGE_CLOSED", "regionIds");
-    expectThrows(() => node.founding(), "STORAGE_CLOSED", "founding");
+    expectThrows(() => node.bootstrap(), "STORAGE_CLOSED", "bootstrap");
     expectEqual((await scenario.reopen()).regionIds(), [1], "the regions after reopening");
   },
 };
@@ -143,7 +143,7 @@ export const DISK_CASES: Cases = {
       other.compact(0),
       other.saveConfState(voters(1), 0),
       scenario.create({ regionId: 3 }),
-      scenario.node.saveFounding("late"),
+      scenario.node.saveBootstrap("late"),
     ];
     for (const write of later) {
       expect(await rejection(write) === error, "later writes reject with the same error");

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 import { type Failure, failureOf } from "../../base/sqlite.ts";
 import { StorageError, type StorageErrorCode } from "../errors.ts";
 
@@ -42,7 +42,7 @@ export function toStorageError(error: unknown, action: string): StorageError {
   if (error instanceof StorageError) return error;
   const code = CODES[failureOf(error)];
   const number = (error as { errcode?: number }).errcode;
-  const found = messageOf(error) +
+  const found = errorMessage(error) +
     (number === undefined ? "" : ` (SQLite result code ${number})`);
   return new StorageError(code, `Cannot ${action}: ${found}; ${ADVICE[code]}`, { cause: error });
 }

@@ -17,7 +17,7 @@ import {
 import { dirname, join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
-import { makePrivateFolder, rewriteFile, syncDirectory } from "../../base/files.ts";
+import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../base/files.ts";
 import {
   checkJournal,
   connect,
@@ -28,7 +28,7 @@ import {
   writeSettings,
 } from "../../base/sqlite.ts";
 import { corruptError, toStorageError, withStorageErrors } from "./disk_errors.ts";
-import { foundingChecksum, identityChecksum } from "./rows.ts";
+import { bootstrapChecksum, identityChecksum } from "./rows.ts";
 import { APPLICATION_ID, createTables, FORMAT_VERSION } from "./schema.ts";
 import { scanWal, type WalScan } from "./wal.ts";
 
@@ -42,7 +42,7 @@ export const BUSY_TIMEOUT_MS = 1000;
 export function prepareDirectory(directory: string): void {
   try {
     if (!existsSync(directory)) {
-      makePrivateFolder(directory);
+      makePrivateDirectory(directory);
       syncParent(directory);
     }
     if (!statSync(directory).isDirectory()) {
@@ -208,13 +208,13 @@ export function readIdentity(database: Connection, version: number, path: string
   return found;
 }
 
-/** What is stored of the founding of the cluster, if anything. @throws StorageError `STORAGE_CORRUPT` */
-export function readFounding(database: Connection, path: string): string | undefined {
-  const row = database.prepare("SELECT founding, checksum FROM node_founding").first();
+/** What is stored of the bootstrap of the cluster, if anything. @throws StorageError `STORAGE_CORRUPT` */
+export function readBootstrap(database: Connection, path: string): string | undefined {
+  const row = database.prepare("SELECT bootstrap, checksum FROM node_bootstrap").first();
   if (row === undefined) return undefined;
-  const founding = String(row[0]);
-  if (row[1] === foundingChecksum(founding)) return founding;
-  throw corruptError(`In ${path}, the row of node_founding fails its checksum`);
+  const bootstrap = String(row[0]);
+  if (row[1] === bootstrapChecksum(bootstrap)) return bootstrap;
+  throw corruptError(`In ${path}, the row of node_bootstrap fails its checksum`);
 }
 
 function checkOwner(

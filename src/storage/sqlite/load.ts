@@ -75,17 +75,17 @@ export function checkRegions(
     report(`the definition of ${name} is damaged`);
   }
   const regions = new Map<number, Progress>();
-  const damagedSlots = new Set<number>();
+  const corruptedSlots = new Set<number>();
   for (const row of database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all()) {
     const region = checkRegion(row, report);
-    if (region === undefined) damagedSlots.add(row[0] as number);
+    if (region === undefined) corruptedSlots.add(row[0] as number);
     else regions.set(region.slot, region);
   }
   for (const row of allRows(new RowPager(database))) {
     const [index, slot] = [row[0] as number, row[6] as number];
     const region = regions.get(slot);
     if (region !== undefined) checkRow(region, index, row, cacheBytesMax, report);
-    else if (!damagedSlots.has(slot)) {
+    else if (!corruptedSlots.has(slot)) {
       report(`raft_log has a row of index ${index} for the unknown slot ${slot}`);
     }
   }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
 import type { Histogram } from "../../base/histogram.ts";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
@@ -25,7 +25,7 @@ import {
   openDatabaseFile,
   openError,
   prepareDirectory,
-  readFounding,
+  readBootstrap,
 } from "./files.ts";
 import { type CommitCounters, GroupCommitter } from "./writer/group_commit.ts";
 import { DirectoryLock } from "./lock.ts";
@@ -108,7 +108,7 @@ export class SqliteNodeStorage implements NodeStorage {
   readonly #slots = new Set<number>();
   /** Regions being created. */
   readonly #reserved = new Set<number>();
-  #founding: string | undefined;
+  #bootstrap: string | undefined;
   #closed: Promise<void> | undefined = undefined;
 
   private constructor(options: SqliteStorageOptions, parts: OpenParts) {
@@ -129,7 +129,7 @@ export class SqliteNodeStorage implements NodeStorage {
     }, place);
     const reader = new LogReader(database, place);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };
-    this.#founding = withStorageErrors(`read ${place}`, () => readFounding(database, place));
+    this.#bootstrap = withStorageErrors(`read ${place}`, () => readBootstrap(database, place));
     const regions = withStorageErrors(
       `read ${place}`,
       () => loadRegions(database, cacheBytesMax, place),
@@ -189,20 +189,20 @@ export class SqliteNodeStorage implements NodeStorage {
     return this.#committer.durations;
   }
 
-  /** What is stored of the founding of the cluster. */
-  founding(): string | undefined {
+  /** What is stored of the bootstrap of the cluster. */
+  bootstrap(): string | undefined {
     this.#checkOpen();
-    return this.#founding;
+    return this.#bootstrap;
   }
 
-  /** Stores what the node knows of the founding of the cluster. */
-  async saveFounding(founding: string): Promise<void> {
+  /** Stores what the node knows of the bootstrap of the cluster. */
+  async saveBootstrap(bootstrap: string): Promise<void> {
     if (this.#committer.failure !== undefined) throw this.#committer.failure;
-    checkFounding(founding);
+    checkFounding(bootstrap);
     const group = this.#committer.group();
-    group.operations.push({ kind: "save-founding", founding });
+    group.operations.push({ kind: "save-bootstrap", bootstrap });
     await group.promise;
-    this.#founding = founding;
+    this.#bootstrap = bootstrap;
   }
 
   /** The regions, in ascending order. */
@@ -313,7 +313,11 @@ async function startWriter(
       writer = await WorkerWriter.start(path, databaseBytesMax);
     } catch (error) {
       if (option !== "auto") throw error;
-      choice = { ...choice, mode: "direct", reason: `${choice.reason}, yet ${messageOf(error)}` };
+      choice = {
+        ...choice,
+        mode: "direct",
+        reason: `${choice.reason}, yet ${errorMessage(error)}`,
+      };
       logger.warn(`storage: ${choice.reason}`);
     }
   }

@@ -212,7 +212,7 @@ export function identityChecksum(identity: NodeIdentity, formatVersion: number):
   return crc32(`${identity.clusterId}\n${identity.nodeId}\n${formatVersion}`);
 }
 
-/** The checksum of what is stored of the founding of the cluster; none fits what damage made bytes of. */
-export function foundingChecksum(founding: string): number {
-  return isBytes(founding) ? NaN : crc32(founding);
+/** The checksum of what is stored of the bootstrap of the cluster; none fits what damage made bytes of. */
+export function bootstrapChecksum(bootstrap: string): number {
+  return isBytes(bootstrap) ? NaN : crc32(bootstrap);
 }

@@ -75,9 +75,9 @@ export const TABLES: readonly string[] = [
     data BLOB NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT`,
-  `CREATE TABLE node_founding (
+  `CREATE TABLE node_bootstrap (
     id INTEGER PRIMARY KEY CHECK (id = 1),
-    founding TEXT NOT NULL,
+    bootstrap TEXT NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT`,
   // For people with the sqlite3 shell.

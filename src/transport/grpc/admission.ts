@@ -13,7 +13,7 @@ import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
 
 /** Why a stream is refused, and where that is counted. */
-export interface StreamRefusal {
+export interface StreamRejection {
   readonly counter: keyof TransportCounters;
   readonly reason: string;
   /** What the dialer is told of it, where that is less. */
@@ -27,43 +27,43 @@ export interface StreamRefusal {
  * @param identity what the dialer has to name: the cluster as this node knows it to be founded.
  * @param certificate what its dialer has shown, where TLS has checked its authority and dates.
  */
-export function refusalOf(
+export function rejectionOf(
   hello: Hello,
   options: CheckedOptions,
   identity: string,
   certificate: Uint8Array | undefined,
-): StreamRefusal | undefined {
+): StreamRejection | undefined {
   if (hello.protocolVersion !== PROTOCOL_VERSION) {
     return {
-      counter: "refusedHandshake",
+      counter: "rejectedHandshake",
       reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
     };
   }
-  const stranger = certificateRefusal(hello.fromNode, options, certificate);
+  const stranger = certificateRejection(hello.fromNode, options, certificate);
   if (stranger !== undefined) return stranger;
   if (hello.clusterId !== options.clusterId) {
     return {
-      counter: "refusedCluster",
+      counter: "rejectedCluster",
       reason: `cluster must be ${quoted(options.clusterId)}: found ${quoted(hello.clusterId)}`,
     };
   }
   if (hello.toNode !== options.nodeId) {
     return {
-      counter: "refusedTarget",
+      counter: "rejectedTarget",
       reason: `this is node ${options.nodeId}: node ${hello.toNode} was meant`,
     };
   }
   if (hello.fromNode < 1 || hello.fromNode === options.nodeId) {
     return {
-      counter: "refusedHandshake",
+      counter: "rejectedHandshake",
       reason: `a stream cannot come from node ${hello.fromNode}`,
     };
   }
-  return identityRefusal(hello, identity);
+  return identityRejection(hello, identity);
 }
 
 /** Two clusters may have one name, but each was founded once. */
-function identityRefusal(hello: Hello, identity: string): StreamRefusal | undefined {
+function identityRejection(hello: Hello, identity: string): StreamRejection | undefined {
   if (hello.identity === identity) return undefined;
   const reason = identity === ""
     ? "this node takes no part in its cluster yet"
@@ -71,15 +71,15 @@ function identityRefusal(hello: Hello, identity: string): StreamRefusal | undefi
     ? `node ${hello.fromNode} takes no part in its cluster yet`
     : `node ${hello.fromNode} is of another cluster that is called ${quoted(hello.clusterId)} ` +
       `too: it was founded as ${hello.identity}, this one as ${identity}`;
-  return { counter: "refusedCluster", reason };
+  return { counter: "rejectedCluster", reason };
 }
 
 /** A node may speak for itself alone: its certificate must carry its name. */
-function certificateRefusal(
+function certificateRejection(
   fromNode: number,
   { tls }: CheckedOptions,
   certificate: Uint8Array | undefined,
-): StreamRefusal | undefined {
+): StreamRejection | undefined {
   if (tls === undefined) return undefined;
   const name = tls.peerName(fromNode);
   if (certificate !== undefined && certificateHasName(certificate, name)) return undefined;
@@ -87,31 +87,31 @@ function certificateRefusal(
     ? "none was shown"
     : `it has ${certificateNames(certificate)}`;
   return {
-    counter: "refusedCertificate",
+    counter: "rejectedCertificate",
     reason: `the certificate of node ${fromNode} must carry the name ${name}: ${found}`,
     told: `the certificate is not that of node ${fromNode} here`,
   };
 }
 
 /** Counts and logs a refusal. */
-export function noteRefusal(
+export function noteRejection(
   context: Context,
   counter: keyof TransportCounters,
   who: string,
   reason: string,
 ): void {
   context.counters[counter]++;
-  context.log.warn(`${counter}:${who}`, `Refused what ${who} sent: ${reason}`);
+  context.log.warn(`${counter}:${who}`, `Rejected what ${who} sent: ${reason}`);
 }
 
 /** Ends a stream that cannot be accepted, which is counted and logged. */
-export function refuseStream(
+export function rejectStream(
   context: Context,
   call: ServerStream,
-  { counter, reason, told = reason }: StreamRefusal,
+  { counter, reason, told = reason }: StreamRejection,
 ): void {
   if (!call.writable) return;
-  noteRefusal(context, counter, nameOf(undefined, call.getPeer()), reason);
+  noteRejection(context, counter, nameOf(undefined, call.getPeer()), reason);
   failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: told });
 }
 

@@ -8,8 +8,8 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
-import { refusalCounter } from "../counters.ts";
-import { acceptStream, nameOf, noteRefusal, refusalOf, refuseStream } from "./admission.ts";
+import { rejectionCounter } from "../counters.ts";
+import { acceptStream, nameOf, noteRejection, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -50,9 +50,9 @@ export class IncomingStreams {
   refused(peer: string, status: StatusError): void {
     const nodeId = this.nodeOfPeer.get(peer);
     const counter = status.code === GrpcStatus.RESOURCE_EXHAUSTED
-      ? "refusedOversized"
-      : "refusedMalformed";
-    noteRefusal(this.context, counter, nameOf(nodeId, peer), status.details);
+      ? "rejectedOversized"
+      : "rejectedMalformed";
+    noteRejection(this.context, counter, nameOf(nodeId, peer), status.details);
   }
 
   /** @internal */
@@ -131,8 +131,8 @@ class IncomingStream {
     // Founders take part one shortly after the other: whoever is first need not try again.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const refusal = refusalOf(hello, options, expected, peerCertificate(this.call));
-    if (refusal !== undefined) return refuseStream(this.context, this.call, refusal);
+    const refusal = rejectionOf(hello, options, expected, peerCertificate(this.call));
+    if (refusal !== undefined) return rejectStream(this.context, this.call, refusal);
     if (!waits) return this.accept(hello.fromNode);
     this.late = "this node takes no part in its cluster yet";
     this.all.wait(this, () => this.judge(hello));
@@ -151,13 +151,13 @@ class IncomingStream {
     counters.bytesReceived += bytes.length;
     try {
       const { messages, refused } = decodeFrame(bytes, options);
-      for (const error of refused) this.refuseMessage(error);
+      for (const error of refused) this.rejectMessage(error);
       counters.messagesReceived += messages.length;
       if (messages.length > 0) this.context.receive(nodeId, messages);
       this.confirm(bytes.length);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.refuseMessage(error);
+      this.rejectMessage(error);
       failStream(this.call, { code: GrpcStatus.INVALID_ARGUMENT, details: error.message });
     }
   }
@@ -171,14 +171,14 @@ class IncomingStream {
     this.call.write(encodeReply({ receivedBytes: this.receivedBytes }));
   }
 
-  private refuseMessage(error: WireError): void {
+  private rejectMessage(error: WireError): void {
     const who = nameOf(this.nodeId, this.peer);
-    noteRefusal(this.context, refusalCounter(error.code), who, error.message);
+    noteRejection(this.context, rejectionCounter(error.code), who, error.message);
   }
 
   /** Refuses a stream without a readable opening, or without one in time. */
   private refuse(reason: string): void {
-    refuseStream(this.context, this.call, { counter: "refusedHandshake", reason });
+    rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
   }
 
   private finish(): void {

@@ -7,7 +7,7 @@
 
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
 import { clearTimeout, setTimeout } from "node:timers";
-import { CallRefusal, GrpcStatus, type StatusError } from "../../grpc/status.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import {
   type AskRequest,
   decodeAskRequest,
@@ -16,11 +16,11 @@ import {
   encodeAskResponse,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { nameOf, noteRefusal, refusalOf } from "./admission.ts";
+import { nameOf, noteRejection, rejectionOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 /** Sends requests to other nodes. */
 export class RequestClient {
@@ -111,11 +111,11 @@ export function serveRequest(
 ): void {
   respond(context, call).then(encodeAskResponse).then(
     (response) => callback(null, response),
-    (error) => callback(error instanceof CallRefusal ? error.status : error),
+    (error) => callback(error instanceof CallRejection ? error.status : error),
   );
 }
 
-/** @throws CallRefusal by rejection */
+/** @throws CallRejection by rejection */
 async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const { hello, body } = open(context, call);
   const { handler, counters, log } = context;
@@ -127,7 +127,7 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
     return await handler.respond(hello.fromNode, body);
   } catch (error) {
     counters.handlerErrors++;
-    const text = messageOf(error);
+    const text = errorMessage(error);
     log.warn("answer", `A request of node ${hello.fromNode} could not be answered: ${text}`);
     throw refusal(GrpcStatus.UNKNOWN, text);
   }
@@ -141,20 +141,20 @@ function open(context: Context, call: AskCall): AskRequest {
     request = decodeAskRequest(call.request);
   } catch (error) {
     const { message } = error as Error;
-    noteRefusal(context, "refusedHandshake", who, message);
+    noteRejection(context, "rejectedHandshake", who, message);
     throw refusal(GrpcStatus.FAILED_PRECONDITION, message);
   }
   // Who takes no part yet has no identity to name, and asks what it needs to take part.
   const identity = request.hello.identity && context.identity;
-  const refused = refusalOf(request.hello, context.options, identity, peerCertificate(call));
+  const refused = rejectionOf(request.hello, context.options, identity, peerCertificate(call));
   if (refused === undefined) {
     context.places.identify(peer, request.hello.fromNode);
     return request;
   }
-  noteRefusal(context, refused.counter, who, refused.reason);
+  noteRejection(context, refused.counter, who, refused.reason);
   throw refusal(GrpcStatus.FAILED_PRECONDITION, refused.told ?? refused.reason);
 }
 
-function refusal(code: StatusError["code"], details: string): CallRefusal {
-  return new CallRefusal({ code, details });
+function refusal(code: StatusError["code"], details: string): CallRejection {
+  return new CallRejection({ code, details });
 }

@@ -19,7 +19,7 @@ import {
 import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
-import { acceptStream, nameOf, noteRefusal, refusalOf, refuseStream } from "./admission.ts";
+import { acceptStream, nameOf, noteRejection, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -88,7 +88,7 @@ export class SnapshotReceiver {
     if (!this.transfers.delete(transfer.key)) return;
     clearTimeout(transfer.timer);
     if (!transfer.intake.done) {
-      this.context.counters.snapshotsRefused++;
+      this.context.counters.snapshotsRejected++;
       transfer.intake.abort(reason);
     }
     transfer.stream?.refuse(reason);
@@ -124,7 +124,7 @@ class SnapshotStream {
     this.peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
     const late = `no opening within ${connectTimeoutMs} ms`;
-    this.timer = setTimeout(() => this.refuseOpening(late), connectTimeoutMs);
+    this.timer = setTimeout(() => this.rejectOpening(late), connectTimeoutMs);
     // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
     call.on("data", (bytes) => this.frame(bytes));
     call.on("end", () => call.end());
@@ -150,7 +150,7 @@ class SnapshotStream {
       else this.take(this.nodeId, bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      noteRefusal(this.context, "refusedMalformed", this.name, error.message);
+      noteRejection(this.context, "rejectedMalformed", this.name, error.message);
       this.end(GrpcStatus.INVALID_ARGUMENT, error.message);
     }
   }
@@ -158,8 +158,8 @@ class SnapshotStream {
   private open(bytes: Uint8Array): void {
     const hello = decodeHello(bytes);
     const { options, identity } = this.context;
-    const refusal = refusalOf(hello, options, identity, peerCertificate(this.call));
-    if (refusal !== undefined) return refuseStream(this.context, this.call, refusal);
+    const refusal = rejectionOf(hello, options, identity, peerCertificate(this.call));
+    if (refusal !== undefined) return rejectStream(this.context, this.call, refusal);
     this.nodeId = hello.fromNode;
     acceptStream(this.context, this.call, this.nodeId);
   }
@@ -168,7 +168,7 @@ class SnapshotStream {
     const frame = decodeSnapshotFrame(bytes);
     if (frame.kind === "begin") this.begin(nodeId, frame.begin);
     else if (this.transfer === undefined) {
-      this.refuseOpening(`a ${frame.kind} came before the beginning`);
+      this.rejectOpening(`a ${frame.kind} came before the beginning`);
     } else if (frame.kind === "chunk") this.chunk(this.transfer, frame.chunk);
     else if (frame.kind === "end") this.conclude(this.transfer, frame.end);
     else this.all.drop(this.transfer, `its sender gave it up: ${frame.reason}`);
@@ -176,12 +176,12 @@ class SnapshotStream {
 
   private begin(nodeId: number, begin: SnapshotBegin): void {
     if (this.transfer !== undefined) {
-      return this.refuseOpening("a second beginning came");
+      return this.rejectOpening("a second beginning came");
     }
     clearTimeout(this.timer);
     const transfer = this.all.attach(this, nodeId, begin);
     if (typeof transfer === "string") {
-      this.context.counters.snapshotsRefused++;
+      this.context.counters.snapshotsRejected++;
       return this.refuse(transfer);
     }
     this.transfer = transfer;
@@ -200,7 +200,7 @@ class SnapshotStream {
     const text = taken === "gap"
       ? `a chunk of a snapshot at ${chunk.offset} does not follow what came before`
       : `a chunk of a snapshot at ${chunk.offset} is damaged`;
-    noteRefusal(this.context, "refusedMalformed", this.name, text);
+    noteRejection(this.context, "rejectedMalformed", this.name, text);
     this.end(GrpcStatus.DATA_LOSS, text);
   }
 
@@ -227,8 +227,8 @@ class SnapshotStream {
     this.all.drop(transfer, reason);
   }
 
-  private refuseOpening(reason: string): void {
-    refuseStream(this.context, this.call, { counter: "refusedHandshake", reason });
+  private rejectOpening(reason: string): void {
+    rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
   }
 
   private end(code: number, details: string): void {

@@ -30,7 +30,7 @@ import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
-import { messageOf } from "../../base/error_message.ts";
+import { errorMessage } from "../../base/error_message.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -189,7 +189,7 @@ export class SnapshotSender implements SnapshotTransfer {
     if (this.reading) return;
     this.reading = true;
     this.window.read(() => this.pieceBytesMax, () => this.flush()).catch((error) => {
-      this.fail(`its source failed: ${messageOf(error)}`);
+      this.fail(`its source failed: ${errorMessage(error)}`);
     });
   }
 

@@ -45,7 +45,7 @@ export function Keys({ chosen }: { chosen: Bytes | undefined }) {
 }
 
 /** A folder that was opened. */
-interface Folder {
+interface Directory {
   readonly entries: readonly Entry[];
   readonly next: Bytes | undefined;
 }
@@ -58,7 +58,7 @@ interface Row extends Entry {
 }
 
 function Tree({ chosen }: { chosen: Bytes | undefined }) {
-  const [folders, setFolders] = useState<ReadonlyMap<Bytes, Folder>>(new Map());
+  const [folders, setDirectories] = useState<ReadonlyMap<Bytes, Directory>>(new Map());
   const [focused, setFocused] = useState<Bytes>();
   const [problem, setProblem] = useState("");
   const list = useRef<HTMLUListElement>(null);
@@ -68,18 +68,20 @@ function Tree({ chosen }: { chosen: Bytes | undefined }) {
       const known = more ? folders.get(prefix) : undefined;
       const page = await readPage(prefix, known?.next);
       const entries = [...known?.entries ?? [], ...page.entries];
-      setFolders((now) => new Map(now).set(prefix, { entries, next: page.next }));
+      setDirectories((now) => new Map(now).set(prefix, { entries, next: page.next }));
       setProblem("");
     } catch (error) {
       setProblem((error as Error).message);
     }
   };
   const close = (prefix: Bytes): void => {
-    setFolders((now) => new Map([...now].filter(([key]) => key === "" || !key.startsWith(prefix))));
+    setDirectories((now) =>
+      new Map([...now].filter(([key]) => key === "" || !key.startsWith(prefix)))
+    );
   };
   useEffect(() => {
     void read("");
-    for (const prefix of foldersOf(chosen ?? "")) void read(prefix);
+    for (const prefix of directoriesOf(chosen ?? "")) void read(prefix);
   }, []);
   useStructure(folders, read);
 
@@ -150,7 +152,7 @@ function idOf({ key, isFolder, isMore }: Row): string {
   return `${isMore ? "more" : isFolder ? "folder" : "key"} ${key}`;
 }
 
-function rowsOf(folders: ReadonlyMap<Bytes, Folder>, parent: Bytes, level: number): Row[] {
+function rowsOf(folders: ReadonlyMap<Bytes, Directory>, parent: Bytes, level: number): Row[] {
   const folder = folders.get(parent);
   if (folder === undefined) return [];
   const rows = folder.entries.flatMap((entry): Row[] => [
@@ -162,7 +164,7 @@ function rowsOf(folders: ReadonlyMap<Bytes, Folder>, parent: Bytes, level: numbe
 }
 
 /** The folders that a key lies in, without the first. */
-function foldersOf(key: Bytes): Bytes[] {
+function directoriesOf(key: Bytes): Bytes[] {
   return [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1))
     .filter((folder) => folder !== "/");
 }
@@ -172,7 +174,7 @@ function foldersOf(key: Bytes): Bytes[] {
  * takes no more than 1 % of a core of the node.
  */
 function useStructure(
-  folders: ReadonlyMap<Bytes, Folder>,
+  folders: ReadonlyMap<Bytes, Directory>,
   read: (prefix: Bytes) => Promise<void>,
 ): void {
   const latest = useRef({ folders, read });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommandLine } from "../../../src/cli/command_line.ts";
 import { certificateHasName, checkCertificates } from "../../../src/tls/mod.ts";
-import { withFolder } from "../../tls/support.ts";
+import { withDirectory } from "../../tls/support.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 
 interface Ran {
@@ -28,7 +28,7 @@ const read = (directory: string, name: string): string =>
   readFileSync(join(directory, name), "utf8");
 
 test("cert makes an authority, and certificates of nodes and clients that it signed", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const directory = join(folder, "made", "here");
     assert.deepEqual(await cert(directory, "ca", "--name", "Shop"), {
       code: 0,
@@ -64,7 +64,7 @@ test("cert makes an authority, and certificates of nodes and clients that it sig
   }));
 
 test("keys can be read by their owner alone", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     await cert(folder, "ca");
     await cert(folder, "client", ...CLIENT);
     for (const name of ["ca.key", "client.key"]) {
@@ -73,7 +73,7 @@ test("keys can be read by their owner alone", () =>
   }));
 
 test("cert never overwrites a file", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     await cert(folder, "ca");
     const key = read(folder, "ca.key");
     const again = await cert(folder, "ca");
@@ -89,7 +89,7 @@ test("cert never overwrites a file", () =>
   }));
 
 test("cert says what is missing or wrong", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const fails = async (code: number, pattern: RegExp, ...args: string[]): Promise<void> => {
       const ran = await cert(folder, ...args);
       assert.equal(ran.code, code, ran.errors);

@@ -53,7 +53,7 @@ test("a wrong command line ends with exit code 2 and says what is wrong", async 
 async function withMembers(
   action: (
     member: (...args: string[]) => ReturnType<typeof run>,
-    refuseWith: (code: MembershipErrorCode) => void,
+    rejectWith: (code: MembershipErrorCode) => void,
   ) => Promise<void>,
 ): Promise<void> {
   let code: MembershipErrorCode | undefined;
@@ -66,7 +66,7 @@ async function withMembers(
     promote: change,
     remove: change,
     update: change,
-    refusePeer: (_scheme, address) =>
+    rejectPeer: (_scheme, address) =>
       address.startsWith("10.") ? "it is beyond this machine" : undefined,
   };
   const member = (nodeId: number, more: Partial<ClusterMember> = {}): ClusterMember => ({
@@ -176,7 +176,7 @@ test("a member is named by its node, or as etcdctl and its JSON name it", () =>
   }));
 
 test("what cannot be is refused with a sentence that says what to do", () =>
-  withMembers(async (member, refuseWith) => {
+  withMembers(async (member, rejectWith) => {
     const fails = async (expected: RegExp, ...args: string[]): Promise<void> => {
       const { code, out, err } = await member(...args);
       assert.deepEqual([code, out], [EXIT_CODE.failed, ""], `${args}: ${err}`);
@@ -190,13 +190,13 @@ test("what cannot be is refused with a sentence that says what to do", () =>
     await fails(/h2:2380 is the address of member 2 already/, "update", "1", "h2:2380");
     await fails(/member 3 is a learner.*remove it and add another/, "replace", "3", "h4:1");
     await fails(/10\.0\.0\.1:1 cannot be the address .*beyond this machine/, "add", "10.0.0.1:1");
-    refuseWith("NOT_CAUGHT_UP");
+    rejectWith("NOT_CAUGHT_UP");
     await fails(/member 3 has not caught up, as it never started: start it/, "promote", "3");
-    refuseWith("NOT_A_LEARNER");
+    rejectWith("NOT_A_LEARNER");
     await fails(/member 2 is a voter already/, "promote", "2");
-    refuseWith("QUORUM_AT_RISK");
+    rejectWith("QUORUM_AT_RISK");
     await fails(/without member 2 too few .* majority/, "remove", "2");
-    refuseWith("CHANGE_UNDER_WAY");
+    rejectWith("CHANGE_UNDER_WAY");
     const { code, err } = await member("remove", "2", "--timeout-ms", "400");
     assert.ok(code === EXIT_CODE.failed || code === EXIT_CODE.unavailable, err);
   }));

@@ -6,9 +6,12 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { judgeCluster, type MemberReport } from "../../../src/cli/repair/doctor_cluster.ts";
-import { type FolderReport, judgeFolder } from "../../../src/cli/repair/doctor_data_directory.ts";
+import {
+  type DirectoryReport,
+  judgeDirectory,
+} from "../../../src/cli/repair/doctor_data_directory.ts";
 import { runCommandLine } from "../../../src/cli/mod.ts";
-import { soleFounding } from "../../../src/node/mod.ts";
+import { soleBootstrap } from "../../../src/node/mod.ts";
 import { createConfState } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
@@ -143,7 +146,7 @@ test("doctor counts the old and the new voters while one takes the place of anot
   assert.match(first, /^Only 1 of 2 voters respond: /);
 });
 
-const FOLDER: FolderReport = {
+const DIRECTORY: DirectoryReport = {
   data: {
     directory: "/data",
     locked: false,
@@ -168,10 +171,11 @@ const FOLDER: FolderReport = {
   freePart: 0.5,
 };
 
-test("a folder that is well has no findings", () => assert.deepEqual(judgeFolder(FOLDER), []));
+test("a folder that is well has no findings", () =>
+  assert.deepEqual(judgeDirectory(DIRECTORY), []));
 
-const [region] = FOLDER.data.regions;
-const FOLDER_FAULTS: readonly (readonly [string, Partial<FolderReport>, RegExp])[] = [
+const [region] = DIRECTORY.data.regions;
+const DIRECTORY_FAULTS: readonly (readonly [string, Partial<DirectoryReport>, RegExp])[] = [
   ["an open folder", { isOpenToOthers: true }, /^Every user .*`chmod o= \/data`/],
   [
     "a folder of another user",
@@ -185,27 +189,29 @@ const FOLDER_FAULTS: readonly (readonly [string, Partial<FolderReport>, RegExp])
   ],
   ["a slow disk", { syncMs: 31 }, /^The disk is slow: a synced write takes 31 ms/],
   ["a full disk", { freePart: 0.01 }, /^The disk has 1 % left/],
-  ["a node that runs", { data: { ...FOLDER.data, locked: true } }, /^A node runs on this data/],
+  ["a node that runs", { data: { ...DIRECTORY.data, locked: true } }, /^A node runs on this data/],
   [
     "a node that never began",
-    { data: { ...FOLDER.data, regions: [] } },
+    { data: { ...DIRECTORY.data, regions: [] } },
     /taken part in no cluster/,
   ],
   [
     "a log that lost entries",
-    { data: { ...FOLDER.data, regions: [{ ...region, hasLostEntries: true }] } },
+    { data: { ...DIRECTORY.data, regions: [{ ...region, hasLostEntries: true }] } },
     /^Part of the log of node 3 is lost/,
   ],
   [
     "a removed node",
-    { data: { ...FOLDER.data, regions: [{ ...region, members: { records: [], removed: [3] } }] } },
+    {
+      data: { ...DIRECTORY.data, regions: [{ ...region, members: { records: [], removed: [3] } }] },
+    },
     /^Node 3 was removed from its cluster/,
   ],
   [
     "a node that is being replaced",
     {
       data: {
-        ...FOLDER.data,
+        ...DIRECTORY.data,
         regions: [{
           ...region,
           confState: createConfState({ voters: [1, 2, 4], votersOutgoing: [1, 2, 3] }),
@@ -217,9 +223,9 @@ const FOLDER_FAULTS: readonly (readonly [string, Partial<FolderReport>, RegExp])
   ],
 ];
 
-for (const [name, changes, expected] of FOLDER_FAULTS) {
+for (const [name, changes, expected] of DIRECTORY_FAULTS) {
   test(`doctor finds ${name}, and nothing else`, () => {
-    const findings = judgeFolder({ ...FOLDER, ...changes });
+    const findings = judgeDirectory({ ...DIRECTORY, ...changes });
     assert.equal(findings.length, 1, findings.join("\n"));
     assert.match(findings[0], expected);
   });
@@ -241,7 +247,7 @@ test("doctor looks into a real folder, and its exit code says whether it is well
       peerId: 1,
       initial: { index: 1, term: 1, confState: createConfState({ voters: [1] }) },
     });
-    await storage.saveFounding(soleFounding(1));
+    await storage.saveBootstrap(soleBootstrap(1));
     await storage.close();
     // Whether the disk of this machine is slow or full is not for this test.
     const isWell = (text: string) => !/damaged|Every user|written in/.test(text);

@@ -57,7 +57,7 @@ async function makeNode(
   return directory;
 }
 
-async function withFolder(body: (folder: string) => Promise<void>): Promise<void> {
+async function withDirectory(body: (folder: string) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-recover-"));
   try {
     await body(folder);
@@ -84,7 +84,7 @@ function contentOf(folder: string): string[] {
 }
 
 test("the new cluster has all entries, those in doubt too, and no old member", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     // In doubt are a write and a change that would let 2, 3 and 4 decide without this member.
     const change = encodeConfChangeV2({
       transition: "auto",
@@ -113,7 +113,7 @@ test("the new cluster has all entries, those in doubt too, and no old member", (
   }));
 
 test("of several folders the one with most must come first: by term, then by index", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const five = createConfState({ voters: [1, 2, 3, 4, 5] });
     const long = [put(2, 2, "a"), put(3, 2, "b"), put(4, 2, "c")];
     const late = [put(2, 2, "a"), put(3, 3, "d")];
@@ -132,7 +132,7 @@ test("of several folders the one with most must come first: by term, then by ind
   }));
 
 test("a majority of one half of a joint configuration does not decide", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const joint = createConfState({ voters: [1], votersOutgoing: [1, 2, 3] });
     const data = await makeNode(join(folder, "old"), 1, [put(2, 2, "a")], 2, joint);
     const { code, output } = await recover(data, "--data", join(folder, "new"), "--yes");
@@ -141,7 +141,7 @@ test("a majority of one half of a joint configuration does not decide", () =>
   }));
 
 test("a learner that lost entries, and has no vote for either reason, leads the new cluster", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const learner = createConfState({ voters: [2, 3], learners: [1] });
     const data = await makeNode(join(folder, "old"), 1, [put(2, 2, "a")], 2, learner);
     const storage = await SqliteNodeStorage.open({
@@ -157,7 +157,7 @@ test("a learner that lost entries, and has no vote for either reason, leads the 
   }));
 
 test("data that is in use, damaged or absent is refused", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     assert.match((await recover(folder)).output, /There is no storage in /);
     const data = await makeNode(join(folder, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
     const identity = { clusterId: CLUSTER, nodeId: 1 };

@@ -70,7 +70,7 @@ test("storage verify lists what is wrong and ends with exit code 1", () =>
     assert.match(output, /not sound: 2 problems\n$/);
     const dumped = await run("dump", data);
     assert.equal(dumped.code, 1);
-    assert.match(dumped.output, /DAMAGED row in raft_log: 1 7 0/);
+    assert.match(dumped.output, /CORRUPTED row in raft_log: 1 7 0/);
     assert.match(dumped.errors, /^! .*region 1, index 1 in raft_log fails its checksum$/m);
     assert.match(dumped.errors, /^! .*has applied index 9, but its log ends at 2$/m);
   }));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runCommandLine } from "../../../src/cli/command_line.ts";
-import { withFolder } from "../../tls/support.ts";
+import { withDirectory } from "../../tls/support.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 import { helpOf } from "../help.ts";
 
@@ -46,7 +46,7 @@ test("TLS without client certificates beyond loopback is refused unless it is as
 });
 
 test("every command line that is recommended serves known clients only", () =>
-  withFolder(async (folder) => {
+  withDirectory(async (folder) => {
     const texts = [
       ...[
         "docs/operations/deployment.md",

@@ -32,7 +32,7 @@ for (const [name, codec] of CODECS) {
   test(`${name} is the message of the .proto`, async () => {
     const type = reflect(name);
     await fc.assert(
-      fc.property(messageOf(type), (value) => {
+      fc.property(errorMessage(type), (value) => {
         const theirs = type.encode(type.fromObject(value)).finish();
         const ours = codec.encode(codec.decode(theirs));
         const plain = (bytes: Uint8Array) =>
@@ -45,7 +45,7 @@ for (const [name, codec] of CODECS) {
 }
 
 /** Any message of a type, as protobufjs takes it; integers are safe where ours are numbers. */
-function messageOf(type: protobuf.Type): fc.Arbitrary<Record<string, unknown>> {
+function errorMessage(type: protobuf.Type): fc.Arbitrary<Record<string, unknown>> {
   return fc.record(
     Object.fromEntries(
       type.fieldsArray.map((field) => {
@@ -65,7 +65,7 @@ function valueOf(field: protobuf.Field, isExact: boolean): fc.Arbitrary<unknown>
   if (resolvedType !== null && "values" in resolvedType) {
     return fc.constantFrom(...Object.values(resolvedType.values));
   }
-  if (resolvedType !== null) return messageOf(resolvedType as protobuf.Type);
+  if (resolvedType !== null) return errorMessage(resolvedType as protobuf.Type);
   if (type === "string") return fc.string({ unit: "grapheme" });
   if (type === "bytes") return fc.uint8Array({ maxLength: 20 });
   if (type === "bool") return fc.boolean();

@@ -53,8 +53,8 @@ test("no method is served to nobody, and those of the whole cluster to root alon
     const ofRoot = /^(Cluster\/Member(?!List)|Maintenance\/(?!Status|Alarm)|Auth\/|KV\/Compact)/;
     for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\../, ""))) {
       if (isOpen.has(method) || /^(Lock|Election|Watch)/.test(method)) continue;
-      assert.deepEqual(await refusalOf(nobody, method), NOBODY, method);
-      if (ofRoot.test(method)) assert.deepEqual(await refusalOf(u, method), DENIED, method);
+      assert.deepEqual(await rejectionOf(nobody, method), NOBODY, method);
+      if (ofRoot.test(method)) assert.deepEqual(await rejectionOf(u, method), DENIED, method);
     }
     const client = new EtcdClient({ endpoints: [address] });
     const emptyName = (error: EtcdError) => error.reason === NOBODY.text;
@@ -76,7 +76,7 @@ test("a random token ends after the time that the server is told, unless it is u
   }, { authTokenTtlMs: 20 }));
 
 /** What a call or a stream is refused with, whatever it is asked for. */
-async function refusalOf(client: ReferenceClient, method: string): Promise<Plain> {
+async function rejectionOf(client: ReferenceClient, method: string): Promise<Plain> {
   const request = method === "Maintenance/Alarm" ? { action: 0 } : { key: "a", revision: 1 };
   if (!/KeepAlive|Snapshot|RangeStream/.test(method)) return await client.refusal(method, request);
   const stream = client.stream(method);
@@ -245,7 +245,7 @@ test("nobody changes the members who may not do so any more, though the member t
     promote: () => Promise.resolve(),
     update: () => Promise.resolve(),
     remove: (nodeId: number) => Promise.resolve(void removed.push(nodeId)),
-    refusePeer: () => undefined,
+    rejectPeer: () => undefined,
   };
   return withUsers({ u: [] }, async ({ as, change, node }) => {
     await change({ method: "UserGrantRole", request: { user: "u", role: "root" } });

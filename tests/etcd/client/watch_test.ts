@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdClient, EtcdServer, type EtcdWatch, type WatchEvent } from "../../../src/etcd/mod.ts";
-import { CallRefusal } from "../../../src/grpc/mod.ts";
+import { CallRejection } from "../../../src/grpc/mod.ts";
 import { streaming, unary, withMethods } from "../../grpc/support.ts";
 import { withServer } from "../support.ts";
 
@@ -112,7 +112,7 @@ test("a watch outlasts a login that breaks off", async () => {
     }),
     "/etcdserverpb.Watch/Watch": streaming(async (call) => {
       if (call.metadata["token"] !== "3") {
-        throw new CallRefusal({ code: 16, details: "etcdserver: invalid auth token" });
+        throw new CallRejection({ code: 16, details: "etcdserver: invalid auth token" });
       }
       const created = 3 << 3;
       await call.send(Uint8Array.of(created, 1));

@@ -43,7 +43,7 @@ class FakeMembership implements ClusterMembership {
     await this.#take("update", nodeId, address);
   }
 
-  refusePeer(scheme: string): string | undefined {
+  rejectPeer(scheme: string): string | undefined {
     return scheme === "https" ? "peers speak http" : undefined;
   }
 

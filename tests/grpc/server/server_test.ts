@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers";
 import { gzipSync } from "node:zlib";
-import { CallRefusal, GrpcStatus } from "../../../src/grpc/mod.ts";
+import { CallRejection, GrpcStatus } from "../../../src/grpc/mod.ts";
 import { encodeStatusMessage, readTimeoutMs } from "../../../src/grpc/metadata.ts";
 import { until } from "../../process/support.ts";
 import { LoopbackProxy } from "../../transport/loopback_proxy.ts";
@@ -103,7 +103,9 @@ test("both sides of a stream send when they like, and either may end it", () => 
     for await (const request of call.requests) {
       total += request[0]!;
       await call.send(Buffer.of(total));
-      if (total > 100) throw new CallRefusal({ code: GrpcStatus.OUT_OF_RANGE!, details: "größer" });
+      if (total > 100) {
+        throw new CallRejection({ code: GrpcStatus.OUT_OF_RANGE!, details: "größer" });
+      }
     }
   });
   return withMethods({ "/test/Sum": sum }, async ({ client }) => {

@@ -181,7 +181,7 @@ export const ELECTION_RULES: readonly Rule[] = [
     ],
     [
       "leaves a candidate from the past without an answer",
-      "refusePreVote(raft, message);",
+      "rejectPreVote(raft, message);",
       "",
     ],
     [

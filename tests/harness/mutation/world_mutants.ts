@@ -17,7 +17,7 @@ export const WORLD_MUTANTS: readonly Rule[] = [
     [
       "a failed write is taken for done",
       "if (failure !== undefined) return this.#fail(failure);",
-      "if (failure !== undefined) this.#underWay = this.#underWay!.map(({ done }) => ({ commit: () => {}, done }));",
+      "if (failure !== undefined) this.#inFlight = this.#inFlight!.map(({ done }) => ({ commit: () => {}, done }));",
     ],
     [
       "the last write of a transaction lands without the others",
@@ -48,7 +48,7 @@ export const WORLD_MUTANTS: readonly Rule[] = [
   ...rulesOf("sim/cluster/replica.ts", [
     [
       "damage of the disk goes unnoticed",
-      "if (!this.isIntact || !durable.entries.every((entry) => truth.isIntact(entry))) return false;",
+      "if (!this.isIntact || !durable.entries.every((entry) => oracle.isIntact(entry))) return false;",
       "",
     ],
   ]),

@@ -49,7 +49,7 @@ export function targetsOf(image: string, files: readonly string[]): Target[] {
  * The content of the target's file in `image` with damage of a kind, and what that is: a changed bit,
  * zeros, a changed bit near the beginning, noise.
  */
-export function damagedCopy(
+export function corruptedCopy(
   image: string,
   target: Target,
   kind: number,

@@ -16,7 +16,7 @@ import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { StorageError } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mod.ts";
-import { damagedCopy, targetsOf } from "./corrupt.ts";
+import { corruptedCopy, targetsOf } from "./corrupt.ts";
 import { snapshotSweep } from "./snapshot_sweep.ts";
 import { storeSweep } from "./store_sweep.ts";
 import { count as tally, Numbers, runAsTask, type SweepReport, withDirectory } from "./sweep.ts";
@@ -48,7 +48,7 @@ export function corruptionSweep(kinds: number, seed: number): Promise<SweepRepor
           const copy = join(parent, "copy");
           mkdirSync(copy);
           for (const name of filesOf(image)) copyFileSync(join(image, name), join(copy, name));
-          const { content, damage } = damagedCopy(image, target, kind, numbers);
+          const { content, damage } = corruptedCopy(image, target, kind, numbers);
           writeFileSync(join(copy, target.file), content);
           const found = await examine(copy, states).catch((cause) => {
             throw new Error(`${target.what} of ${target.file}, ${damage}: ${cause}`, { cause });

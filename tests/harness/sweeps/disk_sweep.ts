@@ -45,7 +45,7 @@ const SNAPSHOT_FILES = SNAPSHOTS.flatMap((index) => [
   `snapshots/region-1-${index}-1.snapshot`,
 ]);
 
-/** The step that an image is in. @throws when it is none, or not the truth. */
+/** The step that an image is in. @throws when it is none, or not the oracle. */
 type ExamineImage = (directory: string, acknowledged: number) => number | Promise<number>;
 
 /** Makes and opens `count` images of a log. @throws when one is misread or lacks something acknowledged. */

@@ -43,7 +43,7 @@ const ARRIVALS = [1, 2, 3];
 /**
  * Lets the calls of all scripts fail, one after the other.
  *
- * @throws when a run ends otherwise than with the truth.
+ * @throws when a run ends otherwise than with the oracle.
  */
 export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
   return withDirectory(async (parent) => {

@@ -81,7 +81,7 @@ export interface FaultSweepOptions {
  * Runs a scenario with one call failing, the one of its kind that `when` says, from 1, and returns how
  * it ended.
  *
- * @throws when the process did not come to the call, or ended otherwise than with the truth.
+ * @throws when the process did not come to the call, or ended otherwise than with the oracle.
  */
 export async function runOneFault(
   directory: string,
@@ -99,7 +99,7 @@ export async function runOneFault(
   return result.lines.at(-1);
 }
 
-/** Lets calls of the scenarios fail. @throws when a run ends otherwise than with the truth. */
+/** Lets calls of the scenarios fail. @throws when a run ends otherwise than with the oracle. */
 export async function sweepFaults(
   parent: string,
   scenarios: readonly Scenario[],

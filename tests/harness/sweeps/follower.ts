@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers";
 import { KvStore, type KvStoreOptions } from "../../../src/kv/mod.ts";
 import { Node, SnapshotStoreError, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
-import { encodeFoundingRecord } from "../../../src/node/bootstrap/codec.ts";
+import { encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import { createMessage, type Message, type RaftError } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
 import {
@@ -126,7 +126,7 @@ export class Follower {
       await storage.close();
       throw error;
     }
-    if (storage.founding() === undefined) await storage.saveFounding(FOUNDING);
+    if (storage.bootstrap() === undefined) await storage.saveBootstrap(BOOTSTRAP);
     const link = new ScriptedLink();
     let tick = (): void => {};
     const node = await Node.open({
@@ -203,7 +203,7 @@ export class Follower {
 
   async #install(index: number, term: number): Promise<void> {
     const metadata = { index, term: termOf(index), confState: confStateOf(index) };
-    const message = messageOf({
+    const message = errorMessage({
       type: "snapshot",
       term,
       snapshot: { metadata, data: new Uint8Array(0) },
@@ -228,7 +228,7 @@ export class Follower {
   }
 
   #send(fields: Partial<Message> & { type: Message["type"] }): void {
-    this.#link.handler?.receive(1, [{ regionId: 1, message: messageOf(fields) }]);
+    this.#link.handler?.receive(1, [{ regionId: 1, message: errorMessage(fields) }]);
   }
 
   async #answered(index: number, term: number): Promise<void> {
@@ -249,7 +249,7 @@ export class Follower {
   }
 }
 
-function messageOf(fields: Partial<Message> & { type: Message["type"] }): Message {
+function errorMessage(fields: Partial<Message> & { type: Message["type"] }): Message {
   return createMessage({ from: 1, to: 2, ...fields });
 }
 
@@ -258,11 +258,11 @@ function nextTurn(): Promise<void> {
 }
 
 /** The other founder is a script, which never says that it has founded anything. */
-const FOUNDING = encodeFoundingRecord({
+const BOOTSTRAP = encodeBootstrapRecord({
   disk: "2".repeat(32),
   origin: "",
   disks: [[1, "1".repeat(32)], [2, "2".repeat(32)]],
-  isFounded: true,
+  isBootstrapped: true,
 });
 
 /** What the follower sends goes nowhere but into the script. */

@@ -1,5 +1,5 @@
 /**
- * Whether what is on the disk of a scripted follower is the truth: the log is the one before or after
+ * Whether what is on the disk of a scripted follower is the oracle: the log is the one before or after
  * the step that was under way, the store holds the state of one index, and the two fit each other, so
  * that the follower starts again and comes to the end of the script.
  *
@@ -48,7 +48,7 @@ const text = new TextDecoder();
 /**
  * Examines what is on the disk, then starts the follower and lets it go on to the end of the script.
  *
- * @throws when anything is not the truth, or the follower cannot be started.
+ * @throws when anything is not the oracle, or the follower cannot be started.
  */
 export async function examine(options: ExaminationOptions): Promise<Examination> {
   const { directory, snapshots, acknowledged } = options;

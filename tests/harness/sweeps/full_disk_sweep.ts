@@ -26,7 +26,7 @@ const STORE_PAGES_MIN = 2;
 /**
  * Runs the script of the log on disks of many sizes. `step` is the difference between sizes, in pages.
  *
- * @throws when a run on a full disk ends otherwise than with the truth.
+ * @throws when a run on a full disk ends otherwise than with the oracle.
  */
 export function fullDiskSweep(step: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
@@ -68,7 +68,7 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
  * Runs the script of the follower with stores of many sizes. `step` is the difference between sizes, in
  * pages.
  *
- * @throws when a run on a full disk ends otherwise than with the truth.
+ * @throws when a run on a full disk ends otherwise than with the oracle.
  */
 export function fullStoreSweep(step: number): Promise<SweepReport> {
   return withDirectory(async (snapshots) => {

@@ -26,7 +26,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { RaftError } from "../../../src/raft/mod.ts";
-import { damagedCopy, type Target } from "./corrupt.ts";
+import { corruptedCopy, type Target } from "./corrupt.ts";
 import { Follower, writeSnapshots } from "./follower.ts";
 import { examine, problemsOf } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS, type Step } from "./follower_script.ts";
@@ -71,7 +71,7 @@ export function snapshotSweep(kinds: number, seed: number): Promise<SweepReport>
     const kept = join(images.installing, "snapshots");
     for (const [number, target] of targetsOf(kept, images.file).entries()) {
       for (let kind = number; kind < number + kinds; kind++) {
-        const { content, damage } = damagedOrCut(kept, target, kind, numbers);
+        const { content, damage } = corruptedOrCut(kept, target, kind, numbers);
         for (const examineMoment of moments) {
           const copy = join(parent, "copy");
           const found = await examineMoment(images, copy, content, parent).catch((cause) => {
@@ -150,8 +150,8 @@ function targetsOf(kept: string, file: string): Target[] {
 }
 
 /** Neighbours are damaged in different ways, so that few damages show every kind. */
-function damagedOrCut(kept: string, target: Target, kind: number, numbers: Numbers): Damage {
-  return kind % 5 === 4 ? cutCopy(kept, target) : damagedCopy(kept, target, kind % 5, numbers);
+function corruptedOrCut(kept: string, target: Target, kind: number, numbers: Numbers): Damage {
+  return kind % 5 === 4 ? cutCopy(kept, target) : corruptedCopy(kept, target, kind % 5, numbers);
 }
 
 function cutCopy(kept: string, { file, offset }: Target): Damage {

@@ -14,7 +14,7 @@ import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { KvCorruptError, KvStorageError, KvStore, verifyStore } from "../../../src/kv/mod.ts";
 import { whileUntouched } from "../../../src/storage/sqlite/mod.ts";
-import { damagedCopy, type Target, targetsOf } from "./corrupt.ts";
+import { corruptedCopy, type Target, targetsOf } from "./corrupt.ts";
 import { answersOf, runStep } from "./store_workload.ts";
 import { count as tally, Numbers, type SweepReport, withDirectory } from "./sweep.ts";
 
@@ -34,7 +34,7 @@ export function storeSweep(kinds: number, seed: number): Promise<SweepReport> {
       const answers = makeImage(join(parent, `live-${closed}`), image, closed);
       for (const target of targetsOf(image, FILES)) {
         for (let kind = 0; kind < kinds; kind++) {
-          const { content, damage } = damagedCopy(image, target, kind, numbers);
+          const { content, damage } = corruptedCopy(image, target, kind, numbers);
           const copy = join(parent, "copy");
           const examined = closed && target.file === FILES[0]
             ? [examineClosed, examineOpen]
@@ -92,7 +92,7 @@ function examineClosed(
   writeFileSync(join(copy, target.file), content);
   let problems = 0;
   whileUntouched(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
-  const found = answersUnlessRefused(() => KvStore.open({ directory: copy, ...LIMITS }));
+  const found = answersUnlessRejected(() => KvStore.open({ directory: copy, ...LIMITS }));
   if (found === undefined) {
     if (problems === 0) throw new Error("it is refused, but verify finds nothing");
     return "found by open and verify";
@@ -112,7 +112,7 @@ function examineOpen(
   content: Uint8Array,
   answers: readonly string[],
 ): string {
-  const found = answersUnlessRefused(() => {
+  const found = answersUnlessRejected(() => {
     const store = KvStore.open({ directory: copy, ...LIMITS });
     writeFileSync(join(copy, target.file), content);
     return store;
@@ -149,7 +149,7 @@ type Answers = [
   ranges: { readonly revision: number; readonly pairs: readonly unknown[] }[],
 ];
 
-function answersUnlessRefused(open: () => KvStore): string | undefined {
+function answersUnlessRejected(open: () => KvStore): string | undefined {
   let store: KvStore | undefined;
   try {
     store = open();

@@ -33,7 +33,7 @@ export class Nemesis {
   readonly #chance: Chance;
   readonly #log: (text: string) => void;
   readonly #busy = new Set<number>();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #deck: FaultKind[] = [];
   /** Drawn, but another fault was in their way; back in the deck after the next one that was not. */
   #postponed: FaultKind[] = [];
@@ -72,7 +72,7 @@ export class Nemesis {
       );
     }
     over.abort();
-    const healed = await within(HEALING_MS_MAX, Promise.all(this.#underWay));
+    const healed = await within(HEALING_MS_MAX, Promise.all(this.#inFlight));
     if (!healed) problems.push(`not all is healed ${HEALING_MS_MAX} ms after the faults`);
   }
 
@@ -89,10 +89,10 @@ export class Nemesis {
     }
     this.#deck.push(...this.#postponed.splice(0));
     this.counts[kind]++;
-    const underWay: Promise<void> = this.#carryOut(fault, over)
+    const inFlight: Promise<void> = this.#carryOut(fault, over)
       .catch((error) => void this.#cluster.problems.push(`${fault.text}: ${error.stack}`))
-      .finally(() => this.#underWay.delete(underWay));
-    this.#underWay.add(underWay);
+      .finally(() => this.#inFlight.delete(inFlight));
+    this.#inFlight.add(inFlight);
   }
 
   async #carryOut(fault: Fault, over: AbortSignal): Promise<void> {

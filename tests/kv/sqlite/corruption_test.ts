@@ -1,4 +1,4 @@
-/** Damaged rows of the store: found at every read, when it is opened, and by verification. */
+/** Corrupted rows of the store: found at every read, when it is opened, and by verification. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";

@@ -7,7 +7,7 @@ import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
 
 function wipe(disk: MemoryDisk): void {
-  disk.founding = undefined;
+  disk.bootstrap = undefined;
   disk.identity = undefined;
   disk.regions.clear();
 }
@@ -63,7 +63,7 @@ test("a voter that lost its disk is refused, whoever led, and what it had acknow
   });
 });
 
-test("nodes restart at any moment of the founding, and with lost disks before anyone took part", async () => {
+test("nodes restart at any moment of the bootstrap, and with lost disks before anyone took part", async () => {
   await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
     await cluster.crash(1);
     wipe(cluster.disk(1));

@@ -62,9 +62,9 @@ test("a replica without a log gives no vote", () => {
 
 test("a replica without a log takes a snapshot as a learner, and none as a voter of either half", () => {
   const { peer } = new Empty();
-  assert.equal(peer.refusalOf(snapshot([1, 2, 3])), undefined);
-  assert.equal(peer.refusalOf(snapshot([1, 2, 4]))?.code, "VOTER_WITHOUT_LOG");
-  assert.equal(peer.refusalOf(snapshot([1, 2], [1, 4]))?.code, "VOTER_WITHOUT_LOG");
+  assert.equal(peer.rejectionOf(snapshot([1, 2, 3])), undefined);
+  assert.equal(peer.rejectionOf(snapshot([1, 2, 4]))?.code, "VOTER_WITHOUT_LOG");
+  assert.equal(peer.rejectionOf(snapshot([1, 2], [1, 4]))?.code, "VOTER_WITHOUT_LOG");
 });
 
 test("a replica without a log answers heartbeats, but confirms no reads", () => {

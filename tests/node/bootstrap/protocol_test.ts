@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
 import {
-  Founding,
-  type FoundingOptions,
-  type FoundingRecord,
+  Bootstrap,
+  type BootstrapOptions,
+  type BootstrapRecord,
+  type BootstrapStep,
   type FoundingReport,
-  type FoundingStep,
   identityOf,
 } from "../../../src/node/bootstrap/protocol.ts";
 import { Random } from "../../../src/node/common/random.ts";
@@ -26,15 +26,15 @@ interface Letter {
 /** One node with its disk: what is saved survives its processes, and nothing survives a wipe. */
 interface Host {
   process: number;
-  founding: Founding;
-  record: FoundingRecord | undefined;
-  saving: FoundingRecord | undefined;
+  bootstrap: Bootstrap;
+  record: BootstrapRecord | undefined;
+  saving: BootstrapRecord | undefined;
   refused: string | undefined;
   wiped: boolean;
 }
 
 /** Founders on a network that loses, delays and reorders, with disks that are lost. */
-class FoundingWorld {
+class BootstrapWorld {
   readonly random: Random;
   readonly founders: number[];
   readonly hosts = new Map<number, Host>();
@@ -51,10 +51,10 @@ class FoundingWorld {
     for (const id of this.founders) this.start(id, undefined);
   }
 
-  start(id: number, record: FoundingRecord | undefined, wiped = false): void {
+  start(id: number, record: BootstrapRecord | undefined, wiped = false): void {
     this.#disks++;
     const disk = (0x9e3779b97f4a7c15n * BigInt(this.#disks)).toString(16).slice(-12);
-    const founding = new Founding({
+    const bootstrap = new Bootstrap({
       nodeId: id,
       founders: this.founders,
       members: [],
@@ -63,7 +63,7 @@ class FoundingWorld {
     });
     this.hosts.set(id, {
       process: ++this.#processes,
-      founding,
+      bootstrap,
       record,
       saving: undefined,
       refused: undefined,
@@ -83,10 +83,10 @@ class FoundingWorld {
     if (host.saving !== undefined) {
       host.record = host.saving;
       host.saving = undefined;
-      host.founding.saved(host.record);
+      host.bootstrap.saved(host.record);
       this.#check();
     }
-    if (chance < 70) host.founding.askAgain();
+    if (chance < 70) host.bootstrap.askAgain();
     this.#proceed(id, host);
   }
 
@@ -99,11 +99,11 @@ class FoundingWorld {
 
   #proceed(id: number, host: Host): void {
     if (host.saving !== undefined || host.refused !== undefined) return;
-    const step = host.founding.next();
+    const step = host.bootstrap.next();
     if (step.type === "save") host.saving = step.record;
     if (step.type === "refuse") host.refused = step.error.code;
-    const { report } = host.founding;
-    for (const { nodeId, request } of host.founding.ask()) {
+    const { report } = host.bootstrap;
+    for (const { nodeId, request } of host.bootstrap.ask()) {
       const letter = { from: id, to: nodeId, process: host.process, request, report };
       this.letters.push({ ...letter, isAnswer: false });
     }
@@ -117,22 +117,24 @@ class FoundingWorld {
     const asker = isAnswer ? host : this.hosts.get(from)!;
     const isLost = !calm && this.random.below(10) === 0;
     if (isAnswer && host.process !== process) return;
-    if (!isAnswer && !isLost) host.founding.asked(from, report);
+    if (!isAnswer && !isLost) host.bootstrap.asked(from, report);
     if (isLost || host.saving !== undefined && !isAnswer || host.refused !== undefined) {
       // The asker gives up after a while, as long as it is the same process.
       if (asker.process === process) {
-        asker.founding.answered(isAnswer ? from : to, request, undefined);
+        asker.bootstrap.answered(isAnswer ? from : to, request, undefined);
       }
       return;
     }
-    if (isAnswer) return host.founding.answered(from, request, report);
-    const answer = { from: to, to: from, process, request, report: host.founding.report };
+    if (isAnswer) return host.bootstrap.answered(from, request, report);
+    const answer = { from: to, to: from, process, request, report: host.bootstrap.report };
     this.letters.push({ ...answer, isAnswer: true });
   }
 
   /** Nobody founds two clusters. */
   #check(): void {
-    const founded = [...this.hosts.values()].filter(({ record }) => record?.isFounded === true);
+    const founded = [...this.hosts.values()].filter(({ record }) =>
+      record?.isBootstrapped === true
+    );
     const identities = new Set(founded.map(({ record }) => identityOf(record!.disks)));
     assert.ok(identities.size <= 1, `two clusters: ${[...identities].join(" and ")}`);
   }
@@ -140,21 +142,27 @@ class FoundingWorld {
 
 test("whatever is lost and whenever, founders found one cluster, and none waits for ever", () => {
   const outcomes = { founded: 0, refused: 0 };
-  const seeds = Number(process.env.FOUNDING_SEEDS ?? 2_000);
+  const seeds = Number(process.env.BOOTSTRAP_SEEDS ?? 2_000);
   for (let seed = 0; seed < seeds; seed++) {
-    const world = new FoundingWorld(seed, 2 + seed % 3);
+    const world = new BootstrapWorld(seed, 2 + seed % 3);
     for (let step = 0; step < 150; step++) world.step(false);
     const isSettled = (): boolean => {
       const hosts = [...world.hosts.values()];
-      return hosts.some(({ founding }) => founding.isFounded) &&
-        hosts.every(({ founding, wiped }) => founding.isFounded || wiped);
+      return hosts.some(({ bootstrap }) => bootstrap.isBootstrapped) &&
+        hosts.every(({ bootstrap, wiped }) => bootstrap.isBootstrapped || wiped);
     };
     for (let step = 0; step < 20_000 && !isSettled(); step++) world.step(true);
     const hosts = [...world.hosts.values()];
-    assert.ok(hosts.some(({ founding }) => founding.isFounded), `seed ${seed}: nobody founds`);
-    for (const { founding, wiped } of hosts) {
-      assert.ok(founding.isFounded || wiped, `seed ${seed}: ${JSON.stringify(founding.next())}`);
-      outcomes[founding.isFounded ? "founded" : "refused"]++;
+    assert.ok(
+      hosts.some(({ bootstrap }) => bootstrap.isBootstrapped),
+      `seed ${seed}: nobody founds`,
+    );
+    for (const { bootstrap, wiped } of hosts) {
+      assert.ok(
+        bootstrap.isBootstrapped || wiped,
+        `seed ${seed}: ${JSON.stringify(bootstrap.next())}`,
+      );
+      outcomes[bootstrap.isBootstrapped ? "founded" : "refused"]++;
     }
   }
   assert.ok(outcomes.founded > 500 && outcomes.refused > 100, JSON.stringify(outcomes));
@@ -165,17 +173,23 @@ const DISKS = ["1", "2", "3"].map((digit) => digit.repeat(32));
 /** What node 1 does that has these answers of nodes 2 and 3, from disks 2 and 3. */
 function stepOf(
   answers: Partial<Record<2 | 3, Partial<FoundingReport>>>,
-  options: Partial<FoundingOptions> = {},
-): FoundingStep {
+  options: Partial<BootstrapOptions> = {},
+): BootstrapStep {
   const founders = [1, 2, 3];
   const known = { nodeId: 1, founders, members: [], disk: DISKS[0], record: undefined };
-  const founding = new Founding({ ...known, ...options });
-  for (const { nodeId, request } of founding.ask()) {
+  const bootstrap = new Bootstrap({ ...known, ...options });
+  for (const { nodeId, request } of bootstrap.ask()) {
     const answer = answers[nodeId as 2 | 3];
-    const report = { disk: DISKS[nodeId - 1], origin: "", founders, disks: [], isFounded: false };
-    founding.answered(nodeId, request, answer && { ...report, ...answer });
+    const report = {
+      disk: DISKS[nodeId - 1],
+      origin: "",
+      founders,
+      disks: [],
+      isBootstrapped: false,
+    };
+    bootstrap.answered(nodeId, request, answer && { ...report, ...answer });
   }
-  return founding.next();
+  return bootstrap.next();
 }
 
 /** Why node 1 waits, or must not run. */
@@ -190,15 +204,15 @@ const ALL = DISKS.map((disk, at) => [at + 1, disk] as const);
 test("a founder says whom it waits for, and records nothing before all others have answered", () => {
   assert.equal(reasonOf({}), "it waits for all founders to run: nodes 2, 3");
   assert.equal(reasonOf({ 2: {} }), "it waits for all founders to run: node 3");
-  const record = { disk: DISKS[0], origin: "", disks: ALL, isFounded: false };
+  const record = { disk: DISKS[0], origin: "", disks: ALL, isBootstrapped: false };
   assert.deepEqual(stepOf({ 2: {}, 3: {} }), { type: "save", record });
   assert.equal(
     reasonOf({ 2: { disks: ALL }, 3: {} }, { record }),
-    "it waits for all founders to record the founding: node 3",
+    "it waits for all founders to record the bootstrap: node 3",
   );
-  const founded = { type: "save", record: { ...record, isFounded: true } };
+  const founded = { type: "save", record: { ...record, isBootstrapped: true } };
   assert.deepEqual(stepOf({ 2: { disks: ALL }, 3: { disks: ALL } }, { record }), founded);
-  assert.deepEqual(stepOf({ 2: { disks: ALL, isFounded: true } }, { record }), founded);
+  assert.deepEqual(stepOf({ 2: { disks: ALL, isBootstrapped: true } }, { record }), founded);
 });
 
 test("a node alone founds its cluster at once", () => {
@@ -208,7 +222,7 @@ test("a node alone founds its cluster at once", () => {
 
 test("an empty disk of a founder is refused as soon as one answers that takes part", () => {
   const disks = [[1, "9".repeat(32)], ...ALL.slice(1)] as const;
-  const text = reasonOf({ 3: { disks, isFounded: true } });
+  const text = reasonOf({ 3: { disks, isBootstrapped: true } });
   assert.match(text, /^DISK_LOST: node 1 has founded the cluster, as node 3 says, on another disk/);
 });
 
@@ -220,15 +234,18 @@ test("founders that were started with different lists name both, and whoever is 
   );
   assert.match(reasonOf({ 2: { founders: [] } }), /node 2 is started to join a cluster$/);
   assert.match(
-    reasonOf({ 2: { disks: [ALL[1]], isFounded: true } }),
-    /^NOT_A_FOUNDER: the cluster runs already: it was founded by node 2, .* nodes 1, 2, 3\. Add it/,
+    reasonOf({ 2: { disks: [ALL[1]], isBootstrapped: true } }),
+    /^NOT_AN_INITIAL_MEMBER: the cluster runs already: it was founded by node 2, .* nodes 1, 2, 3\. Add it/,
   );
-  const record = { disk: DISKS[0], origin: "", disks: ALL.slice(0, 2), isFounded: false };
-  assert.match(reasonOf({}, { record }), /^FOUNDERS_DIFFER: .* of nodes 1, 2, .* of nodes 1, 2, 3/);
+  const record = { disk: DISKS[0], origin: "", disks: ALL.slice(0, 2), isBootstrapped: false };
+  assert.match(
+    reasonOf({}, { record }),
+    /^INITIAL_MEMBERS_DIFFER: .* of nodes 1, 2, .* of nodes 1, 2, 3/,
+  );
 });
 
 test("restored data found a cluster with the same data alone", () => {
-  const record = { disk: DISKS[0], origin: "a backup", disks: [], isFounded: false };
+  const record = { disk: DISKS[0], origin: "a backup", disks: [], isBootstrapped: false };
   assert.match(
     reasonOf({ 2: { origin: "a backup" }, 3: {} }, { record }),
     /node 1 begins with restored data \(a backup\), and node 3 is empty$/,
@@ -240,7 +257,7 @@ test("restored data found a cluster with the same data alone", () => {
 test("a node that joins takes over how its cluster was founded, from the first member that it reaches", () => {
   const joins = { founders: [], members: [2, 3] };
   assert.equal(reasonOf({ 2: {} }, joins), "it waits for a member of its cluster: nodes 2, 3");
-  const record = { disk: DISKS[0], origin: "", disks: ALL.slice(1), isFounded: true };
-  const step = stepOf({ 3: { disks: ALL.slice(1), isFounded: true } }, joins);
+  const record = { disk: DISKS[0], origin: "", disks: ALL.slice(1), isBootstrapped: true };
+  const step = stepOf({ 3: { disks: ALL.slice(1), isBootstrapped: true } }, joins);
   assert.deepEqual(step, { type: "save", record });
 });

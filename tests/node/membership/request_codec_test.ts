@@ -131,7 +131,7 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
     origin: "backup",
     founders: [1],
     disks: [[1, disk]],
-    isFounded: true,
+    isBootstrapped: true,
   } as const;
   assert.deepEqual(decodeBootstrapRequest(encodeBootstrapRequest(report)), report);
   assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);

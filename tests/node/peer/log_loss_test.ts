@@ -71,7 +71,7 @@ test("a learner that comes back without its data says that it cannot catch up", 
     await cluster.crash(4);
     const disk = cluster.disk(4);
     disk.regions.clear();
-    disk.founding = undefined;
+    disk.bootstrap = undefined;
     await start();
     await cluster.until("it knows", () => status().problem !== undefined);
   }));

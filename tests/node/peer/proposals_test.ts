@@ -99,7 +99,7 @@ test("proposals are applied once although the network repeats every message", as
     }
     await cluster.ticks(5);
     for (const id of [1, 2, 3]) assert.deepEqual(cluster.machine(id).texts, texts);
-    assert.ok(cluster.node(leader).status().counters.messagesRefused >= 20);
+    assert.ok(cluster.node(leader).status().counters.messagesRejected >= 20);
     const logged = cluster.logger.lines.filter((line) => line.includes("was repeated"));
     assert.equal(logged.length, 1);
   });

@@ -20,15 +20,15 @@ import type { Logger } from "../../../src/raft/mod.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import type { NodeStorage } from "../../../src/storage/contract.ts";
 import { identityOf } from "../../../src/node/bootstrap/protocol.ts";
-import { decodeFoundingRecord, encodeFoundingRecord } from "../../../src/node/bootstrap/codec.ts";
+import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import { MemoryNetwork, type RegionMessage, type Transport } from "../../../src/transport/mod.ts";
 import { emptyState, ListMachine, type ListState } from "./machines.ts";
 
-/** What `saveFounding` takes on the disk of a node whose cluster was founded by these nodes. */
-export function foundedBy(nodeId: number, founders: readonly number[]): string {
+/** What `saveBootstrap` takes on the disk of a node whose cluster was founded by these nodes. */
+export function bootstrappedBy(nodeId: number, founders: readonly number[]): string {
   const diskOf = (id: number): string => id.toString(16).padStart(32, "0");
   const disks = founders.map((id) => [id, diskOf(id)] as const);
-  return encodeFoundingRecord({ disk: diskOf(nodeId), origin: "", disks, isFounded: true });
+  return encodeBootstrapRecord({ disk: diskOf(nodeId), origin: "", disks, isBootstrapped: true });
 }
 
 /** A clock that stands still until it is advanced. */
@@ -224,7 +224,7 @@ export class TestCluster implements AsyncDisposable {
     const transport = this.network.transport(nodeId);
     await transport.start({ receive() {}, unreachable() {} });
     const [disk] = this.#disks.values();
-    transport.identify(identityOf(decodeFoundingRecord(disk.founding!).disks));
+    transport.identify(identityOf(decodeBootstrapRecord(disk.bootstrap!).disks));
     for (const { peerId } of this.members) transport.addNode(peerId, "memory:1");
     return transport;
   }

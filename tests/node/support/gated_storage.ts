@@ -66,8 +66,8 @@ export function gated(
   };
   return {
     identity: inner.identity,
-    founding: () => inner.founding(),
-    saveFounding: (founding) => inner.saveFounding(founding),
+    bootstrap: () => inner.bootstrap(),
+    saveBootstrap: (bootstrap) => inner.saveBootstrap(bootstrap),
     regionIds: () => inner.regionIds(),
     region: (regionId) => {
       const region = inner.region(regionId);

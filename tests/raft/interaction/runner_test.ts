@@ -67,7 +67,7 @@ VoteLost
 `;
 
 /** A folder of its own for one test. */
-async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
+async function inDirectory(use: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "raft-runner-test-"));
   try {
     await use(folder);
@@ -83,7 +83,7 @@ async function run(...parameters: string[]): Promise<{ status: number; printed: 
 }
 
 test("traces of all kinds pass, whatever their files are called", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     await mkdir(join(folder, "quorum"));
     await writeFile(join(folder, "quorum", "a trace"), INTERACTION);
     await writeFile(join(folder, "changer.txt"), QUORUM);
@@ -97,7 +97,7 @@ for (const [kind, content] of Object.entries({ INTERACTION, CHANGER, QUORUM })) 
   fullTest(
     `changing any one character of an expectation fails and shows the line: ${kind}`,
     () =>
-      inFolder(async (folder) => {
+      inDirectory(async (folder) => {
         const file = join(folder, "any-name");
         const lines = content.split("\n");
         let expectation = false;
@@ -121,7 +121,7 @@ for (const [kind, content] of Object.entries({ INTERACTION, CHANGER, QUORUM })) 
 }
 
 test("a line too many, a line too few and a space at the end fail", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     const damaged = [
       QUORUM.replace("5\n", "5\n5\n"),
@@ -137,7 +137,7 @@ test("a line too many, a line too few and a space at the end fail", () =>
   }));
 
 test("the last line counts files, and a failing block does not hide those after it", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     await writeFile(join(folder, "1.txt"), QUORUM);
     await writeFile(join(folder, "2.txt"), QUORUM.replace("5\n", "6\n").replace("Lost", "Won"));
     const { status, printed } = await run(folder);
@@ -148,7 +148,7 @@ test("the last line counts files, and a failing block does not hide those after 
   }));
 
 test("an unknown command fails, even where its refusal is expected", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     for (const expected of ["ok", "unknown command", "unknown command: frobnicate"]) {
       await writeFile(file, `${QUORUM}\nfrobnicate 1\n----\n${expected}\n`);
@@ -160,7 +160,7 @@ test("an unknown command fails, even where its refusal is expected", () =>
   }));
 
 test("arguments that no command takes fail, as do nodes that do not exist", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     const commands = [
       "add-nodes 1 votres=(1) index=3",
@@ -187,7 +187,7 @@ test("arguments that no command takes fail, as do nodes that do not exist", () =
   }));
 
 test("a block without a separator fails", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     await writeFile(file, `${QUORUM}\nvote\nVoteWon\n`);
     const { status, printed } = await run(file);
@@ -196,7 +196,7 @@ test("a block without a separator fails", () =>
   }));
 
 test("a folder without traces, a missing path and a file without blocks fail", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     await writeFile(join(folder, "README.md"), "# Notes\n\nvote\n----\nVoteWon\n");
     const nothing = await run(folder);
     assert.equal(nothing.status, 1);
@@ -211,7 +211,7 @@ test("a folder without traces, a missing path and a file without blocks fail", (
   }));
 
 test("an unknown storage or option fails", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     await writeFile(join(folder, "trace.txt"), QUORUM);
     assert.equal((await run(folder, "--storage=tape")).status, 1);
     assert.equal((await run(folder, "--loud")).status, 1);
@@ -219,7 +219,7 @@ test("an unknown storage or option fails", () =>
   }));
 
 test("a broken invariant fails the block, whatever it expects", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     // Nobody but the runner's user takes a Ready of a node whose last one was not concluded; here
     // applying a change that does not fit ends the Ready half-way.
@@ -259,7 +259,7 @@ two accepted Ready structs without a call to advance
   }));
 
 test("--rewrite records what is printed and leaves everything else as it is", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     const blank = `# Comment.\n\n\n${INTERACTION}\n\n`.replaceAll(/----\n(.+\n)+/g, "----\n");
     await writeFile(file, blank);
@@ -271,7 +271,7 @@ test("--rewrite records what is printed and leaves everything else as it is", ()
   }));
 
 test("--rewrite refuses to record an unknown command, and leaves the file as it is", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (folder) => {
     const file = join(folder, "trace.txt");
     const content = "vote\n----\nno idea\n\nfrobnicate\n----\n";
     await writeFile(file, content);

@@ -4,8 +4,8 @@ import type { ApplyBatch, SessionOperation } from "../../../src/node/mod.ts";
 import { type ConfState, createConfState, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { Coverage } from "../../../src/sim/mod.ts";
 import { KeptResults } from "../../../src/sim/checks/retained_results.ts";
-import { type Attempt, RegionTruth } from "../../../src/sim/checks/region_oracle.ts";
-import { SessionTruth } from "../../../src/sim/checks/session_oracle.ts";
+import { type Attempt, RegionOracle } from "../../../src/sim/checks/region_oracle.ts";
+import { SessionOracle } from "../../../src/sim/checks/session_oracle.ts";
 
 const TEN_BYTES = "12345678";
 const VOTERS: ConfState = createConfState({ voters: [1, 2, 3] });
@@ -34,13 +34,13 @@ test("room is made at the place in the log where results are released", () => {
 
 /** A region in which a client opened a session and sent the same command twice. */
 class Repeated {
-  readonly truth: RegionTruth;
+  readonly oracle: RegionOracle;
   readonly attempts: Attempt[] = [];
   #last = 1;
 
   constructor(sessionResultBytesMax: number) {
     const limits = { sessionsMax: 3, sessionResultBytesMax, resultBytesMax: 1000 };
-    this.truth = new RegionTruth(1, VOTERS, new SessionTruth(new Coverage(), limits));
+    this.oracle = new RegionOracle(1, VOTERS, new SessionOracle(new Coverage(), limits));
     this.#commit({ kind: "open", nonce: 9, owner: 0, timeoutMs: 1000 });
     const command: SessionOperation = {
       kind: "command",
@@ -51,30 +51,30 @@ class Repeated {
     const first = this.#commit(command);
     const batch = { commands: [{ index: first.index, term: 1, bytes: first.command }] };
     const applied = { ...batch, lastApplied: first.index } as unknown as ApplyBatch;
-    this.truth.checkState(applied, [TEN_BYTES], 5);
+    this.oracle.checkState(applied, [TEN_BYTES], 5);
     this.#commit(command);
   }
 
   #commit(operation: SessionOperation): RaftLogEntry {
-    const attempt = this.truth.propose(new Uint8Array(1), operation);
+    const attempt = this.oracle.propose(new Uint8Array(1), operation);
     const index = ++this.#last;
     const { command } = attempt;
     const entry: RaftLogEntry = { index, term: 1, type: "normal", command, context: undefined };
-    this.truth.written(entry, 1);
-    this.truth.commits(index, 1);
+    this.oracle.written(entry, 1);
+    this.oracle.commits(index, 1);
     this.attempts.push(attempt);
     return entry;
   }
 }
 
 test("a result that had to be kept must not be forgotten", () => {
-  const { truth, attempts } = new Repeated(10);
-  assert.throws(() => truth.refused(attempts[2], "RESULT_FORGOTTEN"), /exactly-once/);
-  truth.answered(attempts[2], 3, TEN_BYTES);
+  const { oracle, attempts } = new Repeated(10);
+  assert.throws(() => oracle.refused(attempts[2], "RESULT_FORGOTTEN"), /exactly-once/);
+  oracle.answered(attempts[2], 3, TEN_BYTES);
 });
 
 test("a result that was too large to be kept must not be known", () => {
-  const { truth, attempts } = new Repeated(9);
-  assert.throws(() => truth.answered(attempts[2], 3, TEN_BYTES), /exactly-once/);
-  truth.refused(attempts[2], "RESULT_FORGOTTEN");
+  const { oracle, attempts } = new Repeated(9);
+  assert.throws(() => oracle.answered(attempts[2], 3, TEN_BYTES), /exactly-once/);
+  oracle.refused(attempts[2], "RESULT_FORGOTTEN");
 });

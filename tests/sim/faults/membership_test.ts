@@ -60,17 +60,17 @@ test("a voter that is replaced goes on until its vote is not needed any more", a
   const cluster = quietCluster();
   const membership = new Membership(cluster);
   const region = cluster.region(1);
-  const { truth } = region;
+  const { oracle } = region;
   const leader = await find(cluster, () => cluster.leaderOf(region));
   await find(cluster, () => leader.peer!.lastApplied > 1);
   membership.change(region, "add-learner", new Chance(SEED, 1));
   const [learner] = await find(cluster, () => {
-    const { learners } = truth.configuration;
+    const { learners } = oracle.configuration;
     return learners.length > 0 && region.replicas.get(learners[0])!.durable.lastIndex > 0 &&
       learners;
   });
   const leaving = [...region.replicas.values()].find(({ peerId }) =>
-    truth.configuration.voters.includes(peerId) && peerId !== leader.peerId
+    oracle.configuration.voters.includes(peerId) && peerId !== leader.peerId
   )!;
   membership.swap(region, leader, leaving.peerId, learner);
   await find(cluster, () => leaving.peer!.isRemoved(leaving.peerId));
@@ -86,14 +86,14 @@ test("a voter that is replaced goes on until its vote is not needed any more", a
   for (const [from, to] of links) network.link(from, to).cuts--;
   await converge(cluster, createWorkload(), WRITE);
   await find(cluster, () => !cluster.isLive(leaving));
-  assert.equal(truth.configuration.votersOutgoing.length, 0);
+  assert.equal(oracle.configuration.votersOutgoing.length, 0);
 });
 
 test("a member that was away while all others were replaced is told who they are now", async () => {
   const cluster = quietCluster();
   const membership = new Membership(cluster);
   const region = cluster.region(1);
-  const { truth } = region;
+  const { oracle } = region;
   const first = await find(cluster, () => cluster.leaderOf(region));
   await find(cluster, () => first.peer!.lastApplied > 1);
   const [away, other] = [...region.replicas.values()].filter((replica) => replica !== first);
@@ -109,7 +109,7 @@ test("a member that was away while all others were replaced is told who they are
     membership.change(region, "add-learner", new Chance(SEED, 1));
     cutFrom([cluster.hosts.size]);
     const learner = await find(cluster, () => {
-      const [id] = truth.configuration.learners;
+      const [id] = oracle.configuration.learners;
       return id !== undefined && region.replicas.get(id)!.durable.lastIndex > 0 && id;
     });
     membership.swap(region, cluster.leaderOf(region)!, leaving.peerId, learner);
@@ -118,7 +118,7 @@ test("a member that was away while all others were replaced is told who they are
   const { incarnation } = cutOff;
   for (const [from, to] of cuts) cluster.network.link(from, to).cuts--;
   await converge(cluster, createWorkload(), WRITE);
-  assert.equal(truth.configuration.voters.includes(away.peerId), true);
+  assert.equal(oracle.configuration.voters.includes(away.peerId), true);
   assert.equal(cutOff.incarnation > incarnation, true);
 });
 

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  bootstrapChecksum,
   decodeEntry,
   entryChecksum,
-  foundingChecksum,
   snapshotChecksum,
 } from "../../../src/storage/sqlite/rows.ts";
 import type { SqlValue } from "../../../src/base/sqlite.ts";
@@ -21,7 +21,7 @@ test("an entry is damaged where a value has another type, though the checksum fi
   }
 });
 
-test("no checksum fits a snapshot that is a text, or a founding that is bytes", () => {
+test("no checksum fits a snapshot that is a text, or a bootstrap that is bytes", () => {
   assert.equal(snapshotChecksum(1, 5, text as unknown as Uint8Array), NaN);
-  assert.equal(foundingChecksum(bytes as unknown as string), NaN);
+  assert.equal(bootstrapChecksum(bytes as unknown as string), NaN);
 });

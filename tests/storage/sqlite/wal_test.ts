@@ -51,7 +51,7 @@ function framesOf(wal: Uint8Array): FrameInfo[] {
 }
 
 /** Scans a copy of `wal` with one byte changed. */
-function scanDamaged(path: string, wal: Uint8Array, offset: number, mask: number) {
+function scanCorrupted(path: string, wal: Uint8Array, offset: number, mask: number) {
   const damaged = new Uint8Array(wal);
   damaged[offset] ^= mask;
   writeFileSync(path, damaged);
@@ -95,7 +95,7 @@ test(
         for (const at of [0, 3, 6, 8, 12, 16, 20, 24, 24 + number * 61 % 4096, 24 + 4095]) {
           // Not the highest bit: SQLite's checksum lets two of them cancel out, so that a page
           // damaged there looks like a lost commit mark and is refused, which is safe as well.
-          const damage = () => scanDamaged(path, wal, offset + at, 1 << (number % 7));
+          const damage = () => scanCorrupted(path, wal, offset + at, 1 << (number % 7));
           const refused = {
             code: "STORAGE_CORRUPT",
             message: new RegExp(`^Frame ${number} of the write-ahead log`),
@@ -148,7 +148,7 @@ test("any byte damaged in the header is found", () =>
     const wal = readFileSync(path);
     for (let offset = 0; offset < 32; offset++) {
       // Bytes 12 to 15 count checkpoints; the checksum covers them too.
-      assert.throws(() => scanDamaged(path, wal, offset, 0x40), {
+      assert.throws(() => scanCorrupted(path, wal, offset, 0x40), {
         code: "STORAGE_CORRUPT",
         message: /header of the write-ahead log/,
       }, `byte ${offset}`);

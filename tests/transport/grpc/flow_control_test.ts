@@ -174,7 +174,7 @@ test("a message beyond what the receiver announced is not sent to it", () =>
     await until("the others", () => b.recorder.items.length === 501);
     assert.equal(a.transport.counters().droppedOversized, 1);
     assert.equal(a.transport.counters().connectionsLost, 0, "frames stay below its limit too");
-    assert.equal(b.transport.counters().refusedOversized, 0);
+    assert.equal(b.transport.counters().rejectedOversized, 0);
   }));
 
 test("a message that waited while the receiver's limit was unknown does not break the stream", () =>

@@ -161,15 +161,15 @@ const LARGE_PREFIX = frameOf(new Uint8Array(), FIRST_MESSAGE_BYTES_MAX + 1);
 
 for (
   const [title, method, parts, status, counter] of [
-    ["a large first message", "Deliver", [LARGE_PREFIX], "8", "refusedOversized"],
-    ["a large first message", "SendSnapshot", [LARGE_PREFIX], "8", "refusedOversized"],
-    ["a compressed message", "Deliver", [Uint8Array.of(1, 0, 0, 0, 9)], "12", "refusedMalformed"],
+    ["a large first message", "Deliver", [LARGE_PREFIX], "8", "rejectedOversized"],
+    ["a large first message", "SendSnapshot", [LARGE_PREFIX], "8", "rejectedOversized"],
+    ["a compressed message", "Deliver", [Uint8Array.of(1, 0, 0, 0, 9)], "12", "rejectedMalformed"],
     [
       "too many bytes",
       "Deliver",
       [PENDING_HELLO, frameOf(new Uint8Array(HANDSHAKE_BYTES_MAX), 1)],
       "8",
-      "refusedOversized",
+      "rejectedOversized",
     ],
   ] as const
 ) {

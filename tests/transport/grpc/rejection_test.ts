@@ -25,7 +25,7 @@ const BEYOND = Writer.create().uint32(0x08).uint32(8).uint32(0x20).uint64(
 )
   .finish();
 
-function refusesOpening(
+function rejectsOpening(
   title: string,
   changes: Partial<Hello>,
   counter: string,
@@ -55,21 +55,21 @@ function refusesOpening(
     }));
 }
 
-refusesOpening(
+rejectsOpening(
   "comes from another cluster",
   { clusterId: "other" },
-  "refusedCluster",
+  "rejectedCluster",
   /cluster must be "test": found "other"/,
 );
-refusesOpening("means another node", { toNode: 3 }, "refusedTarget", /this is node 1: node 3 was/);
-refusesOpening(
+rejectsOpening("means another node", { toNode: 3 }, "rejectedTarget", /this is node 1: node 3 was/);
+rejectsOpening(
   "speaks another version",
   { protocolVersion: 2 },
-  "refusedHandshake",
+  "rejectedHandshake",
   /version must be 1: found 2/,
 );
-refusesOpening("comes from nowhere", { fromNode: 0 }, "refusedHandshake", /from node 0/);
-refusesOpening("comes from this very node", { fromNode: 1 }, "refusedHandshake", /from node 1/);
+rejectsOpening("comes from nowhere", { fromNode: 0 }, "rejectedHandshake", /from node 0/);
+rejectsOpening("comes from this very node", { fromNode: 1 }, "rejectedHandshake", /from node 1/);
 
 test("a stream is refused that comes from another cluster of the same name", () =>
   withTransports(async (start) => {
@@ -83,7 +83,7 @@ test("a stream is refused that comes from another cluster of the same name", () 
       assert.match(details, reason as RegExp);
       client.close();
     }
-    assert.deepEqual(refusals(transport), { refusedCluster: 2 });
+    assert.deepEqual(refusals(transport), { rejectedCluster: 2 });
   }));
 
 test("a node that takes no part yet lets others in once it does, and refuses them if that takes long", () =>
@@ -116,7 +116,7 @@ test("a stream that begins with messages, or with nothing readable, is refused",
       const client = new RawClient(transport.address());
       client.send(opening);
       assert.equal((await client.ended()).code, grpc.status.FAILED_PRECONDITION);
-      assert.deepEqual(refusals(transport), { refusedHandshake: i + 1 });
+      assert.deepEqual(refusals(transport), { rejectedHandshake: i + 1 });
       client.close();
     }
     assert.deepEqual(recorder.items, []);
@@ -145,7 +145,7 @@ test("a message of unknown type or with an integer beyond 2^53-1 is refused alon
     }
     await until("the good messages", () => recorder.items.length === 5);
     assert.deepEqual(recorder.commits, [1, 2, 3, 4, 5]);
-    assert.deepEqual(refusals(transport), { refusedUnknownType: 5, refusedIntegerRange: 10 });
+    assert.deepEqual(refusals(transport), { rejectedUnknownType: 5, rejectedIntegerRange: 10 });
     assert.equal(logger.warnings.length, 2);
     assert.match(logger.warnings[0]!, /node 9 .* type 99/);
     assert.match(logger.warnings[1]!, /node 9 .* Message.term .* found 9007199254740992/);
@@ -160,7 +160,7 @@ test("a message of a local kind is refused", () =>
     await client.open();
     client.send(join(rawMessage(Uint8Array.of(0x08, 10)), encodeFrame([heartbeat(1)])));
     await until("the good message", () => recorder.items.length === 1);
-    assert.deepEqual(refusals(transport), { refusedUnknownType: 1 });
+    assert.deepEqual(refusals(transport), { rejectedUnknownType: 1 });
     client.close();
   }));
 
@@ -177,7 +177,7 @@ test("a frame that cannot be read ends its stream, and the node goes on", () =>
       assert.match(details, /Frame.messages .* 19 \+ 200 > 20/);
       client.close();
     }
-    assert.deepEqual(refusals(transport), { refusedMalformed: 3 });
+    assert.deepEqual(refusals(transport), { rejectedMalformed: 3 });
     assert.equal(logger.warnings.length, 1);
     const client = new RawClient(transport.address());
     await client.open();
@@ -204,7 +204,7 @@ test("a message above the receiver's limit is refused, one at the limit is taken
     send(messageBytesMax + 1);
     send(1500);
     await until("two messages", () => recorder.items.length === 2);
-    assert.deepEqual(refusals(transport), { refusedOversized: 2 });
+    assert.deepEqual(refusals(transport), { rejectedOversized: 2 });
     assert.equal(logger.warnings.length, 1, "logged once");
     assert.match(logger.warnings[0]!, /node 9 .*2001/);
     assert.equal(client.status, undefined, "the stream goes on");
@@ -220,7 +220,7 @@ test("a frame far above the limit ends its stream before it is read, and is coun
       await client.open();
       client.send(new Uint8Array(100_000));
       assert.equal((await client.ended()).code, grpc.status.RESOURCE_EXHAUSTED);
-      assert.deepEqual(refusals(transport), { refusedOversized: attempt });
+      assert.deepEqual(refusals(transport), { rejectedOversized: attempt });
       client.close();
     }
     assert.equal(logger.warnings.length, 1);
@@ -259,7 +259,7 @@ test("a dialer that is refused reports the node once, logs once and tries again"
     assert.equal(a.recorder.unsent.length, 1);
     assert.equal(logger.warnings.length, 1);
     assert.match(logger.warnings[0]!, /Node 2 .* cannot be reached: cluster must be "other"/);
-    assert.ok(b.transport.counters().refusedCluster >= 3);
+    assert.ok(b.transport.counters().rejectedCluster >= 3);
     assert.deepEqual(b.recorder.items, []);
   }));
 

@@ -124,7 +124,7 @@ test("who shows no certificate is refused over TLS as well", () =>
     const error = await new Promise<grpc.ServiceError>((resolve) => call.on("error", resolve));
     assert.equal(error.code, grpc.status.UNAVAILABLE);
     client.close();
-    assert.equal(a.transport.counters().refusedHandshake, 0);
+    assert.equal(a.transport.counters().rejectedHandshake, 0);
   }));
 
 test("a node that shows another node's certificate is not sent to", () =>
@@ -150,7 +150,7 @@ test("a node that opens a stream with another node's certificate is refused, and
     const peerName = (nodeId: number) => nodeCertificateName("test", nodeId === 2 ? 3 : nodeId);
     const impostor = await start(2, { tls: { certificates, peerName } });
     await fails(impostor, a, 1);
-    const refused = a.transport.counters().refusedCertificate;
+    const refused = a.transport.counters().rejectedCertificate;
     assert.ok(refused > 0);
     const transfer = impostor.transport.sendSnapshot(1, {
       regionId: 1,
@@ -158,7 +158,7 @@ test("a node that opens a stream with another node's certificate is refused, and
       chunks: ReadableStream.from([Uint8Array.of(1)]),
     });
     assert.equal((await transfer.done).ok, false);
-    assert.ok(a.transport.counters().refusedCertificate > refused);
+    assert.ok(a.transport.counters().rejectedCertificate > refused);
     assert.equal(a.transport.counters().connectionsAccepted, 0);
     assert.match(
       logger.warnings.join("\n"),
@@ -181,7 +181,7 @@ test("a node of another cluster learns nothing of this one, its name included", 
     await fails(stranger, a, 1);
     assert.match(logger.warnings.join("\n"), /the certificate is not that of node 2 here/);
     assert.doesNotMatch(logger.warnings.join("\n"), /test/);
-    assert.equal(a.transport.counters().refusedCertificate, 1);
+    assert.equal(a.transport.counters().rejectedCertificate, 1);
   }));
 
 test("a node's own certificate must carry its name", async () => {

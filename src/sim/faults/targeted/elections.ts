@@ -23,7 +23,7 @@ export function* splitMajorities(stage: Stage): Script {
   const leader = stage.leader();
   if (leader === undefined) return;
   const others = stage.otherVoters(leader);
-  const { voters } = stage.region.truth.configuration;
+  const { voters } = stage.region.oracle.configuration;
   const majority = Math.floor(voters.length / 2) + 1;
   if (voters.length % 2 === 0 || others.length + 1 < voters.length) return;
   const stays = [leader, ...others.slice(0, majority - 1)];
@@ -50,7 +50,7 @@ export function* splitMajorities(stage: Stage): Script {
  */
 export function* shortenTail(stage: Stage, leader: Replica): Script {
   const [follower, ...rest] = stage.otherVoters(leader);
-  const majority = Math.floor(stage.region.truth.configuration.voters.length / 2) + 1;
+  const majority = Math.floor(stage.region.oracle.configuration.voters.length / 2) + 1;
   if (rest.length < majority) return;
   const { term } = leader.peer!;
   const everybody = stage.everybodyBut(leader, follower);
@@ -78,7 +78,7 @@ export function* shortenTail(stage: Stage, leader: Replica): Script {
  */
 export function* forgetVoter(stage: Stage, leader: Replica): Script {
   const [voter, ...rest] = stage.otherVoters(leader);
-  const majority = Math.floor(stage.region.truth.configuration.voters.length / 2) + 1;
+  const majority = Math.floor(stage.region.oracle.configuration.voters.length / 2) + 1;
   if (rest.length + 1 < majority) return;
   const stay = [leader, ...rest.slice(0, majority - 2)];
   const lag = rest.slice(majority - 2);

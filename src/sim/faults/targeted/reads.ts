@@ -45,7 +45,7 @@ export function* delayEchoes(stage: Stage, leader: Replica): Script {
  */
 export function* leadAgainOverRead(stage: Stage, leader: Replica): Script {
   const [successor, follower, ...rest] = stage.otherVoters(leader);
-  const { voters } = stage.region.truth.configuration;
+  const { voters } = stage.region.oracle.configuration;
   if (rest.length + 1 < Math.floor(voters.length / 2) + 1) return;
   const { term } = leader.peer!;
   stage.sever([follower], stage.everybodyBut(follower, leader));

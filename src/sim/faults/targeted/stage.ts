@@ -73,7 +73,7 @@ export class Stage {
 
   /** The leader of the highest term, if it is a voter and the configuration is not joint. */
   leader(): Replica | undefined {
-    const { voters, votersOutgoing } = this.region.truth.configuration;
+    const { voters, votersOutgoing } = this.region.oracle.configuration;
     const leader = this.#cluster.leaderOf(this.region);
     if (leader === undefined || votersOutgoing.length > 0) return undefined;
     return voters.includes(leader.peerId) ? leader : undefined;
@@ -88,7 +88,7 @@ export class Stage {
   /** The other voters that run, in an order of chance. */
   otherVoters(of: Replica): Replica[] {
     const found: Replica[] = [];
-    for (const id of this.region.truth.configuration.voters) {
+    for (const id of this.region.oracle.configuration.voters) {
       const replica = this.region.replicas.get(id);
       if (replica === undefined || replica === of || !this.#cluster.isLive(replica)) continue;
       found.splice(this.chance.below(found.length + 1), 0, replica);
@@ -98,7 +98,7 @@ export class Stage {
 
   /** A learner that runs and has a log. */
   learner(): Replica | undefined {
-    const { learners } = this.region.truth.configuration;
+    const { learners } = this.region.oracle.configuration;
     const replicas = learners.map((id) => this.region.replicas.get(id));
     return replicas.find((replica) =>
       replica !== undefined && this.isLive(replica) && replica.durable.lastIndex > 0

@@ -19,7 +19,7 @@ import type { NodeIdentity } from "../../contract.ts";
 import { StorageError } from "../../errors.ts";
 import type { Connection } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
-import { checkWal, DATABASE_FILE, readFounding, readIdentity, readVersion } from "../files.ts";
+import { checkWal, DATABASE_FILE, readBootstrap, readIdentity, readVersion } from "../files.ts";
 import { checkRegions, type LoadedRegion } from "../load.ts";
 import { whileClosed } from "../lock.ts";
 import { readUntouched } from "./read_only.ts";
@@ -222,7 +222,7 @@ function inspect(
   }
   attempt(report, path, () => checkPages(database, path, draft, report));
   draft.identity = attempt(report, path, () => readIdentity(database, version, path));
-  attempt(report, path, () => readFounding(database, path));
+  attempt(report, path, () => readBootstrap(database, path));
   const regions = attempt(
     report,
     path,

@@ -46,10 +46,10 @@ export interface SaveSnapshotOperation {
   readonly data: Uint8Array | undefined;
 }
 
-/** Replaces what is stored of the founding of the cluster. */
-export interface SaveFoundingOperation {
-  readonly kind: "save-founding";
-  readonly founding: string;
+/** Replaces what is stored of the bootstrap of the cluster. */
+export interface SaveBootstrapOperation {
+  readonly kind: "save-bootstrap";
+  readonly bootstrap: string;
 }
 
 /** Takes free pages off the end of the database, at most so many. */
@@ -64,5 +64,5 @@ export type WriteOperation =
   | DeleteOperation
   | SaveRegionOperation
   | SaveSnapshotOperation
-  | SaveFoundingOperation
+  | SaveBootstrapOperation
   | VacuumOperation;

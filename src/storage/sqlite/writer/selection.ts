@@ -5,7 +5,7 @@
  * @module
  */
 
-import { messageOf } from "../../../base/error_message.ts";
+import { errorMessage } from "../../../base/error_message.ts";
 import { measureSync, type SyncTimes } from "./sync_latency.ts";
 
 /**
@@ -48,7 +48,7 @@ export function chooseWriter(option: WriterOption, directory: string): WriterCho
       `${sync.longestMs.toFixed(2)} ms (slow: ${SLOW_SYNC_MS} ms, at most ${STALLED_SYNC_MS} ms)`;
     return { mode: slow ? "worker" : "direct", reason, sync };
   } catch (error) {
-    const reason = `a sync could not be timed: ${messageOf(error)}`;
+    const reason = `a sync could not be timed: ${errorMessage(error)}`;
     return { mode: "worker", reason, sync: undefined };
   }
 }

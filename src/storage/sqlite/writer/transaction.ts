@@ -7,10 +7,10 @@
 
 import { RowWriter, type SqlValue } from "../../../base/sqlite.ts";
 import {
+  bootstrapChecksum,
   encodeRegion,
   entryChecksum,
   entryTypeNumber,
-  foundingChecksum,
   REGION_COLUMNS,
   snapshotChecksum,
 } from "../rows.ts";
@@ -49,7 +49,7 @@ export class Transaction {
   readonly #saveRegion: TransactionStatement;
   readonly #saveSnapshot: TransactionStatement;
   readonly #deleteSnapshot: TransactionStatement;
-  readonly #saveFounding: TransactionStatement;
+  readonly #saveBootstrap: TransactionStatement;
 
   constructor(target: TransactionTarget) {
     const columns = REGION_COLUMNS.slice(FIXED_COLUMNS);
@@ -73,7 +73,7 @@ export class Transaction {
     );
     this.#saveSnapshot = target.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
     this.#deleteSnapshot = target.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
-    this.#saveFounding = target.prepare("REPLACE INTO node_founding VALUES (1, ?, ?)");
+    this.#saveBootstrap = target.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
   }
 
   /** Carries out all operations, in order. @throws what the target throws; nothing is changed then. */
@@ -120,9 +120,9 @@ export class Transaction {
         const checksum = snapshotChecksum(regionId, index, data);
         return void this.#saveSnapshot.run(slot, index, data, checksum);
       }
-      case "save-founding": {
-        const { founding } = operation;
-        return void this.#saveFounding.run(founding, foundingChecksum(founding));
+      case "save-bootstrap": {
+        const { bootstrap } = operation;
+        return void this.#saveBootstrap.run(bootstrap, bootstrapChecksum(bootstrap));
       }
       case "vacuum":
         return void this.#target.prepare(`PRAGMA incremental_vacuum(${operation.pagesMax})`).run();

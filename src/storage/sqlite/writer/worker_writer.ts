@@ -5,7 +5,7 @@
  * @module
  */
 
-import { messageOf } from "../../../base/error_message.ts";
+import { errorMessage } from "../../../base/error_message.ts";
 import { Worker } from "node:worker_threads";
 import { checkJournal } from "../../../base/sqlite.ts";
 import { StorageError } from "../../errors.ts";
@@ -147,7 +147,7 @@ export class WorkerWriter implements LogWriter {
 }
 
 function threadError(path: string, cause: unknown): StorageError {
-  const [found] = messageOf(cause).split("\n");
+  const [found] = errorMessage(cause).split("\n");
   return new StorageError(
     "STORAGE_IO",
     `The thread that writes to ${path} has ended: ${found}; choose \`writer: "direct"\` where ` +

@@ -24,7 +24,7 @@ type Open = () => Promise<NodeStorage>;
 const REGION_ID = 1;
 
 /** Memory of Linux as files: a trace restarts processes, never machines, and need not wait for a disk. */
-const MEMORY_FOLDER = "/dev/shm";
+const MEMORY_DIRECTORY = "/dev/shm";
 
 /** The disk of one node. */
 export class Disk {
@@ -93,7 +93,7 @@ export class Disks {
       const contents = new MemoryDisk();
       return () => Promise.resolve(new MemoryNodeStorage(identity, contents));
     }
-    const parent = existsSync(MEMORY_FOLDER) ? MEMORY_FOLDER : tmpdir();
+    const parent = existsSync(MEMORY_DIRECTORY) ? MEMORY_DIRECTORY : tmpdir();
     this.#folder ??= await mkdtemp(join(parent, "raft-conformance-"));
     const directory = join(this.#folder, `node-${id}`);
     // Loaded only when asked for: the module needs node:sqlite.

@@ -78,8 +78,8 @@ endpoint hashkv
 downgrade validate 3.6
 downgrade validate 3.5
 downgrade cancel
-snapshot save $FOLDER/snapshot
-snapshot save $FOLDER/snapshot --endpoints=$FIRST
+snapshot save $DIRECTORY/snapshot
+snapshot save $DIRECTORY/snapshot --endpoints=$FIRST
 member list
 member list -w json
 member list -w table

@@ -24,7 +24,7 @@ const HEALTHY_AFTER_MS = 6_000;
 
 /** What may differ: each is replaced by the text behind it. */
 const OWN: readonly (readonly [RegExp, string])[] = [
-  [/\/tmp\/\S+?(?=\/snapshot)/g, "FOLDER"],
+  [/\/tmp\/\S+?(?=\/snapshot)/g, "DIRECTORY"],
   [/127\.0\.0\.1:\d{3,}/g, "ADDRESS"],
   [
     /("?(raft_?term|raft_?(applied_?)?index|db_?size(_?in_?use)?|hash|took)"? ?: ?)[^,}\n]+/gi,
@@ -72,7 +72,7 @@ async function outputOf(
 
 /** The outputs of all calls, made one after the other. */
 async function outputsOf(program: string, target: Target, folder: string): Promise<string[]> {
-  const found = new Map([["FOLDER", folder], ["FIRST", target.endpoints[0]]]);
+  const found = new Map([["DIRECTORY", folder], ["FIRST", target.endpoints[0]]]);
   await pause(HEALTHY_AFTER_MS);
   const outputs: string[] = [];
   for (const call of CALLS) {

@@ -256,11 +256,11 @@ export class Resource {
     const signal = this.#watching.signal;
     const watcher: Watcher = [];
     this.#watchers.push(watcher);
-    for (let isRefused = true; !signal.aborted;) {
-      if (isRefused) {
+    for (let isRejected = true; !signal.aborted;) {
+      if (isRejected) {
         const list = await this.#readList("");
         watcher.push({ list, events: [], reached: list.revision });
-        isRefused = false;
+        isRejected = false;
       }
       const segment = watcher.at(-1)!;
       const query = `?watch=1&allowWatchBookmarks=true&timeoutSeconds=${WATCH_SECONDS}` +
@@ -268,7 +268,7 @@ export class Resource {
       this.#reconnects++;
       for await (const { type, object } of this.#server.watch(this.#path + query, signal)) {
         if (type === "ERROR") {
-          isRefused = object.code === GONE;
+          isRejected = object.code === GONE;
           break;
         }
         if (type !== "BOOKMARK") segment.events.push(writeOf(type, object));

@@ -38,10 +38,10 @@ export function fuzz(seed: number, count: number, messagesPerWorld = 1000): Fuzz
   let refused = 0;
   let handled = 0;
   let worlds = 0;
-  const observe = (type: string, role: string, isRefused: boolean) => {
+  const observe = (type: string, role: string, isRejected: boolean) => {
     const row = table.get(type);
     row?.set(role, (row.get(role) ?? 0) + 1);
-    if (isRefused) refused++;
+    if (isRejected) refused++;
   };
   while (handled < count) {
     const size = Math.min(messagesPerWorld, count - handled);

@@ -11,7 +11,7 @@ import {
   createConfState,
   LocalMessageError,
   type Message,
-  MessageRefusedError,
+  MessageRejectedError,
   type PeerId,
   PeerNotFoundError,
   ProposalDroppedError,
@@ -29,7 +29,7 @@ import { Replica, type ReplicaOptions } from "./replica.ts";
 const WIRE_MAX = 60;
 const TRAFFIC_MAX = 150;
 /** More than a refusal: these must leave no trace. */
-const TRACELESS = [MessageRefusedError, LocalMessageError, PeerNotFoundError];
+const TRACELESS = [MessageRejectedError, LocalMessageError, PeerNotFoundError];
 
 /** What a message met: its kind, the role of its receiver, whether it was refused. */
 export type Observer = (message: Message, role: string, refusal: RaftError | undefined) => void;
@@ -151,9 +151,9 @@ export class World {
       else if (choice === 98) replica.compact();
       else node.reportSnapshot(peer, this.#random.oneIn(2) ? "finish" : "failure");
     } catch (error) {
-      const isRefusal = error instanceof ProposalDroppedError ||
+      const isRejection = error instanceof ProposalDroppedError ||
         error instanceof ConfChangeError || error instanceof SnapshotRequestDroppedError;
-      if (!isRefusal) throw error;
+      if (!isRejection) throw error;
     }
   }
 

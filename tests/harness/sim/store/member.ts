@@ -56,7 +56,7 @@ export class Member implements ReplicatedNode {
 
   constructor(parts: MemberParts) {
     const { clock, host, store, world } = parts;
-    const { retention } = world.truth;
+    const { retention } = world.oracle;
     this.#parts = parts;
     this.store = store;
     this.lessor = new Lessor(this, store, clock);
@@ -83,8 +83,8 @@ export class Member implements ReplicatedNode {
 
   /** Whether it belongs to the cluster: a new node waits to be added, and one that was removed ends. */
   get isMember(): boolean {
-    const { peerId, truth } = this.#parts.replica;
-    const { voters, learners } = truth.configuration;
+    const { peerId, oracle } = this.#parts.replica;
+    const { voters, learners } = oracle.configuration;
     return voters.includes(peerId) || learners.includes(peerId);
   }
 
@@ -126,23 +126,23 @@ export class Member implements ReplicatedNode {
 
   propose(command: Uint8Array, { deadlineMs = DEADLINE_MS } = {}): Promise<Answer> {
     const { host, replica, world } = this.#parts;
-    const { truth, regionId } = replica;
+    const { oracle, regionId } = replica;
     const decoded = decodeCommand(command);
     if (decoded.kind === "lease-expire") {
       const { id, term, index } = decoded.request;
-      world.truth.times.found(id, term, index, host.id);
+      world.oracle.times.found(id, term, index, host.id);
     }
-    const attempt = truth.propose(command);
+    const attempt = oracle.propose(command);
     const deadline = host.clock.nowMs + deadlineMs / PACE;
     return new Promise((resolve, reject) => {
       const proposal = new ProposalRequest(attempt.command, deadline, undefined, {
         resolve: (value) => {
-          truth.answered(attempt, value.index, value.result);
+          oracle.answered(attempt, value.index, value.result);
           replica.world.stir();
           resolve(value as Answer);
         },
         reject: (error) => {
-          if (!error.mayHaveTakenEffect) truth.dropped(attempt);
+          if (!error.mayHaveTakenEffect) oracle.dropped(attempt);
           replica.world.stir();
           reject(error);
         },
@@ -153,8 +153,8 @@ export class Member implements ReplicatedNode {
 
   read(): Promise<void> {
     const { host, replica } = this.#parts;
-    const { regionId, truth } = replica;
-    const floor = truth.commitIndex;
+    const { regionId, oracle } = replica;
+    const floor = oracle.commitIndex;
     return new Promise((resolve, reject) => {
       const answer = {
         resolve: ({ index }: { index: number }) => {

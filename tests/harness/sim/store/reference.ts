@@ -98,12 +98,12 @@ export class Reference {
     switch (command.kind) {
       case "put":
       case "delete-range":
-        return this.#refusalOf([command]) ?? this.#carryOut(command);
+        return this.#rejectionOf([command]) ?? this.#carryOut(command);
       case "txn": {
         const { compare, success, failure } = command.request;
         const succeeded = compare.every((one) => holds(this.#draft, one));
         const operations = succeeded ? success : failure;
-        const refusal = this.#refusalOf(operations);
+        const refusal = this.#rejectionOf(operations);
         if (refusal !== undefined) return refusal;
         const results = operations.map((operation) => this.#carryOut(operation));
         return { kind: "txn", revision: this.#nextRevision(), succeeded, results };
@@ -147,7 +147,7 @@ export class Reference {
     return { kind: "failure", revision: this.revision, reason, message: "" };
   }
 
-  #refusalOf(operations: readonly TxnOperation[]): KvResult | undefined {
+  #rejectionOf(operations: readonly TxnOperation[]): KvResult | undefined {
     for (const operation of operations) {
       if (operation.kind !== "put") continue;
       const { lease } = operation.request;

@@ -25,7 +25,7 @@ import { Retention } from "./retention.ts";
 import { StoreClient, TTL_MAX } from "./store_client.ts";
 import { StoreCluster } from "./store_cluster.ts";
 import { StoreMachine } from "./store_machine.ts";
-import { StoreTruth } from "./store_oracle.ts";
+import { StoreOracle } from "./store_oracle.ts";
 import { StoreWatcher } from "./store_watcher.ts";
 import { type StoreCounts, StoreWorld } from "./store_world.ts";
 
@@ -155,7 +155,7 @@ class StoreRun {
     this.#store = new StoreWorld(
       world,
       new Chance(seed, STREAMS.clients),
-      (store) => new StoreTruth(new LeaseTimes(clocks), retention, (event) => store.count(event)),
+      (store) => new StoreOracle(new LeaseTimes(clocks), retention, (event) => store.count(event)),
     );
     this.#cluster = new StoreCluster(
       {
@@ -180,7 +180,7 @@ class StoreRun {
   /** Notes who leads. */
   #noteLeaders(): boolean {
     for (const { seenState, wasTerm } of this.#cluster.region(1).replicas.values()) {
-      if (seenState === "leader") this.#store.truth.times.leads(wasTerm);
+      if (seenState === "leader") this.#store.oracle.times.leads(wasTerm);
     }
     return false;
   }
@@ -209,11 +209,11 @@ class StoreRun {
     this.#store.isOver = true;
     await converge(this.#cluster, NO_WORKLOAD, { kind: "write", input: undefined });
     await this.#expectWithin(TTL_MAX + LEASE_LATE_MAX, () => {
-      const [id] = this.#store.truth.reference.leases.keys();
+      const [id] = this.#store.oracle.reference.leases.keys();
       return id === undefined ? undefined : `lease ${id} has no client, and lives`;
     });
     await this.#expectWithin(10, () => {
-      const { revision } = this.#store.truth.reference;
+      const { revision } = this.#store.oracle.reference;
       const behind = this.#watchers.findIndex((watcher) => !watcher.hasSeen(revision));
       return behind < 0 ? undefined : `watcher ${behind + 1} was not told of all`;
     });

@@ -135,7 +135,7 @@ export class StoreClient {
   async #write(member: Member, command: Uint8Array): Promise<KvResult> {
     const before = this.#store.knownRevision;
     const { index, result } = await member.connect(member.propose(command));
-    const expected = this.#store.truth.resultAt(index);
+    const expected = this.#store.oracle.resultAt(index);
     let answer: KvResult;
     try {
       answer = member.store.as(MEMBER).resultOf(result);
@@ -174,7 +174,7 @@ export class StoreClient {
   }
 
   async #read(member: Member): Promise<void> {
-    const { chance, truth, knownRevision } = this.#store;
+    const { chance, oracle, knownRevision } = this.#store;
     const revision = chance.hits(500) ? someRevision(this.#store) : 0;
     const request = rangeRequest({ ...someRange(chance), revision });
     await member.connect(member.read());
@@ -188,7 +188,7 @@ export class StoreClient {
       ? "KV_COMPACTED"
       : undefined;
     if (refusal === "KV_COMPACTED") this.#store.count("reads refused as compacted");
-    const expected = refusal ?? truth.reference.range(request, newest);
+    const expected = refusal ?? oracle.reference.range(request, newest);
     const found = readOrCode(member, request);
     if (!isDeepStrictEqual(found, expected)) {
       const what = `a read at revision ${revision} of ${newest}, compacted at ${oldest}`;
@@ -223,7 +223,7 @@ export class StoreClient {
 
   /** Returns whether the lease may live. */
   async #renew(id: bigint, ttl: number): Promise<boolean> {
-    const { times, reference } = this.#store.truth;
+    const { times, reference } = this.#store.oracle;
     const askedAt = times.now();
     const member = await this.#store.someMember();
     try {

@@ -92,7 +92,9 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     // The clients of these worlds never change so many keys that it would take pieces.
     const outcomes = this.store.apply(batch) as KvOutcome[];
     this.#lastApplied = batch.lastApplied;
-    batch.commands.forEach((command, at) => this.#parts.store.truth.applied(command, outcomes[at]));
+    batch.commands.forEach((command, at) =>
+      this.#parts.store.oracle.applied(command, outcomes[at])
+    );
     return outcomes;
   }
 
@@ -149,7 +151,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     const digest = mix(mix(revision, compactedRevision), leases.size);
     if (this.#lastApplied % COMPARED_INDEXES !== 0) return digest;
     const { pairs } = this.#store.as(MEMBER).range(ALL);
-    this.#parts.store.truth.checkPairs(revision, pairs);
+    this.#parts.store.oracle.checkPairs(revision, pairs);
     return mix(digest, hashValue([...leases].map(([id, { ttl }]) => [id, ttl]).sort()));
   }
 }

@@ -22,7 +22,7 @@ import { nameOf, Reference } from "./reference.ts";
 type Count = (event: "leases ended by time" | "leases renewed in time") => void;
 
 /** The store as it should be, with the result of every command. */
-export class StoreTruth {
+export class StoreOracle {
   readonly reference = new Reference();
   readonly times: LeaseTimes;
   readonly retention: Retention;

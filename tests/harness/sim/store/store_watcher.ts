@@ -153,7 +153,7 @@ export class StoreWatcher {
   /** What concerns it of a revision. */
   #concerning(revision: number): Change[] {
     const { key, rangeEnd, noPut, noDelete } = this.#request;
-    return this.#store.truth.reference.changesAt(revision).filter(({ pair }) =>
+    return this.#store.oracle.reference.changesAt(revision).filter(({ pair }) =>
       isInRange(nameOf(pair), key, rangeEnd) && !(pair.version > 0 ? noPut : noDelete)
     );
   }
@@ -186,7 +186,7 @@ export class StoreWatcher {
   /** What it must be told next is gone: it begins anew. */
   #compacted(compactedRevision: number): void {
     this.#store.count("watches answered as compacted");
-    const { reference } = this.#store.truth;
+    const { reference } = this.#store.oracle;
     if (this.#next >= compactedRevision || compactedRevision > reference.compactedRevision) {
       violated(
         "watch-order",

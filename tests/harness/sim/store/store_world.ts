@@ -9,7 +9,7 @@ import type { Chance } from "../../../../src/sim/world/random.ts";
 import type { World } from "../../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 import type { Member } from "./member.ts";
-import type { StoreTruth } from "./store_oracle.ts";
+import type { StoreOracle } from "./store_oracle.ts";
 
 /** Things that must have happened somewhere in a large sweep. */
 export const STORE_EVENTS = [
@@ -46,7 +46,7 @@ export type StoreCounts = Partial<Record<StoreEvent, number>>;
 export class StoreWorld {
   readonly world: World;
   readonly chance: Chance;
-  readonly truth: StoreTruth;
+  readonly oracle: StoreOracle;
   readonly members = new Map<number, Member>();
   readonly counts: StoreCounts = {};
   /** The newest revision that anybody was told of: whoever asks from now on must see it. */
@@ -54,10 +54,10 @@ export class StoreWorld {
   /** Whether the clients have ended. */
   isOver = false;
 
-  constructor(world: World, chance: Chance, createTruth: (parts: StoreWorld) => StoreTruth) {
+  constructor(world: World, chance: Chance, createOracle: (parts: StoreWorld) => StoreOracle) {
     this.world = world;
     this.chance = chance;
-    this.truth = createTruth(this);
+    this.oracle = createOracle(this);
   }
 
   /** Counts an event. */
