@@ -9,7 +9,7 @@ import type { SetExitCode } from "./common/command.ts";
 import { describe, EXIT_CODE, exitCodeOf, UsageError } from "./common/errors.ts";
 import { runtimeName, runtimeTooOld } from "./common/runtime.ts";
 import type { Terminal } from "./common/terminal.ts";
-import { VERSION } from "./common/version.ts";
+import { VERSION } from "../base/version.ts";
 
 interface LazyCommand {
   readonly summary: string;

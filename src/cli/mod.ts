@@ -7,4 +7,4 @@
 export { runCommandLine } from "./command_line.ts";
 export { EXIT_CODE } from "./common/errors.ts";
 export type { Terminal } from "./common/terminal.ts";
-export { VERSION } from "./common/version.ts";
+export { VERSION } from "../base/version.ts";

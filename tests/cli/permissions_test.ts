@@ -7,7 +7,8 @@ import { fileURLToPath } from "node:url";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { denoFlags, ownCommand } from "../../src/cli/common/self_command.ts";
 import { readSource } from "../../scripts/project_files.ts";
-import { until, withSandbox } from "../process/support.ts";
+import { withSandbox } from "../process/support.ts";
+import { until } from "../harness/wait.ts";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const WORKER = fileURLToPath(

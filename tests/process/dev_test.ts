@@ -4,11 +4,13 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { MemberReport } from "../../src/cli/start/member_reports.ts";
+import type { MemberReport } from "../../src/server/dashboard/member_reports.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { isAlive, killPid, type Outcome, until, withSandbox } from "./support.ts";
+import { isAlive, type Outcome, withSandbox } from "./support.ts";
+import { killPid } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 /** Runs a client command without a process of its own, which is quicker. */
 async function runInProcess(args: readonly string[]): Promise<Outcome> {

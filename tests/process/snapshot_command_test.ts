@@ -8,12 +8,13 @@ import process from "node:process";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { type RunningServer, serve } from "../../src/cli/start/serve.ts";
+import { type RunningServer, serve } from "../../src/server/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../harness/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { hasProgram, until, withSandbox } from "./support.ts";
+import { hasProgram, withSandbox } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
 const LONG = { timeout: 300_000 };
 process.env.ETCDCTL_API = "3";

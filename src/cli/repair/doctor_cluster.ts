@@ -13,7 +13,7 @@ import {
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
 import { EXPIRY_WARNING_DAYS } from "../../tls/mod.ts";
-import { FREE_PART_MIN } from "../start/disk_space.ts";
+import { FREE_PART_MIN } from "../../server/disk_space.ts";
 import { explain, sentenceOf } from "../common/endpoints.ts";
 import { memberName } from "../common/member_id.ts";
 

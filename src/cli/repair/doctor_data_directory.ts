@@ -6,11 +6,11 @@
 
 import { isOpenToOthers } from "../../base/files.ts";
 import { measureSync } from "../../storage/sqlite/mod.ts";
-import { FREE_PART_MIN, readSpace } from "../start/disk_space.ts";
+import { FREE_PART_MIN, readSpace } from "../../server/disk_space.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../common/runtime.ts";
-import { nodeData, STORE_REGION } from "../start/storage_store.ts";
+import { nodeData, STORE_REGION } from "../../server/verify.ts";
 import { type NodeReport, verifyNode } from "./storage_verify.ts";
 
 /** What is known of a folder. */

@@ -16,8 +16,8 @@ import type { RegionReport } from "../../storage/sqlite/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
-import { continueAlone } from "../start/single_member.ts";
-import { newDataDirectory, nodeData, STORE_REGION } from "../start/storage_store.ts";
+import { continueAlone } from "../../server/single_member.ts";
+import { newDataDirectory, nodeData, STORE_REGION } from "../../server/verify.ts";
 import { verifyNode } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 

@@ -58,7 +58,7 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
       nonEmpty,
     )
     .action(async (file, flags) => {
-      const { restore } = await import("./snapshot_restore.ts");
+      const { restore } = await import("../../server/restore.ts");
       await restore(flags, resolve(file), terminal);
     });
 }

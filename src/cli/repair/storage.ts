@@ -7,7 +7,7 @@
 import type { Command } from "@commander-js/extra-typings";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { runDump } from "./storage_dump.ts";
-import { nodeData } from "../start/storage_store.ts";
+import { nodeData } from "../../server/verify.ts";
 import { runVerify } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 

@@ -10,7 +10,7 @@ import { KV_FILE } from "../../kv/mod.ts";
 import { type RegionReport, type StorageReport, verifyStorage } from "../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { byteSize, table } from "../common/format.ts";
-import type { FoundStore, NodeData } from "../start/storage_store.ts";
+import type { FoundStore, NodeData } from "../../server/verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** The report about a node's data: its log, and its key-value store where it has one. */

@@ -34,11 +34,11 @@ import {
 import { jsonFormat, lineLogger, LOG_LEVELS, textFormat } from "../common/log.ts";
 import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import { runtimeName, runtimeWarning } from "../common/runtime.ts";
-import { type RunningServer, serve } from "./serve.ts";
-import type { ServerOptions } from "./server_options.ts";
+import { type RunningServer, serve } from "../../server/serve.ts";
+import type { ServerOptions } from "../../server/options.ts";
 import { addServerTlsOptions, serverTlsOf } from "./server_tls.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { VERSION } from "../common/version.ts";
+import { VERSION } from "../../base/version.ts";
 
 const TICK_MS_DEFAULT = 100;
 const ELECTION_TICKS_DEFAULT = 10;

@@ -247,7 +247,7 @@ test("doctor looks into a real folder, and its exit code says whether it is well
       peerId: 1,
       initial: { index: 1, term: 1, confState: createConfState({ voters: [1] }) },
     });
-    await storage.saveBootstrap(soleBootstrap(1));
+    await storage.saveBootstrapRecord(soleBootstrap(1));
     await storage.close();
     // Whether the disk of this machine is slow or full is not for this test.
     const isWell = (text: string) => !/damaged|Every user|written in/.test(text);

@@ -16,7 +16,7 @@ import {
 } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
-import { withSoleServer } from "../single_server.ts";
+import { withSoleServer } from "../../server/single_server.ts";
 
 const CLUSTER = "shop";
 const THREE = createConfState({ voters: [1, 2, 3] });

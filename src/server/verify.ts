@@ -7,11 +7,11 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { KV_FILE, type StoreReport, verifyStore } from "../../kv/mod.ts";
-import { checkStoredSnapshot, INITIAL_INDEX } from "../../node/mod.ts";
-import { StorageError } from "../../storage/mod.ts";
-import { checkWal, type VerifyOptions, whileUntouched } from "../../storage/sqlite/mod.ts";
-import { CommandFailedError, errorMessage } from "../common/errors.ts";
+import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
+import { checkStoredSnapshot, INITIAL_INDEX } from "../node/mod.ts";
+import { StorageError } from "../storage/mod.ts";
+import { checkWal, type VerifyOptions, withReadOnlyPath } from "../storage/sqlite/mod.ts";
+import { CommandFailedError, errorMessage } from "../cli/common/errors.ts";
 
 /** The region that the key-value store belongs to. */
 export const STORE_REGION = 1;
@@ -48,9 +48,9 @@ export function nodeData(directory: string, scratchDirectory?: string): NodeData
     scratchDirectory,
     foundStore: () => store.found,
     appliedIndex: (regionId) => regionId === STORE_REGION ? store.appliedIndex() : undefined,
-    snapshotArrived: (regionId, index, term) =>
+    hasReceivedSnapshot: (regionId, index, term) =>
       checkStoredSnapshot(directory, regionId, index, term),
-    checkBeside: (report, regions) => {
+    checkOtherFiles: (report, regions) => {
       const applied = store.appliedIndex() ?? 0;
       for (const problem of store.problems) report(problem);
       const hasLog = regions?.some(({ regionId }) => regionId === STORE_REGION) ?? true;
@@ -104,7 +104,7 @@ function findStore(
   if (!existsSync(path)) return undefined;
   const verify = (location: string | URL): StoreReport =>
     verifyStore(location, (found) => report(`In ${path}, ${found}`));
-  return { ...whileUntouched(path, verify, scratchDirectory), logDamage: logDamage(path) };
+  return { ...withReadOnlyPath(path, verify, scratchDirectory), logDamage: logDamage(path) };
 }
 
 /**

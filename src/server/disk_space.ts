@@ -6,7 +6,7 @@
 
 import { statfs } from "node:fs/promises";
 import { clearInterval, setInterval } from "node:timers";
-import type { Logger } from "../../raft/mod.ts";
+import type { Logger } from "../raft/mod.ts";
 
 /** How often is looked, in milliseconds. */
 const LOOK_MS = 60_000;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { withDirectory } from "../../kv/support.ts";
-import { withSoleServer } from "../single_server.ts";
+import { withDirectory } from "../kv/support.ts";
+import { withSoleServer } from "./single_server.ts";
 
 /** Writes 14 MiB to a member that is alone; returns whether its store has written a checkpoint since. */
 function hasCheckpointed(nodeId: number, data: string): Promise<boolean> {

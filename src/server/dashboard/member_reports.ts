@@ -13,7 +13,7 @@ import { DashboardReport, PeerRequest } from "../../proto/generated/raft.ts";
 import type { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../transport/grpc/mod.ts";
 import type { TransportHandler } from "../../transport/contract.ts";
-import { VERSION } from "../common/version.ts";
+import { VERSION } from "../../base/version.ts";
 
 /** The least time between two requests to a member, in milliseconds. */
 const REQUEST_INTERVAL_MS = 900;

@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { AutoCompactionOptions, EtcdServerOptions } from "../../etcd/mod.ts";
-import type { CompactionOptions } from "../../node/mod.ts";
-import type { Logger } from "../../raft/mod.ts";
-import type { WriterOption } from "../../storage/sqlite/mod.ts";
-import type { MemberAddress } from "../common/addresses.ts";
-import type { LivePageOptions } from "./dashboard.ts";
-import type { ServerTls } from "./server_tls.ts";
+import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
+import type { CompactionOptions } from "../node/mod.ts";
+import type { Logger } from "../raft/mod.ts";
+import type { WriterOption } from "../storage/sqlite/mod.ts";
+import type { MemberAddress } from "../cli/common/addresses.ts";
+import type { LivePageOptions } from "./dashboard/routes.ts";
+import type { ServerTls } from "../cli/start/server_tls.ts";
 
 /** What a node is served with. */
 export interface ServerOptions {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { livePage } from "../../../src/cli/start/dashboard.ts";
-import type { HttpRequest } from "../../../src/etcd/mod.ts";
+import { livePage } from "../../src/server/dashboard/routes.ts";
+import type { HttpRequest } from "../../src/etcd/mod.ts";
 
 test("the page is packed for those alone who ask for that", async () => {
   const { "/": page } = livePage({}, "c", undefined as never, undefined as never);

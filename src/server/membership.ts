@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { ClusterMember, ClusterMembership } from "../../etcd/mod.ts";
-import type { Node } from "../../node/mod.ts";
-import { RaftError } from "../../raft/mod.ts";
-import { isLoopback } from "../../transport/address.ts";
-import { parseAddress, rejectWildcard } from "../common/addresses.ts";
-import { CommandFailedError, EXIT_CODE } from "../common/errors.ts";
-import type { ServerOptions } from "./server_options.ts";
+import type { ClusterMember, ClusterMembership } from "../etcd/mod.ts";
+import type { Node } from "../node/mod.ts";
+import { RaftError } from "../raft/mod.ts";
+import { isLoopback } from "../transport/address.ts";
+import { parseAddress, rejectWildcard } from "../cli/common/addresses.ts";
+import { CommandFailedError, EXIT_CODE } from "../cli/common/errors.ts";
+import type { ServerOptions } from "./options.ts";
 
 /** How often another id is tried when the one chosen was taken in the meantime. */
 const ID_ATTEMPTS_MAX = 5;

@@ -6,16 +6,16 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makePrivateDirectory } from "../../base/files.ts";
-import { type OpenBackup, openBackup } from "../../etcd/client/mod.ts";
-import { KvStore } from "../../kv/mod.ts";
-import { INITIAL_TERM, restoredBootstrap } from "../../node/mod.ts";
-import { createConfState } from "../../raft/mod.ts";
-import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { parseMembers } from "../common/addresses.ts";
-import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
-import { newDataDirectory } from "../start/storage_store.ts";
-import type { Terminal } from "../common/terminal.ts";
+import { makePrivateDirectory } from "../base/files.ts";
+import { type OpenBackup, openBackup } from "../etcd/client/mod.ts";
+import { KvStore } from "../kv/mod.ts";
+import { INITIAL_TERM, restoredBootstrap } from "../node/mod.ts";
+import { createConfState } from "../raft/mod.ts";
+import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
+import { parseMembers } from "../cli/common/addresses.ts";
+import { CommandFailedError, failureOf, UsageError } from "../cli/common/errors.ts";
+import { newDataDirectory } from "./verify.ts";
+import type { Terminal } from "../cli/common/terminal.ts";
 
 /** Creates the data directory of one node from the snapshot in `file`. */
 export async function restore(
@@ -91,7 +91,7 @@ async function createLog(
   const storage = await SqliteNodeStorage.open({ directory, identity });
   try {
     const initial = { index, term: INITIAL_TERM, confState: createConfState({ voters }) };
-    await storage.saveBootstrap(bootstrap);
+    await storage.saveBootstrapRecord(bootstrap);
     await storage.createRegion({ regionId: 1, peerId: identity.nodeId, initial });
   } finally {
     await storage.close();

@@ -18,12 +18,12 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
-import { soleBootstrap } from "../../node/mod.ts";
-import { createConfState, createEntry } from "../../raft/mod.ts";
-import type { NodeIdentity } from "../../storage/mod.ts";
-import { SqliteNodeStorage, whileClosed } from "../../storage/sqlite/mod.ts";
-import { STORE_REGION } from "./storage_store.ts";
+import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
+import { soleBootstrap } from "../node/mod.ts";
+import { createConfState, createEntry } from "../raft/mod.ts";
+import type { NodeIdentity } from "../storage/mod.ts";
+import { SqliteNodeStorage, withDirectoryLock } from "../storage/sqlite/mod.ts";
+import { STORE_REGION } from "./verify.ts";
 
 /** What a node's data consists of. The log comes last: without it the rest is not taken for a node's. */
 const DATA = ["snapshots", "kv.db-wal", "kv.db", "raft.db-wal", "raft.db"];
@@ -43,7 +43,7 @@ export async function continueAlone(
   rmSync(unfinished, { recursive: true, force: true });
   try {
     makePrivateDirectory(unfinished);
-    whileClosed(from, () => copyAll(DATA, from, unfinished));
+    withDirectoryLock(from, () => copyAll(DATA, from, unfinished));
     await becomeSoleMember(unfinished, identity);
     for (const name of DATA.filter((name) => existsSync(join(unfinished, name)))) {
       renameSync(join(unfinished, name), join(to, name));
@@ -95,7 +95,7 @@ async function becomeSoleMember(directory: string, identity: NodeIdentity): Prom
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
         .sort((one, other) => one - other),
     });
-    await storage.saveBootstrap(soleBootstrap(identity.nodeId));
+    await storage.saveBootstrapRecord(soleBootstrap(identity.nodeId));
   } finally {
     await storage.close();
   }

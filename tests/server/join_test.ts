@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkJoining } from "../../../src/cli/start/join.ts";
-import { CommandFailedError } from "../../../src/cli/common/errors.ts";
-import type { ServerOptions } from "../../../src/cli/start/server_options.ts";
-import { encodeStanding, type Standing } from "../../../src/node/membership/request_codec.ts";
-import { NoResponseError } from "../../../src/transport/mod.ts";
-import { Lines } from "../../transport/support.ts";
+import { checkJoining } from "../../src/server/join.ts";
+import { CommandFailedError } from "../../src/cli/common/errors.ts";
+import type { ServerOptions } from "../../src/server/options.ts";
+import { encodeStanding, type Standing } from "../../src/node/membership/request_codec.ts";
+import { NoResponseError } from "../../src/transport/mod.ts";
+import { Lines } from "../transport/support.ts";
 
 type Answers = Readonly<Record<number, Partial<Standing> | undefined>>;
 

@@ -6,23 +6,23 @@
  */
 
 import { join } from "node:path";
-import { CallTimes, type Counters, EtcdServer, Tracing } from "../../etcd/mod.ts";
-import { KV_FILE, type KvOutcome, KvStore } from "../../kv/mod.ts";
-import { Node } from "../../node/mod.ts";
-import { type Logger, type RaftError, SILENT_LOGGER } from "../../raft/mod.ts";
-import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { CertificateFiles } from "../../tls/mod.ts";
-import { isWildcard } from "../../transport/address.ts";
-import { type Address, formatAddress } from "../common/addresses.ts";
+import { CallTimes, type Counters, EtcdServer, Tracing } from "../etcd/mod.ts";
+import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
+import { Node } from "../node/mod.ts";
+import { type Logger, type RaftError, SILENT_LOGGER } from "../raft/mod.ts";
+import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
+import { CertificateFiles } from "../tls/mod.ts";
+import { isWildcard } from "../transport/address.ts";
+import { type Address, formatAddress } from "../cli/common/addresses.ts";
 import { DiskSpaceWatch } from "./disk_space.ts";
-import { CommandFailedError, errorMessage } from "../common/errors.ts";
+import { CommandFailedError, errorMessage } from "../cli/common/errors.ts";
 import { checkJoining } from "./join.ts";
-import { livePage } from "./dashboard.ts";
-import { ElectionLog, ReportingTransport, reportOf } from "./member_reports.ts";
+import { livePage } from "./dashboard/routes.ts";
+import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { explained, membershipOf, membersOf } from "./membership.ts";
-import type { ServerOptions } from "./server_options.ts";
-import type { ServerTls, TlsFiles } from "./server_tls.ts";
-import { logDamage } from "./storage_store.ts";
+import type { ServerOptions } from "./options.ts";
+import type { ServerTls, TlsFiles } from "../cli/start/server_tls.ts";
+import { logDamage } from "./verify.ts";
 
 /** What a request may grow by on its way to becoming a command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
@@ -191,7 +191,7 @@ async function openData(
       checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
       logger,
     });
-    if (options.join && storage.bootstrap() === undefined) {
+    if (options.join && storage.bootstrapRecord() === undefined) {
       await checkJoining(options, transport, logger);
     }
     return { storage, store: openStore(data, nodeId, logger) };

@@ -5,13 +5,13 @@
  * @module
  */
 
-import { requestStanding, type Standing } from "../../node/mod.ts";
-import { type Logger, RaftError } from "../../raft/mod.ts";
-import { formatAddress } from "../common/addresses.ts";
-import { CommandFailedError, EXIT_CODE } from "../common/errors.ts";
+import { requestStanding, type Standing } from "../node/mod.ts";
+import { type Logger, RaftError } from "../raft/mod.ts";
+import { formatAddress } from "../cli/common/addresses.ts";
+import { CommandFailedError, EXIT_CODE } from "../cli/common/errors.ts";
 import { lostDataError, removedError } from "./membership.ts";
-import type { ServerOptions } from "./server_options.ts";
-import type { Transport } from "../../transport/mod.ts";
+import type { ServerOptions } from "./options.ts";
+import type { Transport } from "../transport/mod.ts";
 
 /** The region of the key-value store. */
 const REGION_ID = 1;

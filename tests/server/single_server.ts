@@ -1,7 +1,7 @@
 /** A member that is alone in its cluster "shop", as the command serves it. */
 
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { serve } from "../../src/cli/start/serve.ts";
+import { serve } from "../../src/server/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 
 /** Serves `data` for as long as `use` needs it. */
