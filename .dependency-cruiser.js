@@ -1,5 +1,5 @@
 /**
- * Import rules for `src/`, enforced by `deno task check:imports`. A module is a directory directly
+ * Import rules for `src/`, enforced by `deno task check imports`. A module is a directory directly
  * below `src/`, including its subdirectories. Type-only and dynamic imports count.
  *
  * @module
@@ -59,23 +59,19 @@ const MODULES = {
     imports: ["raft", "proto", "base", "tls", "grpc", "transport/address.ts", "node", "kv"],
     packages: ["@grpc/grpc-js", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   },
-  cli: {
-    imports: [
-      "raft",
-      "proto",
-      "base",
-      "wire",
-      "storage",
-      "tls",
-      "transport",
-      "node",
-      "sim",
-      "kv",
-      "etcd",
-    ],
-    packages: ["@commander-js/extra-typings", "@opentelemetry/api"],
+  server: {
+    imports: ["raft", "proto", "base", "storage", "tls", "transport", "node", "kv", "etcd"],
+    packages: ["@opentelemetry/api"],
   },
-  ui: { imports: ["cli/start/member_reports.ts"], packages: ["diff", "preact"], portable: true },
+  cli: {
+    imports: ["raft", "base", "storage", "tls", "transport/address.ts", "kv", "etcd", "server"],
+    packages: ["@commander-js/extra-typings"],
+  },
+  ui: {
+    imports: ["server/dashboard/member_reports.ts"],
+    packages: ["diff", "preact"],
+    portable: true,
+  },
 };
 
 /** Entry points besides each module's `mod.ts`. A directory stands for all of its files. */
@@ -103,7 +99,13 @@ const ENTRY_POINTS = [
   "kv/model/mod.ts",
   "kv/model/request_codec.ts",
   "etcd/client/mod.ts",
-  "cli/start/member_reports.ts",
+  "server/backup.ts",
+  "server/disk_space.ts",
+  "server/errors.ts",
+  "server/options.ts",
+  "server/security.ts",
+  "server/verify.ts",
+  "server/dashboard/member_reports.ts",
 ];
 
 const literal = (text) => text.replaceAll(".", "\\.");
@@ -140,7 +142,7 @@ export default {
     rule("no-cycles", "Imports must not form a cycle.", {}, { circular: true }),
   ],
   options: {
-    doNotFollow: { path: ["node_modules", "^src/cli/start/dashboard_bundle\\.js$"] },
+    doNotFollow: { path: ["node_modules", "^src/server/dashboard/dashboard_bundle\\.js$"] },
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {

@@ -14,6 +14,8 @@ import { PROJECT_ROOT } from "../project_files.ts";
 const OPTIONS: ts.CompilerOptions = {
   rootDir: PROJECT_ROOT,
   strict: true,
+  // The server imports the generated dashboard bundle, which is JavaScript.
+  allowJs: true,
   noImplicitOverride: true,
   erasableSyntaxOnly: true,
   verbatimModuleSyntax: true,

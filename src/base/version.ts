@@ -1,8 +1,8 @@
 /**
- * The version of the project; a test holds it equal to the manifests'.
+ * Package version. A test checks that it matches the manifest.
  *
  * @module
  */
 
-/** The version, by the rules of semantic versioning. */
+/** Semantic version of the package. */
 export const VERSION = "0.1.0";

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * The program `flaredb`: runs the command line and ends the process with its exit code.
+ * Entry point of the `flaredb` executable.
  *
  * @module
  */

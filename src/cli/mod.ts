@@ -1,5 +1,5 @@
 /**
- * The `flaredb` command as a function, for programs that bring their own surroundings.
+ * The `flaredb` CLI as a function that runs against a caller-supplied terminal.
  *
  * @module
  */

@@ -1,30 +1,27 @@
 /**
- * What a node without data asks before it joins a cluster: what it is to it. That tells people at once what
- * is missing or wrong, where the node itself could only wait.
+ * Preflight check for a node that joins with an empty data directory. Querying its membership first
+ * turns a misconfiguration into an immediate error instead of an indefinite wait.
  *
  * @module
  */
 
 import { requestStanding, type Standing } from "../node/mod.ts";
 import { type Logger, RaftError } from "../raft/mod.ts";
-import { formatAddress } from "../cli/common/addresses.ts";
-import { CommandFailedError, EXIT_CODE } from "../cli/common/errors.ts";
+import type { Transport } from "../transport/mod.ts";
+import { ServerError } from "./errors.ts";
 import { lostDataError, removedError } from "./membership.ts";
 import type { ServerOptions } from "./options.ts";
-import type { Transport } from "../transport/mod.ts";
+import { STORE_REGION } from "./verify.ts";
 
-/** The region of the key-value store. */
-const REGION_ID = 1;
-
-/** How long another node's response is waited for, in milliseconds. */
+/** Timeout of each membership query in milliseconds. */
 const REQUEST_MS = 2_000;
 
 /**
- * Asks the members, all at once, what a node is to them that joins and has no data yet. Those that do not
- * answer stop nobody.
+ * Queries the other members concurrently for this node's role. Unreachable members are ignored.
  *
- * @param transport reaches other nodes; it need not be started. It is told their addresses.
- * @throws CommandFailedError by rejection, when the node must not start like this.
+ * @param transport Peer transport; need not be started. The members' addresses are added to it.
+ * @throws ServerError if no other member is listed, or this node was not added, was removed or is
+ * already a voter.
  */
 export async function checkJoining(
   options: ServerOptions,
@@ -34,38 +31,38 @@ export async function checkJoining(
   const { nodeId } = options;
   const others = options.members.filter((member) => member.nodeId !== nodeId);
   if (others.length === 0) {
-    throw new CommandFailedError(
-      `--members is required: node ${nodeId} has not joined a cluster yet`,
-      { exitCode: EXIT_CODE.usage },
+    throw new ServerError(
+      "MEMBERS_REQUIRED",
+      `node ${nodeId} has not joined a cluster yet and no other member is listed`,
     );
   }
-  for (const other of others) transport.addNode(other.nodeId, formatAddress(other.peer));
+  for (const other of others) transport.addNode(other.nodeId, other.peer);
   const responses = await Promise.all(others.map(async (other): Promise<Standing | undefined> => {
     try {
-      return await requestStanding(transport, other.nodeId, REGION_ID, nodeId, REQUEST_MS);
+      return await requestStanding(transport, other.nodeId, STORE_REGION, nodeId, REQUEST_MS);
     } catch (error) {
       if (error instanceof RaftError) return undefined;
       throw error;
     }
   }));
-  const standings = responses.filter((response) => response !== undefined);
-  const refusal = rejectionOf(options, standings);
-  if (refusal !== undefined) throw refusal;
-  if (standings.length === 0) {
-    logger.warn(`node ${nodeId} joins, but none of the others in --members answers: it waits`);
+  const roles = responses.filter((response) => response !== undefined);
+  const rejection = rejectionOf(options, roles);
+  if (rejection !== undefined) throw rejection;
+  if (roles.length === 0) {
+    logger.warn(`node ${nodeId} cannot reach any member to join the cluster; waiting`);
   }
 }
 
 function rejectionOf(
   options: ServerOptions,
-  standings: readonly Standing[],
-): CommandFailedError | undefined {
-  const is = (role: Standing["role"]): boolean => standings.some((one) => one.role === role);
+  roles: readonly Standing[],
+): ServerError | undefined {
+  const is = (role: Standing["role"]): boolean => roles.some((response) => response.role === role);
   if (is("removed")) return removedError(options);
   if (is("voter")) return lostDataError(options);
-  if (standings.length === 0 || is("learner")) return undefined;
-  return new CommandFailedError(
-    `node ${options.nodeId} is no member of the cluster "${options.clusterId}". Add it first: ` +
-      "`flaredb member add HOST:PORT`, with the address of its peers, tells the id to start it with",
+  if (roles.length === 0 || is("learner")) return undefined;
+  return new ServerError(
+    "MEMBER_NOT_ADDED",
+    `node ${options.nodeId} is not a member of the cluster "${options.clusterId}"`,
   );
 }

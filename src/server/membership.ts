@@ -1,6 +1,5 @@
 /**
- * The members of a served cluster: as the etcd API shows them, how it changes them, and what tells a
- * node that it has no place among them any more.
+ * Adapter between a node's Raft membership and the etcd Cluster service.
  *
  * @module
  */
@@ -8,18 +7,17 @@
 import type { ClusterMember, ClusterMembership } from "../etcd/mod.ts";
 import type { Node } from "../node/mod.ts";
 import { RaftError } from "../raft/mod.ts";
-import { isLoopback } from "../transport/address.ts";
-import { parseAddress, rejectWildcard } from "../cli/common/addresses.ts";
-import { CommandFailedError, EXIT_CODE } from "../cli/common/errors.ts";
-import type { ServerOptions } from "./options.ts";
+import { isLocal } from "../transport/address.ts";
+import { ServerError } from "./errors.ts";
+import { isWildcardAddress, type ResolvedOptions, type ServerOptions } from "./options.ts";
 
-/** How often another id is tried when the one chosen was taken in the meantime. */
+/** Maximum attempts to allocate a member ID when concurrent additions conflict. */
 const ID_ATTEMPTS_MAX = 5;
 
-/** The members as the API shows them. One that was added and never started has no name, as in etcd. */
-export function membersOf(node: Node, options: ServerOptions): ClusterMember[] {
+/** Lists the members for the etcd API. As in etcd, an unstarted member has an empty name. */
+export function membersOf(node: Node, options: ResolvedOptions): ClusterMember[] {
   const { peer, client } = options.tls;
-  const first = new Set(options.members.map(({ nodeId }) => nodeId));
+  const configured = new Set(options.members.map(({ nodeId }) => nodeId));
   const [peerScheme, clientScheme] = [peer, client].map((tls) =>
     tls === undefined ? "http" : "https"
   );
@@ -27,7 +25,7 @@ export function membersOf(node: Node, options: ServerOptions): ClusterMember[] {
   const isReplacing = votersOutgoing.length > 0;
   return node.members().map(({ peerId, nodeId, address, clientAddress, voter }) => ({
     nodeId,
-    name: clientAddress === undefined && !first.has(nodeId) ? "" : `node-${nodeId}`,
+    name: clientAddress === undefined && !configured.has(nodeId) ? "" : `node-${nodeId}`,
     peerUrls: address === undefined ? [] : [`${peerScheme}://${address}`],
     clientUrls: clientAddress === undefined ? [] : [`${clientScheme}://${clientAddress}`],
     isLearner: !voter,
@@ -36,8 +34,8 @@ export function membersOf(node: Node, options: ServerOptions): ClusterMember[] {
   }));
 }
 
-/** Changes the members of a node's cluster. */
-export function membershipOf(node: Node, options: ServerOptions): ClusterMembership {
+/** Implements the etcd API's membership changes on a Raft node. */
+export function membershipOf(node: Node, options: ResolvedOptions): ClusterMembership {
   return {
     add: async ({ peerAddress, isLearner, replaces }, call) => {
       for (let attempt = 1;; attempt++) {
@@ -59,33 +57,36 @@ export function membershipOf(node: Node, options: ServerOptions): ClusterMembers
   };
 }
 
-/** Somebody else was given the same id at the same time. */
+/** Returns true if a concurrent addition took the chosen member ID. */
 function isTaken(error: unknown): boolean {
   return error instanceof RaftError &&
     (error.code === "ALREADY_MEMBER" || error.code === "PEER_ID_USED");
 }
 
-/** Peers must speak as this one does; plaintext leaves the machine only where that was asked for. */
+/**
+ * Returns the reason to reject a peer URL, if any. Its scheme must match the cluster's, and
+ * plaintext to a non-loopback address requires `insecurePeer`.
+ */
 function rejectPeer(
-  { tls, insecurePeer }: ServerOptions,
+  { tls, insecurePeer }: ResolvedOptions,
   scheme: "http" | "https",
   address: string,
 ): string | undefined {
   const expected = tls.peer === undefined ? "http" : "https";
   if (scheme !== expected) {
-    return `the peers of this cluster speak ${expected}, as their certificates decide`;
+    return `this cluster's peer TLS configuration requires ${expected} URLs`;
   }
-  const parsed = parseAddress("a peer URL", address);
-  const refusal = rejectWildcard(parsed, "--peer-listen");
-  if (refusal !== undefined) return refusal;
-  if (expected === "https" || insecurePeer || isLoopback(parsed.host)) return undefined;
-  return `${address} is beyond this machine, and its peers speak plaintext without --insecure-peer`;
+  if (isWildcardAddress(address)) {
+    return `cannot advertise wildcard address ${address}: specify a reachable host`;
+  }
+  if (expected === "https" || insecurePeer || isLocal(address)) return undefined;
+  return `${address} is not a loopback address: enable peer TLS or allow insecure peers`;
 }
 
-/** Says what to do with the commands of `flaredb` where a node must not take part in its cluster. */
-export function explained(
+/** Converts a node's fatal membership error to a `ServerError`. Other errors pass through. */
+export function toServerError(
   error: RaftError | undefined,
-  options: Pick<ServerOptions, "nodeId" | "clusterId" | "data">,
+  options: ServerOptions,
 ): RaftError | undefined {
   switch (error?.code) {
     case "DISK_LOST":
@@ -93,36 +94,30 @@ export function explained(
     case "REMOVED":
       return removedError(options);
     case "NOT_AN_INITIAL_MEMBER":
-      return new CommandFailedError(
-        `cannot start: ${error.message}: \`flaredb member add HOST:PORT\`, then --join`,
-        { cause: error },
-      );
+      return new ServerError("JOIN_REQUIRED", error.message, { cause: error });
     default:
       return error;
   }
 }
 
-/** What a node is told that was removed. */
+/** Creates the error for a node that was removed from its cluster. */
 export function removedError(
-  { nodeId, clusterId, data }: Pick<ServerOptions, "nodeId" | "clusterId" | "data">,
-): CommandFailedError {
-  return new CommandFailedError(
-    `node ${nodeId} was removed from the cluster "${clusterId}", and its id is never used again. ` +
-      `Its data in ${data} is of no use any more. To run a node here again, add a new member ` +
-      "(`flaredb member add`) and start it with --join, its new id and an empty folder",
-    { exitCode: EXIT_CODE.expelled },
+  { nodeId, clusterId, data }: ServerOptions,
+): ServerError {
+  return new ServerError(
+    "MEMBER_REMOVED",
+    `node ${nodeId} was removed from the cluster "${clusterId}", and its ID cannot be reused. ` +
+      `Its data in ${data} is obsolete`,
   );
 }
 
-/** What a node is told that is a voter to the others and has no data. */
+/** Creates the error for a node that is a voter in its cluster but has no data. */
 export function lostDataError(
-  { nodeId, clusterId, data }: Pick<ServerOptions, "nodeId" | "clusterId" | "data">,
-): CommandFailedError {
-  return new CommandFailedError(
-    `node ${nodeId} is a voter of the cluster "${clusterId}", and its data is not in ${data}. If it ` +
-      "is elsewhere, start the node with that --data. If it is lost, so is what the node voted and " +
-      `acknowledged, and it must not take part: \`flaredb member replace ${nodeId} HOST:PORT\` adds a ` +
-      "new member in its place",
-    { exitCode: EXIT_CODE.expelled },
+  { nodeId, clusterId, data }: ServerOptions,
+): ServerError {
+  return new ServerError(
+    "MEMBER_DATA_LOST",
+    `node ${nodeId} is a voter of the cluster "${clusterId}", but its data is not in ${data}. ` +
+      "A voter cannot safely rejoin without its log and vote",
   );
 }

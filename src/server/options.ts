@@ -1,62 +1,178 @@
 /**
- * What a node is served with.
+ * Server options, their defaults and validation.
  *
  * @module
  */
 
 import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
 import type { CompactionOptions } from "../node/mod.ts";
-import type { Logger } from "../raft/mod.ts";
+import { ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
-import type { MemberAddress } from "../cli/common/addresses.ts";
-import type { LivePageOptions } from "./dashboard/routes.ts";
-import type { ServerTls } from "../cli/start/server_tls.ts";
+import { checkAddress, isWildcard } from "../transport/address.ts";
+import type { DashboardOptions } from "./dashboard/routes.ts";
+import { checkSecurity, type SecurityOptions } from "./security.ts";
 
-/** What a node is served with. */
-export interface ServerOptions {
+/** ID and advertised addresses of a cluster member. */
+export interface ServerMember {
+  /** Node ID, a positive integer. */
   readonly nodeId: number;
-  /** From 1 to 128 bytes of UTF-8. */
+  /** Advertised peer address, `host:port`. */
+  readonly peer: string;
+  /** Advertised client address, `host:port`. For the local node, defaults to `clientListen`. */
+  readonly client?: string;
+}
+
+/** Options for {@linkcode serve}. */
+export interface ServerOptions extends SecurityOptions {
+  /** ID of this node. Must be listed in `members`. */
+  readonly nodeId: number;
+  /** Cluster ID, 1 to 128 bytes of UTF-8, identical on all members. */
   readonly clusterId: string;
-  /** The folder of its data: `raft.db`, `lock.db`, `kv.db`, and `snapshots` while one arrives. */
+  /** Data directory, created if missing. Holds `raft.db`, `kv.db`, `lock.db` and `snapshots/`. */
   readonly data: string;
-  /** The members that are known beforehand, this one included, in ascending order. */
-  readonly members: readonly MemberAddress[];
-  /** Without data, wait to be added to a cluster that runs, instead of bootstrap one. */
-  readonly join: boolean;
-  /** Where to listen for peers, `host:port`. */
-  readonly peerListen: string;
-  /** Where to listen for clients, `host:port`. */
-  readonly clientListen: string;
-  /** How to speak with peers and clients. */
-  readonly tls: ServerTls;
-  /** Whether peers may speak plaintext beyond this machine. */
-  readonly insecurePeer: boolean;
-  /** Where SQLite writes the log. */
-  readonly storageWriter: WriterOption;
-  /** When the log is compacted, and what is kept. Default: as `Node` does. */
+  /**
+   * Members, including this node. All initial members must bootstrap with the same list. After
+   * bootstrap, and with `join`, the list only supplies addresses.
+   */
+  readonly members: readonly ServerMember[];
+  /**
+   * Joins an existing cluster instead of bootstrapping one. The node must have been added as a
+   * member first. Ignored if the node has data.
+   *
+   * @default {false}
+   */
+  readonly join?: boolean;
+  /** Peer listen address, `host:port`. Defaults to this node's address in `members`. */
+  readonly peerListen?: string;
+  /** Client listen address. Defaults to this node's address in `members`, or 127.0.0.1:2379. */
+  readonly clientListen?: string;
+  /**
+   * Raft tick interval in milliseconds.
+   *
+   * @default {100}
+   */
+  readonly tickMs?: number;
+  /**
+   * Election timeout in ticks, randomized up to twice this value.
+   *
+   * @default {10}
+   */
+  readonly electionTicks?: number;
+  /**
+   * Heartbeat interval in ticks.
+   *
+   * @default {1}
+   */
+  readonly heartbeatTicks?: number;
+  /**
+   * Whether the Raft log is written on the event loop or in a worker thread.
+   *
+   * @default {"auto"}
+   */
+  readonly storageWriter?: WriterOption;
+  /** Raft log compaction thresholds. Defaults to those of `Node`. */
   readonly compaction?: CompactionOptions;
-  /** See `EtcdServerOptions`. */
-  readonly requestBytesMax: number;
-  /** See `EtcdServerOptions`. */
+  /**
+   * Maximum size of a write request in bytes, identical on all members.
+   *
+   * @default {1572864}
+   */
+  readonly requestBytesMax?: number;
+  /**
+   * Maximum number of operations per transaction.
+   *
+   * @default {128}
+   */
   readonly txnOperationsMax?: number;
-  /** See `EtcdServerOptions`. */
+  /**
+   * Store size in bytes above which writes are rejected; 0 for 2 GiB, negative for no limit.
+   *
+   * @default {0}
+   */
   readonly quotaBackendBytes?: number;
-  /** How much of the history of keys is kept. Default: all. */
+  /** Automatic compaction of the key history. If omitted, all revisions are kept. */
   readonly autoCompaction?: AutoCompactionOptions;
-  /** See `EtcdServerOptions`. */
+  /**
+   * Interval between cross-member corruption checks in milliseconds; 0 disables them.
+   *
+   * @default {0}
+   */
   readonly corruptCheckMs?: number;
-  /** See `EtcdServerOptions`. */
+  /**
+   * Interval between progress notifications on idle watches in milliseconds.
+   *
+   * @default {600000}
+   */
   readonly watchProgressMs?: number;
-  /** See `EtcdServerOptions`. */
+  /**
+   * Type of authentication token: `"simple"` or JWT settings.
+   *
+   * @default {"simple"}
+   */
   readonly authToken?: EtcdServerOptions["authToken"];
-  /** See `EtcdServerOptions`. */
+  /**
+   * Idle timeout of simple tokens in milliseconds.
+   *
+   * @default {300000}
+   */
   readonly authTokenTtlMs?: number;
-  /** Serves a page for people. Default: none. */
-  readonly ui?: LivePageOptions;
-  /** The length of a tick in milliseconds. */
-  readonly tickMs: number;
-  readonly electionTicks: number;
-  readonly heartbeatTicks: number;
-  /** Default: nowhere. */
+  /** Serves the dashboard at `/` on the client port if set, for example to `{}`. */
+  readonly ui?: DashboardOptions;
+  /** Destination of log messages. If omitted, nothing is logged. */
   readonly logger?: Logger;
+}
+
+/** Default timing and request size limit, matching etcd. */
+export const SERVER_DEFAULTS = {
+  tickMs: 100,
+  electionTicks: 10,
+  heartbeatTicks: 1,
+  requestBytesMax: 1_572_864,
+};
+
+type DefaultedOption =
+  | keyof typeof SERVER_DEFAULTS
+  | "peerListen"
+  | "clientListen"
+  | "tls"
+  | "logger";
+
+/** Server options with defaults applied. */
+export type ResolvedOptions = ServerOptions & Required<Pick<ServerOptions, DefaultedOption>>;
+
+/**
+ * Applies defaults and validates the addresses. Each component validates its remaining options.
+ *
+ * @throws ConfigError if this node is not listed, or an address is malformed or unprotected.
+ */
+export function resolveOptions(options: ServerOptions): ResolvedOptions {
+  const self = options.members.find(({ nodeId }) => nodeId === options.nodeId);
+  if (self === undefined) {
+    throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
+  }
+  const { peerListen = self.peer, clientListen = self.client ?? "127.0.0.1:2379" } = options;
+  for (const { peer } of options.members) checkAddress("A peer address in members", peer, 0);
+  checkAddress("peerListen", peerListen, 0);
+  checkAddress("clientListen", clientListen, 0);
+  const resolved = {
+    ...options,
+    members: options.members
+      .map((member) => member === self ? { ...self, client: self.client ?? clientListen } : member)
+      .sort((a, b) => a.nodeId - b.nodeId),
+    peerListen,
+    clientListen,
+    tls: options.tls ?? {},
+    logger: options.logger ?? SILENT_LOGGER,
+    tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
+    electionTicks: options.electionTicks ?? SERVER_DEFAULTS.electionTicks,
+    heartbeatTicks: options.heartbeatTicks ?? SERVER_DEFAULTS.heartbeatTicks,
+    requestBytesMax: options.requestBytesMax ?? SERVER_DEFAULTS.requestBytesMax,
+  };
+  checkSecurity(resolved);
+  return resolved;
+}
+
+/** Returns true if the host of a `host:port` address is a wildcard, such as `0.0.0.0` or `[::]`. */
+export function isWildcardAddress(address: string): boolean {
+  return isWildcard(address.replace(/^\[|\]?:\d+$/g, ""));
 }

@@ -1,66 +1,80 @@
 /**
- * Wires one node together: its storage and its key-value store in one folder, its peers over gRPC,
- * and the etcd API for its clients.
+ * Server assembly: connects the Raft log, key-value store, peer transport and etcd API of one
+ * member.
  *
  * @module
  */
 
 import { join } from "node:path";
+import { errorMessage } from "../base/error_message.ts";
+import { isOpenToOthers, makePrivateDirectory } from "../base/files.ts";
 import { CallTimes, type Counters, EtcdServer, Tracing } from "../etcd/mod.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { Node } from "../node/mod.ts";
-import { type Logger, type RaftError, SILENT_LOGGER } from "../raft/mod.ts";
+import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { CertificateFiles } from "../tls/mod.ts";
-import { isWildcard } from "../transport/address.ts";
-import { type Address, formatAddress } from "../cli/common/addresses.ts";
-import { DiskSpaceWatch } from "./disk_space.ts";
-import { CommandFailedError, errorMessage } from "../cli/common/errors.ts";
-import { checkJoining } from "./join.ts";
-import { livePage } from "./dashboard/routes.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
-import { explained, membershipOf, membersOf } from "./membership.ts";
-import type { ServerOptions } from "./options.ts";
-import type { ServerTls, TlsFiles } from "../cli/start/server_tls.ts";
-import { logDamage } from "./verify.ts";
+import { dashboardRoutes } from "./dashboard/routes.ts";
+import { DiskSpaceMonitor } from "./disk_space.ts";
+import { ServerError } from "./errors.ts";
+import { checkJoining } from "./join.ts";
+import { membershipOf, membersOf, toServerError } from "./membership.ts";
+import {
+  isWildcardAddress,
+  type ResolvedOptions,
+  resolveOptions,
+  type ServerOptions,
+} from "./options.ts";
+import type { ServerTls, TlsFiles } from "./security.ts";
+import { walCorruption } from "./verify.ts";
 
-/** What a request may grow by on its way to becoming a command. */
+/** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
 
-/** A node that runs. */
+/** Handle of a server started by {@linkcode serve}. */
 export interface RunningServer {
-  /** Resolves when the node has stopped: with the error that stopped it, or undefined. */
+  /**
+   * Resolves with the fatal error if the server fails, or undefined after a clean shutdown. After a
+   * failure, call `stop()` to release the ports and files.
+   */
   readonly stopped: Promise<RaftError | undefined>;
-  /** Stops taking requests, then closes everything. Idempotent. */
+  /** Stops accepting requests, then closes the node and its storage. Idempotent. */
   stop(): Promise<void>;
 }
 
 /**
- * Opens the node and serves.
+ * Starts an etcd-compatible server. Resolves once it is listening, possibly before a leader is
+ * elected.
  *
- * @throws RaftError of the room that refuses: the data is in use, damaged or another's; an address is
- *   taken; an option does not fit.
+ * @throws ConfigError if an option is invalid.
+ * @throws ServerError if the node cannot take part in its cluster.
+ * @throws RaftError if the data directory is locked, corrupted or belongs to another node, a
+ * certificate is unusable, or an address is in use.
  */
-export async function serve(options: ServerOptions): Promise<RunningServer> {
-  const logger = options.logger ?? SILENT_LOGGER;
+export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
+  const options = resolveOptions(serverOptions);
+  const { logger } = options;
+  makePrivateDirectory(options.data);
+  warnOfOpenFiles(options);
   const certificates = openCertificates(options.tls, logger);
-  const space = new DiskSpaceWatch(options.data, logger);
+  const space = new DiskSpaceMonitor(options.data, logger);
   let node: Node | undefined;
   try {
     const opened = await openNode(options, certificates.peer, logger);
     node = opened.node;
     requireAddresses(node);
     const etcd = await openApi(options, certificates, opened, space);
-    const { client, peer, clientCertificates } = options.tls;
+    const { client, peer, clientCertificates = false } = options.tls;
     logger.info(
       `serving clients on ${options.clientListen} (${
-        describeReach(client, clientCertificates)
+        describeSecurity(client, clientCertificates)
       }), ` +
-        `peers on ${options.peerListen} (${describeReach(peer, true)})`,
+        `peers on ${options.peerListen} (${describeSecurity(peer, true)})`,
     );
     return {
       stopped: Promise.race([
-        opened.node.stopped.then((error) => explained(error, options)),
+        opened.node.stopped.then((error) => toServerError(error, options)),
         opened.store.failed,
       ]),
       stop: async () => {
@@ -74,12 +88,20 @@ export async function serve(options: ServerOptions): Promise<RunningServer> {
     space.stop();
     await node?.stop();
     certificates.close();
-    // It may have found out already that it must not run.
-    throw explained(await node?.stopped, options) ?? error;
+    // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
+    throw toServerError(await node?.stopped, options) ?? error;
   }
 }
 
-/** The certificates of a node, read again when their files change. */
+/** Warns if the data directory or a private key is accessible to all local users. */
+function warnOfOpenFiles({ data, tls, logger }: ResolvedOptions): void {
+  const keys = [tls.peer, tls.client].flatMap((files) => files?.privateKey ?? []);
+  for (const path of new Set([data, ...keys])) {
+    if (isOpenToOthers(path)) logger.warn(`${path} is accessible to all local users: run chmod o=`);
+  }
+}
+
+/** Peer and client-port certificates, reloaded when their files change. */
 interface OpenCertificates {
   readonly peer: CertificateFiles | undefined;
   readonly client: CertificateFiles | undefined;
@@ -102,14 +124,14 @@ function openCertificates(tls: ServerTls, logger: Logger): OpenCertificates {
   }
 }
 
-/** Who is served: encryption alone keeps nobody out. */
-function describeReach(files: TlsFiles | undefined, withCertificates: boolean): string {
-  if (files === undefined) return "plaintext, whoever reaches it";
-  return withCertificates ? "TLS, with certificates" : "TLS, whoever reaches it";
+/** Describes a listener's transport security for the startup log. */
+function describeSecurity(files: TlsFiles | undefined, withCertificates: boolean): string {
+  if (files === undefined) return "no TLS";
+  return withCertificates ? "mutual TLS" : "TLS, no client certificates";
 }
 
-/** A node that is open, with the parts it is made of. */
-interface OpenParts {
+/** Open Raft node and the components it was assembled from. */
+interface Components {
   readonly node: Node;
   readonly store: KvStore;
   readonly storage: SqliteNodeStorage;
@@ -120,10 +142,10 @@ interface OpenParts {
 }
 
 async function openNode(
-  options: ServerOptions,
+  options: ResolvedOptions,
   certificates: CertificateFiles | undefined,
   logger: Logger,
-): Promise<OpenParts> {
+): Promise<Components> {
   const { nodeId, clusterId } = options;
   const transport = new ReportingTransport({
     clusterId,
@@ -135,8 +157,8 @@ async function openNode(
   const { storage, store } = await openData(options, transport, logger);
   const members = options.members.map(({ nodeId, peer, client }) => ({
     peerId: nodeId,
-    address: reachable(peer),
-    clientAddress: client && reachable(client),
+    address: advertised(peer),
+    clientAddress: client && advertised(client),
   }));
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);
@@ -155,29 +177,33 @@ async function openNode(
     logger,
   });
   const callTimes = new CallTimes();
-  const parts = { node, store, storage, transport, elections, callTimes, tracing };
-  transport.report = () => reportOf(parts);
-  return parts;
+  const components = { node, store, storage, transport, elections, callTimes, tracing };
+  transport.report = () => reportOf(components);
+  return components;
 }
 
-/** Traces go where an SDK was registered before this command, as by `node --import`. */
+/**
+ * Enables tracing if an OpenTelemetry SDK is already registered, for example by `node --import`.
+ */
 async function openTracing(logger: Logger): Promise<Tracing | undefined> {
   if (!(Symbol.for("opentelemetry.js.api.1") in globalThis)) return undefined;
   try {
     return new Tracing(await import("@opentelemetry/api"));
   } catch (error) {
-    logger.warn(`calls are not traced: ${errorMessage(error)}`);
+    logger.warn(`tracing is disabled: ${errorMessage(error)}`);
   }
 }
 
-/** What the others are told of an address; one where a node only listens leaves it at what they know. */
-function reachable(address: Address): string | undefined {
-  return isWildcard(address.host) ? undefined : formatAddress(address);
+/**
+ * Returns the address to advertise. A wildcard yields undefined, which keeps the stored address.
+ */
+function advertised(address: string): string | undefined {
+  return isWildcardAddress(address) ? undefined : address;
 }
 
-/** Opens the log and the store; a node that joins and has none asks the others first whether it may. */
+/** Opens the Raft log and the store. A joining node without data first checks its membership. */
 async function openData(
-  options: ServerOptions,
+  options: ResolvedOptions,
   transport: ReportingTransport,
   logger: Logger,
 ): Promise<{ storage: SqliteNodeStorage; store: KvStore }> {
@@ -203,50 +229,53 @@ async function openData(
 }
 
 /**
- * Refuses to go on where neither the data nor the options say where any other member is. One that is
- * known is enough: the log may bring the others, and whoever is known can be asked.
+ * Requires the address of at least one other member, from storage or the options. One suffices,
+ * because the remaining addresses can be learned from the cluster.
  */
 function requireAddresses(node: Node): void {
   const others = node.members().filter(({ peerId }) => peerId !== node.status().peerId);
   if (others.length === 0 || others.some(({ address }) => address !== undefined)) return;
-  throw new CommandFailedError(
-    `neither the data nor --members says where peer ${others[0].peerId} listens: give --members`,
+  throw new ServerError(
+    "PEER_ADDRESS_UNKNOWN",
+    `the address of peer ${others[0].peerId} is neither stored nor configured`,
   );
 }
 
 /**
- * After how much the log, and the store, write a checkpoint. Members write the same. So that they do not stop
- * for it at the same moment, it is three, four or five times what the store commits at once: with 256 clients
- * the slowest of a hundred puts takes a sixth less time.
+ * Returns the WAL checkpoint thresholds of the log and the store: 3, 4 or 5 store commit batches,
+ * depending on the node ID. All members write the same data, so equal thresholds would stall them
+ * simultaneously. Staggering cuts p99 put latency by a sixth with 256 clients.
  */
 function checkpointLimits(nodeId: number) {
   const commits = 3 + nodeId % 3;
   return { checkpointRows: commits * 4096, checkpointBytes: commits * 4 * 1024 * 1024 };
 }
 
-/** Opens the store; what its write-ahead log has lost is told, as the node applies it anew. */
+/**
+ * Opens the key-value store, with a warning if WAL corruption forces a replay from the Raft log.
+ */
 function openStore(data: string, nodeId: number, logger: Logger): KvStore {
-  const damage = logDamage(join(data, KV_FILE));
-  if (damage !== undefined) {
-    logger.warn(`store: ${damage}); what follows is dropped, and applied anew from the node's log`);
+  const corruption = walCorruption(join(data, KV_FILE));
+  if (corruption !== undefined) {
+    logger.warn(`store: ${corruption}); later writes will be replayed from the Raft log`);
   }
   return KvStore.open({ directory: data, ...checkpointLimits(nodeId) });
 }
 
-/** What the parts of a node have counted: each by the part, and what it counts. */
+/** Collects the counters of all components, keyed as `component.counter`. */
 function countersOf(
-  { node, storage, transport, elections: { leaderChanges } }: OpenParts,
+  { node, storage, transport, elections: { leaderChanges } }: Components,
   { peer, client }: OpenCertificates,
-  { freePart }: DiskSpaceWatch,
+  { freeFraction }: DiskSpaceMonitor,
 ): Counters {
   const { counters, nodeCounters } = node.status();
   const transactionSeconds = storage.commitDurations().latestMedian;
-  const parts = {
+  const components = {
     node: {
       ...nodeCounters,
       leaderChanges,
       unixMsNow: Date.now(),
-      ...(freePart !== undefined && { diskPercentLeft: Math.floor(100 * freePart) }),
+      ...(freeFraction !== undefined && { diskPercentLeft: Math.floor(100 * freeFraction) }),
     },
     peer: counters,
     storage: {
@@ -262,22 +291,22 @@ function countersOf(
     },
   };
   return Object.fromEntries(
-    Object.entries(parts).flatMap(([part, counts]) =>
-      Object.entries(counts).map(([name, count]) => [`${part}.${name}`, count])
+    Object.entries(components).flatMap(([component, counts]) =>
+      Object.entries(counts).map(([name, count]) => [`${component}.${name}`, count])
     ),
   );
 }
 
 async function openApi(
-  options: ServerOptions,
+  options: ResolvedOptions,
   certificates: OpenCertificates,
-  parts: OpenParts,
-  space: DiskSpaceWatch,
+  components: Components,
+  space: DiskSpaceMonitor,
 ): Promise<EtcdServer> {
-  const { node, store, transport, callTimes, tracing } = parts;
+  const { node, store, transport, callTimes, tracing } = components;
   const { clientCertificates, clientNames, hostNames } = options.tls;
   const etcd = new EtcdServer({
-    // The store is the node's only state machine, so its results are those of the store.
+    // The store is the node's only state machine, so every proposal yields a KvOutcome.
     node: {
       propose: (command, call) => node.propose<KvOutcome>(command, call),
       read: (call) => node.read(call),
@@ -287,13 +316,13 @@ async function openApi(
       closeSessionId: (id, call) => node.closeSessionId(id, call),
     },
     store,
-    counters: () => countersOf(parts, certificates, space),
+    counters: () => countersOf(components, certificates, space),
     durations: () => ({
-      etcd_disk_wal_fsync_duration_seconds: parts.storage.commitDurations(),
+      etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
       etcd_disk_backend_commit_duration_seconds: store.commitDurations,
     }),
     callTimes,
-    ...(options.ui && { paths: livePage(options.ui, options.clusterId, node, transport) }),
+    ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
     clusterId: options.clusterId,
     members: () => membersOf(node, options),
     membership: membershipOf(node, options),

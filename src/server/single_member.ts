@@ -1,6 +1,6 @@
 /**
- * Makes the data of a cluster with one member out of that of a member whose cluster is lost. The log goes
- * on, so the store, client sessions, leases and users stay as they are; who is a member begins anew.
+ * Converts a copy of a member's data into a single-member cluster. The Raft log continues, so keys,
+ * client sessions, leases and users are preserved; only the membership is reset.
  *
  * @module
  */
@@ -25,36 +25,38 @@ import type { NodeIdentity } from "../storage/mod.ts";
 import { SqliteNodeStorage, withDirectoryLock } from "../storage/sqlite/mod.ts";
 import { STORE_REGION } from "./verify.ts";
 
-/** What a node's data consists of. The log comes last: without it the rest is not taken for a node's. */
+/**
+ * Contents of a data directory. `raft.db` is moved last, because it marks the directory as usable.
+ */
 const DATA = ["snapshots", "kv.db-wal", "kv.db", "raft.db-wal", "raft.db"];
 
 /**
- * Copies the data of the stopped node in `from` to `to`, where it is the only member of a new cluster.
- * The copy appears in `to` only once it is whole: half-done it would be a second copy of the old member.
+ * Copies a stopped node's data from `from` to `to` as the only member of a new cluster. The copy is
+ * staged in a subdirectory, because until its membership is reset it duplicates the old member.
  *
- * @throws StorageError `STORAGE_LOCKED` while the node runs, or whatever the disk says; `to` is empty then
+ * @throws StorageError `STORAGE_LOCKED` if the node is running. File system errors propagate.
  */
-export async function continueAlone(
+export async function copyAsSingleMember(
   from: string,
   to: string,
   identity: NodeIdentity,
 ): Promise<void> {
-  const unfinished = join(to, "recovering");
-  rmSync(unfinished, { recursive: true, force: true });
+  const staging = join(to, "recovering");
+  rmSync(staging, { recursive: true, force: true });
   try {
-    makePrivateDirectory(unfinished);
-    withDirectoryLock(from, () => copyAll(DATA, from, unfinished));
-    await becomeSoleMember(unfinished, identity);
-    for (const name of DATA.filter((name) => existsSync(join(unfinished, name)))) {
-      renameSync(join(unfinished, name), join(to, name));
+    makePrivateDirectory(staging);
+    withDirectoryLock(from, () => copyAll(DATA, from, staging));
+    await becomeSoleMember(staging, identity);
+    for (const name of DATA.filter((name) => existsSync(join(staging, name)))) {
+      renameSync(join(staging, name), join(to, name));
     }
     syncDirectory(to);
   } finally {
-    rmSync(unfinished, { recursive: true, force: true });
+    rmSync(staging, { recursive: true, force: true });
   }
 }
 
-/** Copies files and folders, as far as they exist, and syncs them. */
+/** Recursively copies and syncs the named files and directories, skipping missing ones. */
 function copyAll(names: readonly string[], from: string, to: string): void {
   for (const name of names) {
     const [source, target] = [join(from, name), join(to, name)];
@@ -78,7 +80,8 @@ async function becomeSoleMember(directory: string, identity: NodeIdentity): Prom
     const region = storage.region(STORE_REGION)!;
     const { peerId } = region;
     const { hardState, confState } = region.initialState();
-    // What a leader writes first. Its term ends what was in doubt, as an entry of a later leader does.
+    // Append an empty entry in a new term, as a new leader would. Committing it also commits all
+    // earlier entries.
     const term = hardState.currentTerm + 1;
     const index = region.lastIndex() + 1;
     const entries = [createEntry({ index, term })];
@@ -86,14 +89,14 @@ async function becomeSoleMember(directory: string, identity: NodeIdentity): Prom
       entries,
       hardState: { ...hardState, currentTerm: term, votedFor: peerId },
     });
-    // Changes of the members up to this index take no effect any more: the joint ones, and those in doubt.
+    // Saving the configuration at this index supersedes earlier joint or uncommitted changes.
     const { records, removed } = region.members();
     const old = [confState.voters, confState.votersOutgoing, confState.learners].flat();
     await region.saveConfState(createConfState({ voters: [peerId] }), index, {
       records: records.filter((record) => record.peerId === peerId)
         .map(({ nodeId, address, clientAddress }) => ({ peerId, nodeId, address, clientAddress })),
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
-        .sort((one, other) => one - other),
+        .sort((a, b) => a - b),
     });
     await storage.saveBootstrapRecord(soleBootstrap(identity.nodeId));
   } finally {

@@ -1,52 +1,102 @@
 /**
- * What is verified of a stopped node beside its log: the key-value store in `kv.db`, whether it is sound,
- * and whether the two belong together.
+ * Offline verification of a data directory: the Raft log, the key-value store, and their
+ * consistency with each other.
  *
  * @module
  */
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { errorMessage } from "../base/error_message.ts";
 import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
 import { checkStoredSnapshot, INITIAL_INDEX } from "../node/mod.ts";
 import { StorageError } from "../storage/mod.ts";
-import { checkWal, type VerifyOptions, withReadOnlyPath } from "../storage/sqlite/mod.ts";
-import { CommandFailedError, errorMessage } from "../cli/common/errors.ts";
+import {
+  checkWal,
+  type StorageReport,
+  type VerifyOptions,
+  verifyStorage,
+  withReadOnlyPath,
+} from "../storage/sqlite/mod.ts";
+import { ServerError } from "./errors.ts";
 
-/** The region that the key-value store belongs to. */
+/** ID of the Raft region that replicates the key-value store. */
 export const STORE_REGION = 1;
 
-/** The folder of `--data`, for a node that begins anew. @throws CommandFailedError when it holds data already */
+/**
+ * Returns the absolute path for a new data directory, without creating it.
+ *
+ * @throws ServerError `DATA_EXISTS` if the directory already contains node data.
+ */
 export function newDataDirectory(path: string): string {
-  const folder = resolve(path);
-  if (["raft.db", "kv.db"].some((name) => existsSync(join(folder, name)))) {
-    throw new CommandFailedError(`${folder} holds data already: name another folder`);
+  const directory = resolve(path);
+  if (["raft.db", "kv.db"].some((name) => existsSync(join(directory, name)))) {
+    throw new ServerError(
+      "DATA_EXISTS",
+      `${directory} already contains data: choose another directory`,
+    );
   }
-  return folder;
+  return directory;
 }
 
-/** What was found, and where the write-ahead log is damaged. */
-export interface FoundStore extends StoreReport {
+/** Verification result for the key-value store (`kv.db`). */
+export interface VerifiedStore extends StoreReport {
   /**
-   * Where the write-ahead log of the store is damaged, so that what follows in it is dropped: no
-   * problem of its own, as the log of the node brings it again.
+   * Location of corruption in the store's WAL, if any. Not counted as a problem: the discarded
+   * writes are replayed from the Raft log.
    */
-  readonly logDamage: string | undefined;
+  readonly walCorruption: string | undefined;
 }
 
-/** What of a stopped node is verified. */
-export interface NodeData extends VerifyOptions {
-  /** The key-value store, once the log was verified; absent where that is left out. */
-  readonly foundStore?: () => FoundStore | undefined;
+/** Options for {@linkcode verifyDataDirectory}. */
+export interface DataDirectoryOptions {
+  /**
+   * Skips `kv.db`, for applications with their own state machine.
+   *
+   * @default {false}
+   */
+  readonly logOnly?: boolean;
+  /** Directory for temporary database copies. Defaults to the system's temporary directory. */
+  readonly scratchDirectory?: string;
 }
 
-/** All data of the node in `directory`. @param scratchDirectory see `VerifyOptions`. */
-export function nodeData(directory: string, scratchDirectory?: string): NodeData {
+/** Verification result for a data directory. */
+export interface DataDirectoryReport extends StorageReport {
+  /** Result for the key-value store; undefined if it is missing, unreadable or skipped. */
+  readonly store: VerifiedStore | undefined;
+}
+
+/**
+ * Verifies the data directory of a stopped server without modifying its data. Corruption and a
+ * locked directory are listed in the report's `problems`.
+ *
+ * @throws StorageError if the directory contains no node data.
+ */
+export function verifyDataDirectory(
+  directory: string,
+  options: DataDirectoryOptions = {},
+): DataDirectoryReport {
+  const checks = storageChecks(directory, options);
+  return { ...verifyStorage(checks), store: checks.verifiedStore?.() };
+}
+
+/** Storage verification options extended with the key-value store checks. */
+export interface StorageChecks extends VerifyOptions {
+  /** Returns the store's result after verification. Absent with `logOnly`. */
+  readonly verifiedStore?: () => VerifiedStore | undefined;
+}
+
+/** Returns the options that make `verifyStorage` and `dumpStorage` check a server's data. */
+export function storageChecks(
+  directory: string,
+  { logOnly, scratchDirectory }: DataDirectoryOptions,
+): StorageChecks {
+  if (logOnly) return { directory, scratchDirectory };
   const store = new LazyStore(directory, scratchDirectory);
   return {
     directory,
     scratchDirectory,
-    foundStore: () => store.found,
+    verifiedStore: () => store.found,
     appliedIndex: (regionId) => regionId === STORE_REGION ? store.appliedIndex() : undefined,
     hasReceivedSnapshot: (regionId, index, term) =>
       checkStoredSnapshot(directory, regionId, index, term),
@@ -62,29 +112,31 @@ export function nodeData(directory: string, scratchDirectory?: string): NodeData
   };
 }
 
-/** The key-value store in a directory, looked at once, when it is first asked for. */
+/** Verifies a directory's key-value store on first use and caches the result. */
 class LazyStore {
-  found: FoundStore | undefined = undefined;
+  found: VerifiedStore | undefined = undefined;
   readonly problems: string[] = [];
   readonly #directory: string;
   readonly #scratchDirectory: string | undefined;
-  #looked = false;
+  #verified = false;
 
   constructor(directory: string, scratchDirectory: string | undefined) {
     this.#directory = directory;
     this.#scratchDirectory = scratchDirectory;
   }
 
-  /** What the store has applied: nothing when there is none; undefined when it could not be read. */
+  /**
+   * Returns the store's applied index: 0 if the store is missing, undefined if it is unreadable.
+   */
   appliedIndex(): number | undefined {
-    this.#look();
+    this.#verifyOnce();
     if (this.found !== undefined) return this.found.appliedIndex;
     return this.problems.length === 0 ? 0 : undefined;
   }
 
-  #look(): void {
-    if (this.#looked) return;
-    this.#looked = true;
+  #verifyOnce(): void {
+    if (this.#verified) return;
+    this.#verified = true;
     const report = (problem: string): void => void this.problems.push(problem);
     try {
       this.found = findStore(this.#directory, this.#scratchDirectory, report);
@@ -94,29 +146,32 @@ class LazyStore {
   }
 }
 
-/** Verifies the key-value store in `directory`; undefined when there is none. */
+/** Verifies the key-value store in `directory`. Returns undefined if it does not exist. */
 function findStore(
   directory: string,
   scratchDirectory: string | undefined,
   report: (problem: string) => void,
-): FoundStore | undefined {
+): VerifiedStore | undefined {
   const path = join(directory, KV_FILE);
   if (!existsSync(path)) return undefined;
   const verify = (location: string | URL): StoreReport =>
     verifyStore(location, (found) => report(`In ${path}, ${found}`));
-  return { ...withReadOnlyPath(path, verify, scratchDirectory), logDamage: logDamage(path) };
+  return {
+    ...withReadOnlyPath(path, verify, scratchDirectory),
+    walCorruption: walCorruption(path),
+  };
 }
 
 /**
- * Where the write-ahead log of the store at `path` is damaged, if it is. Its commits are not synced
- * one by one, so that a power cut may leave this too.
+ * Describes corruption in the WAL of the store at `path`, if any. Store commits are not synced
+ * individually, so power loss can also cause such corruption.
  */
-export function logDamage(path: string): string | undefined {
+export function walCorruption(path: string): string | undefined {
   try {
     checkWal(path);
     return undefined;
   } catch (error) {
     if (!(error instanceof StorageError && error.code === "STORAGE_CORRUPT")) throw error;
-    return /^.*? is damaged \(offset \d+/.exec(error.message)?.[0] ?? error.message;
+    return /^.*? \(offset \d+/.exec(error.message)?.[0] ?? error.message;
   }
 }

@@ -1,4 +1,4 @@
-/** The command line as a whole: its help, its exit codes, and what it says when it is used wrongly. */
+/** CLI help, exit codes and usage errors. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ async function run(args: string[], input = ""): Promise<FakeTerminal & { code: n
   return Object.assign(terminal, { code });
 }
 
-test("the version is that of the package", async () => {
+test("--version prints the package version", async () => {
   const manifest = readFileSync(new URL("../../package.json", import.meta.url), "utf8");
   assert.equal(VERSION, JSON.parse(manifest).version);
   const { code, output } = await run(["--version"]);
@@ -75,7 +75,7 @@ test("load --format overrides the detected format", async () => {
   assert.match(errors, /line 1 .*JSON/);
 });
 
-test("a wrong command line ends with exit code 2, says what is wrong and writes no output", async () => {
+test("a usage error exits with 2 and writes only to stderr", async () => {
   const members = ["--members", "1=127.0.0.1:1,2=127.0.0.1:2"];
   const data = ["--data", "/nonexistent/data", "--cluster-id", "c"];
   const cases: [string[], RegExp][] = [
@@ -140,7 +140,7 @@ test("a wrong command line ends with exit code 2, says what is wrong and writes 
   }
 });
 
-test("an endpoint that refuses the connection ends a command with exit code 3 and a hint", async () => {
+test("an unreachable endpoint results in exit code 3 and a hint", async () => {
   const [port] = await reservePorts(1);
   const options = ["--endpoints", `127.0.0.1:${port}`, "--timeout-ms", "1000"];
   for (const args of [["get", "a"], ["put", "a", "b"], ["del", "a"]]) {
@@ -156,10 +156,10 @@ test("an endpoint that refuses the connection ends a command with exit code 3 an
   }
   const status = await run(["status", ...options]);
   assert.equal(status.code, EXIT_CODE.unavailable);
-  assert.match(status.output, /gives no status/);
+  assert.match(status.output, /status unavailable/);
 });
 
-test("a load that reaches nobody gives up, says why, and reports the failed record", async () => {
+test("load aborts and reports the failed record when no endpoint is reachable", async () => {
   const [port] = await reservePorts(1);
   const options = ["--endpoints", `127.0.0.1:${port}`, "--patience-ms", "200", "--json"];
   const { code, errors } = await run(["load", "-", ...options], "a\t1\n");
@@ -169,13 +169,13 @@ test("a load that reaches nobody gives up, says why, and reports the failed reco
   assert.match(errors, /stopped before the end of the input: no write was acknowledged for/);
 });
 
-test("a file that does not exist is named before anything is written", async () => {
+test("load reports a missing input file", async () => {
   const { code, errors } = await run(["load", "/nowhere/words.tsv"]);
   assert.equal(code, EXIT_CODE.failed);
   assert.match(errors, /cannot open \/nowhere\/words\.tsv/);
 });
 
-test("only the releases of Deno that abort under gRPC are warned about", () => {
+test("runtimeWarning() warns only about the affected Deno releases", () => {
   for (const name of ["Deno 2.9.4", "Deno 2.9.5", "Deno 2.9.6"]) {
     assert.match(runtimeWarning(name) ?? "", /denoland\/deno#36788/);
   }
@@ -184,13 +184,13 @@ test("only the releases of Deno that abort under gRPC are warned about", () => {
   }
 });
 
-test("a runtime without SQLite is named, with what to use", () => {
+test("runtimeTooOld() suggests an upgrade when node:sqlite is missing", () => {
   const error = Object.assign(new Error("No such built-in module: node:sqlite"), {
     code: "ERR_UNKNOWN_BUILTIN_MODULE",
   });
   assert.match(
     runtimeTooOld(error, "Node 20.20.2") ?? "",
-    /needs Node 22.* runs on Node 20\.20\.2/,
+    /requires Node 22.* found Node 20\.20\.2/,
   );
   assert.equal(runtimeTooOld(new Error("another")), undefined);
 });

@@ -1,8 +1,8 @@
-/** A terminal for tests: remembers what is written, and gives what it was told as input. */
+/** In-memory terminal for running CLI commands in-process. */
 import { Buffer } from "node:buffer";
 import type { Terminal } from "../../src/cli/common/terminal.ts";
 
-/** The surroundings of a command under test. */
+/** Terminal that records output and supplies fixed input. */
 export class FakeTerminal implements Terminal {
   output = "";
   errors = "";
@@ -34,7 +34,7 @@ export class FakeTerminal implements Terminal {
 
   readonly inputIsTerminal = false;
 
-  /** The lines of the input, one after the other. */
+  /** Returns the next line of the input. */
   secret(_question: string): Promise<string> {
     const [line = ""] = this.#lines.splice(0, 1);
     return Promise.resolve(line);

@@ -10,7 +10,7 @@ import { ReferenceClient } from "../etcd/reference_client.ts";
 import { withDirectory } from "../kv/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
-test("a cluster may have 31 members, and no more", () => {
+test("--members accepts at most 31 members", () => {
   const members = (count: number): string =>
     Array.from({ length: count }, (_, index) => `${index + 1}=a:${index + 1}`).join(",");
   assert.equal(MEMBERS_MAX, 31);
@@ -18,14 +18,14 @@ test("a cluster may have 31 members, and no more", () => {
   assert.throws(() => parseMembers(members(32)), { code: "USAGE", message: /got 32/ });
 });
 
-test("a load has up to 4,096 writes under way", async () => {
+test("load allows at most 4,096 writes in flight", async () => {
   const load = async (inFlight: number): Promise<number> =>
     await runCommandLine(["load", "/nowhere", "--in-flight", `${inFlight}`], new FakeTerminal());
   assert.equal(await load(4096), 1, "the file is missing");
   assert.equal(await load(4097), 2, "the command line is wrong");
 });
 
-test("a line of a load may have 16 MiB, and no more", async () => {
+test("load accepts lines of at most 16 MiB", async () => {
   const lengths = async (lineBytes: number): Promise<number[]> => {
     async function* input(): AsyncGenerator<Uint8Array> {
       const line = new Uint8Array(lineBytes + 1).fill(0x61);
@@ -43,7 +43,7 @@ test("a line of a load may have 16 MiB, and no more", async () => {
   await assert.rejects(lengths(LINE_BYTES_MAX + 1), { code: "COMMAND_FAILED" });
 });
 
-test("a member keeps to the limits, and tells progress as often, as its command line says", () =>
+test("start applies the request limit and watch progress flags", () =>
   withDirectory(async (data) => {
     const [peer, client] = await reservePorts(2);
     const address = `127.0.0.1:${client}`;

@@ -1,4 +1,4 @@
-/** What a command says when a member does not answer: it must point at what is wrong, and at nothing else. */
+/** Error messages for unavailable members must identify the actual cause. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,8 +9,8 @@ import { withListener } from "../etcd/listener.ts";
 import { withServer } from "../etcd/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
-/** Reads a key, and returns what the command says went wrong. */
-async function complaint(
+/** Runs a `get` that is expected to fail, and returns its stderr. */
+async function failedGet(
   address: string,
   exitCode: number = EXIT_CODE.unavailable,
 ): Promise<string> {
@@ -20,21 +20,21 @@ async function complaint(
   return terminal.errors;
 }
 
-test("a node that hangs is told from one that lacks a majority", () =>
+test("a hung node is distinguished from a lost quorum", () =>
   withListener(() => {}, async (address) => {
-    const text = await complaint(address);
+    const text = await failedGet(address);
     assert.match(text, /takes the connection and does not answer: its process hangs/);
-    assert.doesNotMatch(text, /more than half|is a node running/i);
+    assert.doesNotMatch(text, /majority|is a node running/i);
   }));
 
-test("a node that has as many clients as it takes is told from none", () =>
+test("a node at its connection limit is distinguished from a stopped node", () =>
   withListener((socket) => socket.destroy(), async (address) => {
-    const text = await complaint(address);
+    const text = await failedGet(address);
     assert.match(text, /closes new connections at once: .* as many clients as it takes/);
-    assert.doesNotMatch(text, /more than half|is a node running/i);
+    assert.doesNotMatch(text, /majority|is a node running/i);
   }));
 
-test("the port of a node's peers is told from that of its clients", async () => {
+test("connecting to a peer port is diagnosed", async () => {
   const network = new GrpcTransport({
     clusterId: "test",
     nodeId: 1,
@@ -43,19 +43,19 @@ test("the port of a node's peers is told from that of its clients", async () => 
   });
   await network.start({ receive() {}, unreachable() {} });
   try {
-    const text = await complaint(network.address(), EXIT_CODE.failed);
-    assert.match(text, /does not serve clients: it may be where the peers of a node reach it/);
+    const text = await failedGet(network.address(), EXIT_CODE.failed);
+    assert.match(text, /does not serve the etcd API: it may be a peer port/);
   } finally {
     await network.close();
   }
 });
 
-test("a member that waits for others to found the cluster says for whom", () =>
+test("a member waiting to bootstrap reports the missing members", () =>
   withServer(async ({ address, node }) => {
     const status = { ...node.status(), leaderNodeId: 0 };
     node.failure = new TimedOutError("read", false);
     node.status = () => status;
-    assert.match(await complaint(address), /knows of no leader. Are more than half of the nodes/);
+    assert.match(await failedGet(address), /has no leader. Check that a majority of the nodes/);
     node.status = () => ({ ...status, waitsFor: "it waits for node 3" });
-    assert.match(await complaint(address), /the cluster is not founded: it waits for node 3\n$/);
+    assert.match(await failedGet(address), /the cluster is not founded: it waits for node 3\n$/);
   }));

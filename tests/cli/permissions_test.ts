@@ -1,11 +1,11 @@
-/** What a node may touch where the runtime can limit it (Deno), and that this is enough. */
+/** A node runs with a minimal set of Deno permissions. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { denoFlags, ownCommand } from "../../src/cli/common/self_command.ts";
+import { denoFlags, selfCommand } from "../../src/cli/common/self_command.ts";
 import { readSource } from "../../scripts/project_files.ts";
 import { withSandbox } from "../process/support.ts";
 import { until } from "../harness/wait.ts";
@@ -15,9 +15,9 @@ const WORKER = fileURLToPath(
   new URL("../../src/storage/sqlite/writer/log_writer_thread.ts", import.meta.url),
 );
 
-test("a comma in a path is doubled, as a single one separates paths", () => {
+test("denoFlags() escapes commas in paths", () => {
   const net = ["127.0.0.1:1", "127.0.0.1:2"];
-  assert.deepEqual(denoFlags({ net, folders: ["/data/a,b"], files: ["/certs"] }), [
+  assert.deepEqual(denoFlags({ net, directories: ["/data/a,b"], files: ["/certs"] }), [
     "--no-prompt",
     "--allow-net=127.0.0.1:1,127.0.0.1:2",
     "--allow-read=/data/a,,b,/certs",
@@ -26,14 +26,14 @@ test("a comma in a path is doubled, as a single one separates paths", () => {
   ]);
 });
 
-test("the thread that writes imports no file but its own", () => {
+test("the log writer worker imports only built-in modules", () => {
   const imports = readSource("src/storage/sqlite/writer/log_writer_thread.ts").matchAll(
     /\bfrom "([^"]+)"|\bimport\(/g,
   );
   assert.deepEqual([...imports].map(([, name]) => name), ["node:sqlite", "node:worker_threads"]);
 });
 
-test("a node serves, and writes in a thread, with its addresses, data and worker file alone", {
+test("a node with a log writer thread needs only its addresses, data and worker script", {
   timeout: 120_000,
 }, () =>
   withSandbox(async (sandbox) => {
@@ -41,7 +41,7 @@ test("a node serves, and writes in a thread, with its addresses, data and worker
     const data = join(sandbox.folder, "data");
     const start = ["start", "--id", "1", "--cluster-id", "alone", "--data", data];
     start.push("--members", `1=${peer}/${client}`, "--tick-ms", "50", "--storage-writer", "worker");
-    const [program, args] = ownCommand(start, { net: [client, peer], folders: [data] });
+    const [program, args] = selfCommand(start, { net: [client, peer], directories: [data] });
     const flags = process.versions.deno === undefined ? [] : [
       "run",
       "--no-prompt",

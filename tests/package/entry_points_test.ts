@@ -7,13 +7,14 @@ import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 /** What only programs that ask for it get. */
-const APART = ["cli", "sim", "kv", "etcd", "storage/conformance"];
+const APART = ["cli", "server", "sim", "kv", "etcd", "storage/conformance"];
 
 /** Entrances that have some of it, by their subject. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./sim": ["sim"],
   "./kv": ["kv"],
   "./etcd": ["etcd", "kv"],
+  "./server": ["server", "etcd", "kv"],
   "./storage/conformance": ["storage/conformance"],
 };
 

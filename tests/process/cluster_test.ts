@@ -1,6 +1,5 @@
 /**
- * Three real processes with real files: what was acknowledged survives the loss of the leader in the
- * middle of a load, and of all nodes at once.
+ * Acknowledged writes survive killing the leader during a load, and then killing all three nodes.
  */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -8,13 +7,15 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { type DevNode, killPid, until, within, withSandbox } from "./support.ts";
+import { type DevNode, withSandbox } from "./support.ts";
+import { killPid } from "../harness/process.ts";
+import { until, within } from "../harness/wait.ts";
 
 const RECORD_COUNT = 40_000;
 const PAGE_KEYS = 10_000;
 const READ_DEADLINE_MS = 30_000;
 
-/** The words of Debian's wamerican, or as many made-up ones where it is not installed. */
+/** Returns words from the system dictionary, or generated words if none is installed. */
 function words(): string[] {
   for (const path of ["/usr/share/dict/american-english", "/usr/share/dict/words"]) {
     if (!existsSync(path)) continue;
@@ -26,7 +27,7 @@ function words(): string[] {
 
 const valueOf = (word: string) => `${word} means ${[...word].reverse().join("")}`;
 
-/** The acknowledged records, as `flaredb load` wrote them down. */
+/** Reads the file written by `flaredb load --acknowledged`. */
 function acknowledgedRecords(file: string): Map<string, string> {
   const lines = readFileSync(file, "utf8").split("\n").filter((line) => line !== "");
   return new Map(lines.map((line) => {
@@ -35,7 +36,7 @@ function acknowledgedRecords(file: string): Map<string, string> {
   }));
 }
 
-/** All keys and values of one member, read linearizably. */
+/** Reads all keys and values from one member, linearizably. */
 async function readAll(endpoint: string): Promise<Map<string, string>> {
   const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: READ_DEADLINE_MS });
   const found = new Map<string, string>();
@@ -64,16 +65,16 @@ async function assertHolds(nodes: readonly DevNode[], records: Map<string, strin
   }
 }
 
-/** The node that leads now, by what the nodes say of themselves. */
+/** Waits for a node to report that it is the leader. */
 async function currentLeader(nodes: readonly DevNode[]): Promise<DevNode> {
-  return await until("a node that says it leads", async () => {
+  return await until("a leader", async () => {
     for (const node of nodes) {
       const client = new EtcdClient({ endpoints: [node.client], deadlineMs: 1000 });
       try {
         const { leader, header } = await client.status();
         if (leader !== 0n && leader === header.memberId) return node;
       } catch {
-        // This one does not answer; another may lead.
+        // The node is unreachable; try the next.
       } finally {
         client.close();
       }
@@ -82,7 +83,7 @@ async function currentLeader(nodes: readonly DevNode[]): Promise<DevNode> {
   });
 }
 
-/** Follows all keys, and rejects at a revision that is left out, repeated or out of order. */
+/** Watches all keys and fails on a skipped, repeated or out-of-order revision. */
 async function followAll(client: EtcdClient, count: number): Promise<void> {
   const watch = client.watch("", { prefix: true });
   let last = await watch.begun;
@@ -101,7 +102,7 @@ function startArguments(node: DevNode, nodes: readonly DevNode[]): string[] {
 }
 
 fullTest(
-  "acknowledged keys survive the leader's loss during a load, and then that of all nodes",
+  "acknowledged keys survive killing the leader during a load, then all nodes",
   () =>
     withSandbox(async (sandbox) => {
       const data = join(sandbox.folder, "data");
@@ -112,7 +113,7 @@ fullTest(
 
       const dev = await sandbox.dev(["--data", data]);
       const endpoints = dev.nodes.map(({ client }) => client).join(",");
-      // It watches at the member that is killed, as a rule.
+      // Watch through the leader, so that killing it forces the watch to resume elsewhere.
       const leader = await currentLeader(dev.nodes);
       const others = dev.nodes.filter(({ id }) => id !== leader.id);
       const follower = new EtcdClient({

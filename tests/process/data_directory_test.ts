@@ -1,4 +1,4 @@
-/** A node's data folder: one process at a time, one node, one cluster. */
+/** A data directory belongs to one node of one cluster, and to one process at a time. */
 import assert from "node:assert/strict";
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -6,12 +6,14 @@ import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
+import { type Sandbox, withSandbox } from "./support.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 interface OneNode {
   readonly client: string;
   readonly data: string;
-  /** The arguments of `flaredb start`, with some replaced. */
+  /** Returns the arguments of `flaredb start`, with optional overrides. */
   arguments(replaced?: Readonly<Record<string, string>>): string[];
 }
 
@@ -38,8 +40,8 @@ async function oneNode(sandbox: Sandbox): Promise<OneNode> {
   };
 }
 
-/** Waits until the node has taken a write. */
-async function untilItServes(sandbox: Sandbox, node: OneNode, started: TestProcess): Promise<void> {
+/** Waits until the node accepts a write. */
+async function untilServing(sandbox: Sandbox, node: OneNode, started: TestProcess): Promise<void> {
   const put = await sandbox.run(["put", "a", "1", "--endpoints", node.client]);
   assert.equal(put.code, 0, put.stderr + started.transcript());
 }
@@ -49,11 +51,11 @@ async function stopCleanly(started: TestProcess): Promise<void> {
   assert.equal(await started.exitCode(), 0, started.transcript());
 }
 
-test("a second process on a data folder is refused and the first goes on", () =>
+test("a second process on a data directory is rejected without affecting the first", () =>
   withSandbox(async (sandbox) => {
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, first);
+    await untilServing(sandbox, node, first);
     const [peerPort, clientPort] = await reservePorts(2);
     const elsewhere = { members: `1=127.0.0.1:${peerPort}/127.0.0.1:${clientPort}` };
     const second = await sandbox.run(node.arguments(elsewhere));
@@ -62,19 +64,19 @@ test("a second process on a data folder is refused and the first goes on", () =>
       second.stderr,
       /flaredb start: cannot start: .*is open already, in this process or another/,
     );
-    assert.ok(second.stderr.includes(node.data), "the folder is named");
+    assert.ok(second.stderr.includes(node.data), "the error names the directory");
     const get = await sandbox.run(["get", "a", "--endpoints", node.client]);
     assert.equal(get.stdout, "a\n1\n", get.stderr);
     await stopCleanly(first);
   }));
 
 fullTest(
-  "the data of another cluster, or of another node, is refused and not altered",
+  "data of another cluster or node is rejected and left unchanged",
   () =>
     withSandbox(async (sandbox) => {
       const node = await oneNode(sandbox);
       const first = sandbox.flaredb(node.arguments());
-      await untilItServes(sandbox, node, first);
+      await untilServing(sandbox, node, first);
       await stopCleanly(first);
 
       const otherCluster = await sandbox.run(node.arguments({ "cluster-id": "bank" }));
@@ -90,19 +92,19 @@ fullTest(
 
       const again = sandbox.flaredb(node.arguments());
       const get = await until("the node with its data", async () => {
-        const one = await sandbox.run(["get", "a", "--endpoints", node.client]);
-        return one.code === 0 && one;
+        const result = await sandbox.run(["get", "a", "--endpoints", node.client]);
+        return result.code === 0 && result;
       });
       assert.equal(get.stdout, "a\n1\n");
       await stopCleanly(again);
     }),
 );
 
-test("a node ends cleanly on Ctrl-C and on the end of its parent, and keeps its three files", () =>
+test("a node shuts down cleanly on SIGINT or closed stdin and keeps its databases", () =>
   withSandbox(async (sandbox) => {
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, first);
+    await untilServing(sandbox, node, first);
     first.kill("SIGINT");
     assert.equal(await first.exitCode(), 0, first.transcript());
     for (const name of ["raft.db", "lock.db", "kv.db"]) {
@@ -110,14 +112,14 @@ test("a node ends cleanly on Ctrl-C and on the end of its parent, and keeps its 
     }
     const second = sandbox.flaredb([...node.arguments(), "--stop-with-stdin"], "");
     assert.equal(await second.exitCode(), 0, second.transcript());
-    assert.match(second.standardError, /standard input has ended/);
+    assert.match(second.standardError, /stdin closed/);
   }));
 
-test("an address that is taken is named", () =>
+test("start reports an address that is in use", () =>
   withSandbox(async (sandbox) => {
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());
-    await untilItServes(sandbox, node, first);
+    await untilServing(sandbox, node, first);
     const second = await sandbox.run(node.arguments({ data: join(sandbox.folder, "other") }));
     assert.equal(second.code, 1, second.stderr);
     assert.match(second.stderr, /cannot start: .*127\.0\.0\.1:\d+/);
@@ -125,29 +127,29 @@ test("an address that is taken is named", () =>
   }));
 
 fullTest(
-  "a damaged value is not served: the node stops, says why, and does not start",
+  "a corrupted value is never served: the node stops with an error and cannot restart",
   () =>
     withSandbox(async (sandbox) => {
       const node = await oneNode(sandbox);
       const first = sandbox.flaredb(node.arguments());
-      await untilItServes(sandbox, node, first);
-      // Of a length that takes pages of its own, which nothing but a read of it looks at.
+      await untilServing(sandbox, node, first);
+      // The value is large enough for SQLite overflow pages, which are loaded only when it is read.
       const value = "x".repeat(10_000);
       const put = await sandbox.run(["put", "b", value, "--endpoints", node.client]);
       assert.equal(put.code, 0, put.stderr);
       await stopCleanly(first);
       const second = sandbox.flaredb(node.arguments());
-      await untilItServes(sandbox, node, second);
+      await untilServing(sandbox, node, second);
       const path = join(node.data, "kv.db");
       const content = readFileSync(path);
       const file = openSync(path, "r+");
-      let damaged = 0;
+      let corrupted = 0;
       for (let page = 0; page < content.length; page += 4096) {
         const at = content.subarray(page, page + 4096).indexOf("x".repeat(1000));
-        if (at >= 0) damaged += writeSync(file, new Uint8Array([65]), 0, 1, page + at);
+        if (at >= 0) corrupted += writeSync(file, new Uint8Array([65]), 0, 1, page + at);
       }
       closeSync(file);
-      assert.ok(damaged > 0);
+      assert.ok(corrupted > 0);
       const get = await sandbox.run(["get", "b", "--endpoints", node.client]);
       assert.equal(get.code, 1, get.stdout.slice(0, 100));
       assert.equal(get.stdout, "");
@@ -160,17 +162,17 @@ fullTest(
 );
 
 fullTest(
-  "a node compacts its log as its options say, and refuses those that do not fit",
+  "start validates and applies the log compaction flags",
   () =>
     withSandbox(async (sandbox) => {
       const node = await oneNode(sandbox);
-      const refused = await sandbox.run(node.arguments({ "compact-entries": "0" }));
-      assert.equal(refused.code, 2, refused.stderr);
-      assert.match(refused.stderr, /--compact-entries .* an integer from 1/);
+      const rejected = await sandbox.run(node.arguments({ "compact-entries": "0" }));
+      assert.equal(rejected.code, 2, rejected.stderr);
+      assert.match(rejected.stderr, /--compact-entries .* an integer from 1/);
 
       const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
       const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));
-      await untilItServes(sandbox, node, started);
+      await untilServing(sandbox, node, started);
       const client = new EtcdClient({ endpoints: [node.client] });
       try {
         for (let count = 0; count < 100; count++) await client.put("a", String(count));

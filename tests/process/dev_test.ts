@@ -1,4 +1,4 @@
-/** `flaredb dev`: what it promises about its processes, its output and its ports. */
+/** Process lifecycle, output and port selection of `flaredb dev`. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
@@ -12,7 +12,7 @@ import { isAlive, type Outcome, withSandbox } from "./support.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 
-/** Runs a client command without a process of its own, which is quicker. */
+/** Runs a client command in-process, which is faster than spawning it. */
 async function runInProcess(args: readonly string[]): Promise<Outcome> {
   const terminal = new FakeTerminal();
   const code = await runCommandLine(args, terminal);
@@ -43,8 +43,8 @@ fullTest(
       }
       const old = await run("get", "greeting", "--rev", "2", "--print-value-only", ...all);
       assert.equal(old.stdout, "hello\n", old.stderr);
-      const one = await run("get", "greet", "--prefix", "--limit", "1", "--json", ...all);
-      const { count, more, kvs } = JSON.parse(one.stdout);
+      const entry = await run("get", "greet", "--prefix", "--limit", "1", "--json", ...all);
+      const { count, more, kvs } = JSON.parse(entry.stdout);
       assert.deepEqual([count, more, kvs.length, kvs[0].version], [2, true, 1, 2]);
       const counted = await run("get", "--prefix", "--count-only", ...all);
       assert.equal(counted.stdout, "2\n");
@@ -77,20 +77,20 @@ fullTest(
     withSandbox(async (sandbox) => {
       const data = join(sandbox.folder, "data");
       const first = await sandbox.dev(["--data", data]);
-      const [one, two, three] = first.nodes;
-      const put = await sandbox.run(["put", "a", "1", "--endpoints", one.client]);
+      const [node1, node2, node3] = first.nodes;
+      const put = await sandbox.run(["put", "a", "1", "--endpoints", node1.client]);
       assert.equal(put.code, 0, put.stderr);
-      killPid(one.pid);
+      killPid(node1.pid);
       await until(
-        "the news of the lost node",
-        () => first.process.standardError.includes("node 1 | has ended"),
+        "dev reports the node's exit",
+        () => first.process.standardError.includes("node 1 | exited"),
       );
-      const get = await sandbox.run(["get", "a", "--endpoints", `${one.client},${two.client}`]);
+      const get = await sandbox.run(["get", "a", "--endpoints", `${node1.client},${node2.client}`]);
       assert.equal(get.stdout, "a\n1\n", get.stderr);
-      killPid(two.pid);
-      killPid(three.pid);
+      killPid(node2.pid);
+      killPid(node3.pid);
       assert.equal(await first.process.exitCode(), 1);
-      assert.ok(!isAlive(one.pid));
+      assert.ok(!isAlive(node1.pid));
 
       const second = await sandbox.dev(["--data", data]);
       for (const { client } of second.nodes) {
@@ -102,14 +102,14 @@ fullTest(
     }),
 );
 
-test("the nodes of a dev that is killed end by themselves, on ports that it found as well", () =>
+test("dev nodes on automatically chosen ports exit when their parent is killed", () =>
   withSandbox(async (sandbox) => {
     const dev = await sandbox.dev(["--data", join(sandbox.folder, "data")], 0);
     dev.process.kill("SIGKILL");
     await until("the end of all nodes", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
   }));
 
-test("a port that is taken is named when it was asked for", () =>
+test("dev fails if an explicitly requested port is in use", () =>
   withSandbox(async (sandbox) => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -117,7 +117,7 @@ test("a port that is taken is named when it was asked for", () =>
     const { code, stderr } = await sandbox.run(["dev", "--port", `${Math.min(port, 65_529)}`]);
     await new Promise((resolve) => server.close(resolve));
     assert.equal(code, 1, stderr);
-    assert.match(stderr, new RegExp(`something listens on 127\\.0\\.0\\.1:${port}`));
+    assert.match(stderr, new RegExp(`address already in use: 127\\.0\\.0\\.1:${port}`));
   }));
 
 fullTest(
@@ -127,8 +127,8 @@ fullTest(
       const dev = await sandbox.dev();
       const [local, ...remote] = await until("all members report", async () => {
         const body = await (await fetch(`http://${dev.nodes[0].client}/ui/members`)).json();
-        const reports: MemberReport[] = body.reports.map((one: { report?: MemberReport }) =>
-          one.report
+        const reports: MemberReport[] = body.reports.map((entry: { report?: MemberReport }) =>
+          entry.report
         );
         return reports.every((report) => report?.leaderNodeId > 0) && reports;
       });
@@ -141,3 +141,20 @@ fullTest(
       }
     }),
 );
+
+test("dev prints one screen, and Raft logs only with --log-level", () =>
+  withSandbox(async (sandbox) => {
+    const outputOf = async (...flags: string[]): Promise<string> => {
+      const dev = sandbox.flaredb(["dev", "--port", "0", "--tick-ms", "50", ...flags]);
+      await until("the startup screen", () => dev.standardOutput.includes("Press Ctrl-C"));
+      dev.kill("SIGINT");
+      assert.equal(await dev.exitCode(), 0, dev.transcript());
+      return dev.standardOutput;
+    };
+    const output = await outputOf();
+    assert.ok(output.split("\n").length <= 24, output);
+    assert.doesNotMatch(output, /^node \d \|/m);
+    assert.equal(output.match(/^\d +(leader|follower) /gm)?.length, 3);
+    assert.match(output, /^Dashboard: http:\/\/(\S+)\/\n[^]* put greeting hello --endpoints \1$/m);
+    assert.match(await outputOf("--log-level", "info"), /^node 1 \| .* serving clients/m);
+  }));

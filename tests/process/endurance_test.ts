@@ -1,4 +1,4 @@
-/** A short run of what `deno task endurance` does for very long. */
+/** Short run of the watch endurance test. */
 
 import assert from "node:assert/strict";
 import { watchThroughKills } from "../harness/torture/endurance/watch.ts";

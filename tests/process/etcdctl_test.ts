@@ -4,13 +4,15 @@ import process from "node:process";
 import { test } from "node:test";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { hasProgram, killPid, type Outcome, until, withSandbox } from "./support.ts";
+import { hasProgram, type Outcome, withSandbox } from "./support.ts";
+import { killPid } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";
 process.env.ETCDCTL_API = "3";
 
 test(
-  "etcdctl puts, gets, deletes, lists and asks for status while a member is down",
+  "etcdctl put, get, del, member list and endpoint status work while a member is down",
   { skip },
   () =>
     withSandbox(async (sandbox) => {
@@ -54,7 +56,7 @@ test(
     }),
 );
 
-/** A member's id as etcdctl writes it. */
+/** Returns a node's member ID in etcdctl's format. */
 function idOf(nodeId: number): string {
   return formatMemberId(memberIdOf("dev", nodeId));
 }
@@ -70,7 +72,7 @@ fullTest("etcdctl moves the leader", { skip }, () =>
       moved.stdout,
       new RegExp(`Leadership transferred from ${idOf(dev.leader)} to ${idOf(target.id)}`),
     );
-    await until("the leader that was named", async () => {
+    await until("the transfer target is the leader", async () => {
       const args = [`--endpoints=${target.client}`, "endpoint", "status", "-w", "json"];
       const [{ Status }] = JSON.parse((await sandbox.runProgram("etcdctl", args)).stdout);
       return Status.leader === Status.header.member_id;

@@ -1,4 +1,4 @@
-/** A large snapshot between two processes on the real parts, each with a memory of its own. */
+/** Large snapshot transfer between two processes, using the real storage and transport. */
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -14,10 +14,9 @@ const PROGRAM = fileURLToPath(
 const TIMEOUT_MS = 280_000;
 
 /**
- * Most memory above idle, in MiB: what the project promises, and less than the state that is sent. The young
- * generation of V8 is held small in these processes, so that what is resident is what the transfer needs.
- * Bun's engine cannot be told to, and counts as in use what it has not come to collect: there it is printed
- * alone.
+ * Documented limit on memory above idle in MiB; less than the snapshot's size. V8's young
+ * generation is capped in these processes, so that RSS reflects the transfer. Bun has no such
+ * setting and counts uncollected garbage, so its result is printed but not asserted.
  */
 const MIB_MAX = 64;
 
@@ -32,38 +31,38 @@ async function send(...options: string[]): Promise<LargeSnapshotReport> {
 }
 
 fullTest(
-  "a follower with an empty log gets a snapshot of 64 MiB over a connection that is cut three times",
+  "an empty follower receives a 64 MiB snapshot despite three dropped connections",
   { timeout: TIMEOUT_MS + 20_000 },
   async () => {
     const size = ["--mib", "64", "--value-bytes", "65536"];
     const report = await send(...size, "--before-ms", "500", "--loads", "1");
     const { before, sending, installing, follower } = report;
     console.log(
-      `99th percentile of writes: ${before.writes.p99Ms} ms before, ${sending.writes.p99Ms} ms while it ` +
-        `is sent, ${installing.writes.p99Ms} ms while it is installed`,
+      `p99 write latency: ${before.writes.p99Ms} ms before, ${sending.writes.p99Ms} ms during ` +
+        `transfer, ${installing.writes.p99Ms} ms during installation`,
     );
-    assert.ok(report.equal, "the follower has exactly what the leader has");
+    assert.ok(report.equal, "the follower's state matches the leader's");
     assert.ok(sending.resumptions >= 3, `found ${sending.resumptions} resumptions`);
     assert.ok(follower.snapshotIndex > 1_000);
-    assert.ok(sending.writes.count > 0, "writes went on");
+    assert.ok(sending.writes.count > 0, "writes continued during the transfer");
   },
 );
 
 fullTest(
-  "a snapshot of 96 MiB takes 64 MiB of memory at most, at either end",
+  "a 96 MiB snapshot uses at most 64 MiB of memory on the sender and the receiver",
   { timeout: TIMEOUT_MS + 20_000 },
   async () => {
     const size = ["--mib", "96", "--value-bytes", "65536"];
     const report = await send(...size, "--before-ms", "1", "--writers", "0");
     const { sender, receiver } = report;
-    for (const [who, memory] of Object.entries({ sender, receiver })) {
+    for (const [side, memory] of Object.entries({ sender, receiver })) {
       console.log(
-        `96 MiB: the ${who} takes ${memory.aboveIdleMib} MiB above idle, ` +
+        `96 MiB: the ${side} takes ${memory.aboveIdleMib} MiB above idle, ` +
           `${memory.buffersAboveIdleMib} of it buffers`,
       );
       if (process.versions.bun !== undefined) continue;
-      assert.ok(memory.aboveIdleMib <= MIB_MAX, `${memory.aboveIdleMib} MiB of the ${who}`);
+      assert.ok(memory.aboveIdleMib <= MIB_MAX, `${memory.aboveIdleMib} MiB of the ${side}`);
     }
-    assert.ok(report.equal, "the follower has exactly what the leader has");
+    assert.ok(report.equal, "the follower's state matches the leader's");
   },
 );

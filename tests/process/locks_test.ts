@@ -4,17 +4,19 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { killPid, until, withSandbox } from "./support.ts";
+import { withSandbox } from "./support.ts";
+import { killPid } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 fullTest(
-  "locks and elections are held by one at a time while the leader is killed",
+  "locks and elections stay mutually exclusive when the Raft leader is killed",
   () =>
     withSandbox(async (sandbox) => {
       const dev = await sandbox.dev();
       const endpoints = dev.nodes.map(({ client }) => client);
       const all = ["--endpoints", endpoints.join(","), "--ttl", "60"];
       const client = new EtcdClient({ endpoints, deadlineMs: 30_000 });
-      const untilPlaces = (prefix: string, count: number) =>
+      const untilQueued = (prefix: string, count: number) =>
         until(`${count} keys below ${prefix}`, async () => {
           return (await client.get(prefix, { prefix: true })).count === count;
         });
@@ -31,14 +33,14 @@ fullTest(
       const leader = sandbox.flaredb(["elect", "e", "first", ...all]);
       await until("a leader", () => leader.lines.length === 2);
       const next = sandbox.flaredb(["elect", "e", "second", ...all]);
-      await untilPlaces("m/", 2);
-      await untilPlaces("e/", 2);
+      await untilQueued("m/", 2);
+      await untilQueued("e/", 2);
       killPid(dev.nodes.find(({ id }) => id === dev.leader)!.pid);
-      await untilPlaces("m/", 2);
+      await untilQueued("m/", 2);
       assert.deepEqual([waiter.lines, next.lines], [[], []]);
-      for (const one of [holder, leader]) {
-        one.kill("SIGINT");
-        assert.equal(await one.exitCode(), 0, one.transcript());
+      for (const owner of [holder, leader]) {
+        owner.kill("SIGINT");
+        assert.equal(await owner.exitCode(), 0, owner.transcript());
       }
       assert.equal(await waiter.exitCode(), 7, waiter.transcript());
       assert.match(waiter.standardOutput, /^m\/[0-9a-f]+ \d+\n$/);

@@ -1,4 +1,4 @@
-/** The log of a node as JSON. */
+/** `flaredb start --log-format json`. */
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { withSandbox } from "./support.ts";
 
-test("with --log-format json each line has the same fields, also the one that says why a node ended", () =>
+test("every JSON log line has the same fields, including the fatal error", () =>
   withSandbox(async (sandbox) => {
     const [client, peer] = await reservePorts(2);
     const other = createServer();
@@ -17,7 +17,7 @@ test("with --log-format json each line has the same fields, also the one that sa
     ]);
     other.close();
     assert.equal(code, 1, stderr);
-    // Node 22 adds warnings of its own, as text.
+    // Skip the plain-text runtime warnings of Node 22.
     const lines = stderr.trimEnd().split("\n").filter((line) => !/^\(.*warning/i.test(line));
     const events = lines.map((line) => JSON.parse(line));
     for (const event of events) {

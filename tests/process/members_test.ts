@@ -1,17 +1,19 @@
 /**
- * Real processes whose cluster gets other members: dead nodes are replaced while writes go on, with
- * `flaredb` and with etcdctl, and who has no place in the cluster any more says so.
+ * Membership changes on real processes, with `flaredb` and etcdctl: replacing failed nodes under
+ * load, and rejecting nodes that were removed or lost their data.
  */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdError, formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { assertHolds, CLUSTER, HOST, listOf, Nodes, withClient, Writer } from "./nodes.ts";
-import { hasProgram, until, withSandbox } from "./support.ts";
+import { assertHolds, CLUSTER, HOST, Nodes, Writer } from "./nodes.ts";
+import { hasProgram, withSandbox } from "./support.ts";
+import { memberList, withClient } from "../harness/process_cluster.ts";
+import { until } from "../harness/wait.ts";
 
 fullTest(
-  "dead nodes are replaced one after another while writes go on, and nothing acknowledged is lost",
+  "failed nodes are replaced under load without losing acknowledged writes",
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 3);
@@ -21,25 +23,25 @@ fullTest(
       const leader = await nodes.leader();
       const [first] = [1, 2, 3].filter((id) => id !== leader);
       await nodes.lose(first);
-      const fourth = nodes.place(4);
+      const fourth = nodes.allocate(4);
       assert.equal((await nodes.member("replace", `${first}`, fourth.peer)).nodeId, 4);
       nodes.join(fourth);
       await nodes.votersAre([1, 2, 3, 4].filter((id) => id !== first));
       await writer.more(100);
 
-      // The leader goes next, and its place is taken in two steps.
+      // Lose the leader next, and replace it with a separate remove and add.
       const second = await nodes.leader();
       await nodes.lose(second);
       await nodes.leader();
       await nodes.member("remove", `${second}`);
-      const fifth = nodes.place(5);
+      const fifth = nodes.allocate(5);
       assert.equal((await nodes.member("add", fifth.peer)).nodeId, 5);
       nodes.join(fifth);
       const left = [1, 2, 3, 4, 5].filter((id) => id !== first && id !== second);
       await nodes.votersAre(left);
       await writer.more(100);
 
-      // A member that joined starts again with what it has: no list of members, and not to join.
+      // A member that has joined restarts from its data, without --members or --join.
       const again = nodes.running.has(4) ? 4 : 5;
       const { peer, client, data } = await nodes.kill(again);
       nodes.run({ id: again, peer, client, data }, []);
@@ -55,7 +57,7 @@ fullTest(
 );
 
 fullTest(
-  "a node that was removed stops by itself, and neither it nor its id comes back",
+  "a removed node shuts down and cannot rejoin with its ID",
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 3);
@@ -76,17 +78,17 @@ fullTest(
       const empty = nodes.join(removed);
       nodes.running.delete(leader);
       assert.equal(await empty.process.exitCode(), 4, empty.process.transcript());
-      assert.match(empty.process.standardError, /its id is never used again/);
+      assert.match(empty.process.standardError, /its ID cannot be reused/);
 
-      // One that was down at its removal finds out from the others.
+      // A node that was down during its removal learns of it from its peers.
       const [other] = nodes.running.keys();
-      const added = nodes.place(4);
+      const added = nodes.allocate(4);
       await nodes.member("add", added.peer);
       nodes.join(added);
       await nodes.votersAre([...nodes.running.keys()].sort());
       const down = await nodes.kill(other);
       await nodes.member("remove", `${other}`);
-      const late = nodes.run(down, ["--members", listOf([down, ...nodes.running.values()])]);
+      const late = nodes.run(down, ["--members", memberList([down, ...nodes.running.values()])]);
       nodes.running.delete(other);
       assert.equal(await late.process.exitCode(), 4, late.process.transcript());
       assert.match(late.process.standardError, /was removed from the cluster "shop"/);
@@ -94,15 +96,15 @@ fullTest(
 );
 
 fullTest(
-  "a voter that lost its data is kept out, and told what to do",
+  "a voter that lost its data exits with 4 and suggests member replace",
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 3);
       const leader = await nodes.leader();
-      const [id] = [1, 2, 3].filter((one) => one !== leader);
-      const members = listOf([...nodes.running.values()]);
+      const [id] = [1, 2, 3].filter((nodeId) => nodeId !== leader);
+      const members = memberList([...nodes.running.values()]);
       const place = nodes.running.get(id)!;
-      await until("the leader knows that it has the log", async () => {
+      await until("a committed write", async () => {
         const endpoint = nodes.running.get(leader)!.client;
         return await withClient([endpoint], (client) => client.put("a", "1"));
       });
@@ -119,21 +121,21 @@ fullTest(
 );
 
 fullTest(
-  "a node that is started in the wrong way says which way is right",
+  "a node started with the wrong join flags reports the fix",
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 1);
-      const members = listOf([...nodes.running.values()]);
-      const stranger = nodes.place(2);
+      const members = memberList([...nodes.running.values()]);
+      const outsider = nodes.allocate(2);
       const outcome = async (options: readonly string[]) => {
-        const { process } = nodes.run(stranger, options);
+        const { process } = nodes.run(outsider, options);
         nodes.running.delete(2);
         return [await process.exitCode(), process.standardError] as const;
       };
-      const both = listOf([...nodes.running.values(), stranger]);
+      const both = memberList([...nodes.running.values(), outsider]);
       const [notAdded, why] = await outcome(["--join", "--members", members]);
       assert.deepEqual(
-        [notAdded, /is no member of the cluster.*member add/.test(why)],
+        [notAdded, /is not a member of the cluster.*member add/.test(why)],
         [1, true],
         why,
       );
@@ -142,19 +144,19 @@ fullTest(
       const [noList, usage] = await outcome([]);
       assert.deepEqual([noList, /--members is required/.test(usage)], [2, true], usage);
 
-      await nodes.member("add", stranger.peer);
-      nodes.join(stranger);
+      await nodes.member("add", outsider.peer);
+      nodes.join(outsider);
       await nodes.votersAre([1, 2]);
     }),
 );
 
 fullTest(
-  "over TLS whoever joins must show the certificate of its own id, of the cluster's authority",
+  "joining over TLS requires the node's own certificate, signed by the cluster's CA",
   () =>
     withSandbox(async (sandbox) => {
       const certificates = join(sandbox.folder, "certificates");
-      const strange = join(sandbox.folder, "strange");
-      for (const folder of [certificates, strange]) {
+      const foreign = join(sandbox.folder, "strange");
+      for (const folder of [certificates, foreign]) {
         mkdirSync(folder);
         const dir = ["--dir", folder];
         assert.equal((await sandbox.run(["cert", "ca", ...dir])).code, 0);
@@ -165,13 +167,13 @@ fullTest(
       }
       const nodes = await Nodes.start(sandbox, 1, certificates);
       const ca = join(certificates, "ca.pem");
-      const second = nodes.place(2);
+      const second = nodes.allocate(2);
       const plain = await withClient(
         nodes.endpoints,
         (client) => client.memberAdd(`http://${second.peer}`).catch((error) => error),
         ca,
       );
-      assert.match(plain.reason, /given member URLs are invalid: .* speak https/);
+      assert.match(plain.reason, /given member URLs are invalid: .* requires https URLs/);
       const add = [
         "member",
         "add",
@@ -186,7 +188,7 @@ fullTest(
         /start --join --id 2 [^]* --peer-key-file node-2.key[^]* --key-file/,
       );
 
-      // The certificate of another node is refused by the node itself, which knows its name.
+      // The node itself rejects a certificate issued for another node ID.
       const own = (name: string): string => join(certificates, name);
       cpSync(own("node-2.pem"), own("kept.pem"));
       cpSync(own("node-2.key"), own("kept.key"));
@@ -197,25 +199,25 @@ fullTest(
       assert.equal(await misnamed.exitCode(), 1, misnamed.transcript());
       assert.match(misnamed.standardError, /must carry the name node-2\.shop\.flaredb/);
 
-      // One of another authority is refused by the others: it waits, and they go on.
-      for (const name of ["node-2.pem", "node-2.key"]) cpSync(join(strange, name), own(name));
+      // Peers reject a certificate from another CA: the node waits, and the cluster is unaffected.
+      for (const name of ["node-2.pem", "node-2.key"]) cpSync(join(foreign, name), own(name));
       rmSync(second.data, { recursive: true, force: true });
-      const stranger = nodes.join(second).process;
+      const outsider = nodes.join(second).process;
       nodes.running.delete(2);
-      await until("it finds nobody", () => /joins, but none/.test(stranger.standardError));
+      await until("the join warning", () => /cannot reach any member/.test(outsider.standardError));
       const members = await nodes.members();
       assert.deepEqual(members.map(({ nodeId, clientUrls }) => [nodeId, clientUrls.length]), [
         [1, 1],
         [2, 0],
       ]);
-      stranger.kill("SIGTERM");
-      assert.equal(await stranger.exitCode(), 0, stranger.transcript());
+      outsider.kill("SIGTERM");
+      assert.equal(await outsider.exitCode(), 0, outsider.transcript());
 
       cpSync(own("kept.pem"), own("node-2.pem"));
       cpSync(own("kept.key"), own("node-2.key"));
       rmSync(second.data, { recursive: true, force: true });
       nodes.join(second);
-      await until("its promotion", async () => {
+      await until("the learner's promotion", async () => {
         const endpoints = ["--endpoints", nodes.endpoints.join(","), "--cacert", ca];
         return (await sandbox.run(["member", "promote", "2", ...endpoints])).code === 0;
       });
@@ -246,13 +248,13 @@ fullTest(
         assert.equal(code, 0, `${args.join(" ")}: ${stderr}\n${nodes.transcripts()}`);
         return stdout;
       };
-      const refused = async (reason: string, ...args: string[]): Promise<void> => {
+      const assertRejected = async (reason: string, ...args: string[]): Promise<void> => {
         const { code, stderr } = await etcdctl(...args);
         assert.notEqual(code, 0, args.join(" "));
         assert.match(stderr, new RegExp(reason), args.join(" "));
       };
 
-      const fourth = nodes.place(4);
+      const fourth = nodes.allocate(4);
       const [first, fourthId] = [1, 4].map((id) => formatMemberId(memberIdOf(CLUSTER, id)));
       const added = await succeed(
         "add",
@@ -266,23 +268,34 @@ fullTest(
         await succeed("list"),
         new RegExp(`^${fourthId}, unstarted, , http://${fourth.peer}, , true$`, "m"),
       );
-      await refused("Peer URLs already exists", "add", "x", `--peer-urls=http://${fourth.peer}`);
-      await refused("given member URLs are invalid", "add", "x", `--peer-urls=https://${HOST}:1`);
-      await refused("which is in sync with leader", "promote", fourthId);
-      await refused("can only promote a learner member", "promote", first);
-      // A node's id is no member's: etcdctl would read that of node 10 as 16.
-      await refused("member not found", "promote", "4");
-      await refused("member not found", "remove", "1");
+      await assertRejected(
+        "Peer URLs already exists",
+        "add",
+        "x",
+        `--peer-urls=http://${fourth.peer}`,
+      );
+      await assertRejected(
+        "given member URLs are invalid",
+        "add",
+        "x",
+        `--peer-urls=https://${HOST}:1`,
+      );
+      await assertRejected("which is in sync with leader", "promote", fourthId);
+      await assertRejected("can only promote a learner member", "promote", first);
+      // Node IDs are not accepted as member IDs: etcdctl parses hexadecimal, so 10 would mean 16.
+      await assertRejected("member not found", "promote", "4");
+      await assertRejected("member not found", "remove", "1");
 
       nodes.join(fourth);
-      await until("its promotion", async () => (await etcdctl("promote", fourthId)).code === 0);
+      await until("the learner's promotion", async () =>
+        (await etcdctl("promote", fourthId)).code === 0);
       await nodes.votersAre([1, 2, 3, 4]);
-      await until("its client's address", async () =>
+      await until("node 4 publishes its client URL", async () =>
         (await succeed("list")).includes(
           `${fourthId}, started, node-4, http://${fourth.peer}, http://${fourth.client}, false`,
         ));
 
-      const moved = nodes.place(4);
+      const moved = nodes.allocate(4);
       assert.match(
         await succeed("update", fourthId, `--peer-urls=http://${moved.peer}`),
         /updated/,
@@ -291,7 +304,8 @@ fullTest(
       nodes.run({ ...moved, data, client: fourth.client }, []);
       await until("the fourth serves from its new address", async () => {
         try {
-          return await withClient([fourth.client], (client) => client.get("a"));
+          return await withClient([fourth.client], (client) =>
+            client.get("a"));
         } catch (error) {
           if (error instanceof EtcdError) return false;
           throw error;

@@ -7,12 +7,18 @@ import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { findRuntime, runArguments, type Runtime, RUNTIMES } from "../../scripts/npm/runtimes.ts";
-import { reservePorts } from "../harness/reserved_ports.ts";
-import { EtcdClient } from "../../src/etcd/mod.ts";
+import type { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { type Sandbox, type TestProcess, until, withSandbox } from "./support.ts";
+import { withSandbox } from "./support.ts";
+import {
+  allocateMembers,
+  flaredbArguments,
+  ProcessCluster,
+  withClient,
+} from "../harness/process_cluster.ts";
 
 const LONG = { timeout: 300_000 };
+const CLIENT = { deadlineMs: 30_000 };
 const WRITES = 20;
 const MIX: readonly Runtime[] = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
 const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
@@ -25,83 +31,24 @@ function findPrograms(): { programs: string[] } | { why: string } {
   return { programs: found.flatMap((one) => "path" in one ? [one.path] : []) };
 }
 
-class MixedCluster {
-  readonly endpoints: readonly string[];
-  readonly #sandbox: Sandbox;
-  readonly #programs: readonly string[];
-  readonly #members: string;
-  readonly #running = new Map<number, TestProcess>();
-  #written = 0;
-
-  constructor(sandbox: Sandbox, programs: readonly string[], ports: readonly number[]) {
-    this.#sandbox = sandbox;
-    this.#programs = programs;
-    this.endpoints = [1, 3, 5].map((at) => `127.0.0.1:${ports[at]}`);
-    this.#members = this.endpoints
-      .map((client, at) => `${at + 1}=127.0.0.1:${ports[2 * at]}/${client}`).join(",");
+/** Writes `WRITES` new keys, rotating through the running members, and appends them to `keys`. */
+async function write({ endpoints }: ProcessCluster, keys: string[]): Promise<void> {
+  for (let count = 0; count < WRITES; count++) {
+    const key = `key-${keys.length}`;
+    const endpoint = endpoints[count % endpoints.length];
+    await withClient([endpoint], (client) => client.put(key, `value of ${key}`), CLIENT);
+    keys.push(key);
   }
+}
 
-  start(id: number): void {
-    const { name } = MIX[id - 1];
-    const data = join(this.#sandbox.folder, `node-${id}`);
-    const started = this.#sandbox.spawn(this.#programs[id - 1], [
-      ...runArguments(name, MAIN),
-      ...["start", "--id", `${id}`, "--cluster-id", "mixed", "--data", data],
-      ...["--members", this.#members, "--tick-ms", "50"],
-    ]);
-    this.#running.set(id, started);
-  }
-
-  async kill(id: number): Promise<void> {
-    const process = this.#running.get(id)!;
-    process.kill("SIGKILL");
-    await process.exitCode();
-    this.#running.delete(id);
-  }
-
-  /** Writes some keys, each through the next of the nodes that run. */
-  async write(): Promise<void> {
-    const ids = [...this.#running.keys()];
-    for (let count = 0; count < WRITES; count++) {
-      const key = `key-${this.#written++}`;
-      await this.#with(ids[count % ids.length], (client) => client.put(key, `value of ${key}`));
-    }
-  }
-
-  /** Every node that runs has everything that was written, read linearizably. */
-  async assertComplete(): Promise<void> {
-    for (const id of this.#running.keys()) {
-      const { kvs } = await this.#with(id, (client) => client.get("key-", { prefix: true }));
-      const found = new Map(kvs.map(({ key, value }) => [text(key), text(value)]));
-      assert.equal(found.size, this.#written, `node ${id}, on ${MIX[id - 1].name}`);
-      for (const [key, value] of found) assert.equal(value, `value of ${key}`);
-    }
-  }
-
-  /** The node that leads, by what the running nodes say, once they agree. */
-  leader(): Promise<number> {
-    return until(() => `a leader\n${this.transcripts()}`, async () => {
-      const seen = await Promise.all(
-        [...this.#running.keys()].map((id) =>
-          this.#with(id, (client) => client.status()).catch(() => undefined)
-        ),
-      );
-      const [first, ...rest] = seen.map((status) => status?.leaderNodeId ?? 0);
-      return this.#running.has(first) && rest.every((one) => one === first) ? first : undefined;
-    });
-  }
-
-  transcripts(): string {
-    return [...this.#running.values()].map((one) => one.transcript()).join("\n");
-  }
-
-  async #with<T>(id: number, body: (client: EtcdClient) => Promise<T>): Promise<T> {
-    const client = new EtcdClient({ endpoints: [this.endpoints[id - 1]], deadlineMs: 30_000 });
-    try {
-      return await body(client);
-    } finally {
-      client.close();
-    }
+/** Asserts that a linearizable read on each running member returns every written key. */
+async function assertComplete(cluster: ProcessCluster, keys: readonly string[]): Promise<void> {
+  const read = (client: EtcdClient) => client.get("key-", { prefix: true });
+  for (const { id, client } of cluster.running.values()) {
+    const { kvs } = await withClient([client], read, CLIENT);
+    const found = new Map(kvs.map(({ key, value }) => [text(key), text(value)]));
+    assert.equal(found.size, keys.length, `node ${id}, on ${MIX[id - 1].name}`);
+    for (const [key, value] of found) assert.equal(value, `value of ${key}`);
   }
 }
 
@@ -114,20 +61,26 @@ fullTest("nodes on Deno, Node and Bun replicate, fail over and restart as one cl
 }, () =>
   withSandbox(async (sandbox) => {
     const { programs } = found as { programs: string[] };
-    const cluster = new MixedCluster(sandbox, programs, await reservePorts(6));
-    for (const id of [1, 2, 3]) cluster.start(id);
+    const members = await allocateMembers(sandbox.folder, MIX.length);
+    const cluster = new ProcessCluster(members, (member) =>
+      sandbox.spawn(programs[member.id - 1], [
+        ...runArguments(MIX[member.id - 1].name, MAIN),
+        ...flaredbArguments("mixed", member, members),
+        "--tick-ms=50",
+      ]));
+    const keys: string[] = [];
     await cluster.leader();
-    await cluster.write();
-    await cluster.assertComplete();
+    await write(cluster, keys);
+    await assertComplete(cluster, keys);
     // The leader first, then the others, so that leadership moves and each runtime restarts.
     const first = await cluster.leader();
     for (const id of [first, ...[1, 2, 3].filter((one) => one !== first)]) {
       await cluster.kill(id);
       assert.notEqual(await cluster.leader(), id);
-      await cluster.write();
-      cluster.start(id);
+      await write(cluster, keys);
+      cluster.run(members[id - 1]);
       await cluster.leader();
-      await cluster.write();
-      await cluster.assertComplete();
+      await write(cluster, keys);
+      await assertComplete(cluster, keys);
     }
   }));

@@ -1,103 +1,72 @@
 /** Nodes of one cluster, each in a process of its own, which come and go, and a client that writes meanwhile. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient, EtcdError, type Member } from "../../src/etcd/mod.ts";
-import { type Sandbox, type TestProcess, until } from "./support.ts";
+import type { Sandbox } from "./support.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
+import {
+  allocateMembers,
+  flaredbArguments,
+  type MemberConfig,
+  memberList,
+  ProcessCluster,
+  type RunningMember,
+  withClient,
+} from "../harness/process_cluster.ts";
 
 /** What all of them call their cluster. */
 export const CLUSTER = "shop";
 export const HOST = "127.0.0.1";
 
-/** A node whose process was started. */
-export interface RunningNode {
-  readonly id: number;
-  readonly peer: string;
-  readonly client: string;
-  readonly data: string;
-  process: TestProcess;
-}
+const SPARE_MEMBERS = 6;
 
-/** Nodes of one cluster, which come and go. */
-export class Nodes {
-  readonly running = new Map<number, RunningNode>();
+/** A process cluster with helpers for membership changes. */
+export class Nodes extends ProcessCluster {
   readonly #sandbox: Sandbox;
-  readonly #ports: number[];
-  /** The folder of the certificates, when the nodes speak TLS. */
-  readonly #certificates: string | undefined;
+  readonly #spares: MemberConfig[];
+  readonly #caFile: string | undefined;
 
-  private constructor(sandbox: Sandbox, ports: number[], certificates: string | undefined) {
+  private constructor(sandbox: Sandbox, spares: MemberConfig[], certificates: string | undefined) {
+    const caFile = certificates && join(certificates, "ca.pem");
+    super([], (member, args) =>
+      sandbox.flaredb([
+        ...flaredbArguments(CLUSTER, member),
+        ...["--peer-listen", member.peer, "--client-listen", member.client, "--tick-ms", "50"],
+        ...certificates === undefined ? [] : tlsOptions(certificates, member.id),
+        ...args,
+      ]), caFile === undefined ? undefined : { ca: readFileSync(caFile) });
     this.#sandbox = sandbox;
-    this.#ports = ports;
-    this.#certificates = certificates;
+    this.#spares = spares;
+    this.#caFile = caFile;
   }
 
-  /** Starts the first members, with ids from 1. @param certificates a folder, to speak TLS. */
+  /** Bootstraps members 1 to `count`. Enables TLS if `certificates` names a directory. */
   static async start(sandbox: Sandbox, count: number, certificates?: string): Promise<Nodes> {
-    const nodes = new Nodes(sandbox, await reservePorts(2 * count + 12), certificates);
-    const first = Array.from({ length: count }, (_, at) => nodes.place(at + 1));
-    const members = listOf(first);
-    for (const place of first) nodes.run(place, ["--members", members]);
-    await nodes.votersAre(first.map(({ id }) => id));
+    const members = await allocateMembers(sandbox.folder, count + SPARE_MEMBERS);
+    const nodes = new Nodes(sandbox, members.splice(count), certificates);
+    for (const member of members) nodes.run(member, ["--members", memberList(members)]);
+    await nodes.votersAre(members.map(({ id }) => id));
     return nodes;
   }
 
-  /** A place for a node that is not there yet. */
-  place(id: number): Omit<RunningNode, "process"> {
-    const [peer, client] = this.#ports.splice(0, 2).map((port) => `${HOST}:${port}`);
-    return { id, peer, client, data: join(this.#sandbox.folder, `node-${id}`) };
+  /** Assigns unused addresses and a data directory to member `id`. */
+  allocate(id: number): MemberConfig {
+    return { ...this.#spares.shift()!, id, data: join(this.#sandbox.folder, `node-${id}`) };
   }
 
-  /** Starts a node. */
-  run(place: Omit<RunningNode, "process">, options: readonly string[]): RunningNode {
-    const { id, peer, client, data } = place;
-    const started = this.#sandbox.flaredb([
-      "start",
-      ...["--id", `${id}`, "--cluster-id", CLUSTER, "--data", data],
-      ...["--peer-listen", peer, "--client-listen", client, "--tick-ms", "50"],
-      ...this.#certificates === undefined ? [] : tlsOptions(this.#certificates, id),
-      ...options,
-    ]);
-    const node = { ...place, process: started };
-    this.running.set(id, node);
-    return node;
-  }
-
-  /** Starts a node that was added. */
-  join(place: Omit<RunningNode, "process">, options: readonly string[] = []): RunningNode {
-    const members = listOf([...this.running.values()]);
-    return this.run(place, ["--join", "--members", members, ...options]);
-  }
-
-  /** Kills a node, as a power cut would, and takes its disk away. */
-  async lose(id: number): Promise<void> {
-    const node = this.running.get(id)!;
-    this.running.delete(id);
-    node.process.kill("SIGKILL");
-    await node.process.exitCode();
-    rmSync(node.data, { recursive: true });
-  }
-
-  /** Kills a node that may keep its disk. */
-  async kill(id: number): Promise<RunningNode> {
-    const node = this.running.get(id)!;
-    this.running.delete(id);
-    node.process.kill("SIGKILL");
-    await node.process.exitCode();
-    return node;
-  }
-
-  /** The places where clients are served now. */
-  get endpoints(): string[] {
-    return [...this.running.values()].map(({ client }) => client);
+  /** Starts a member with `--join`. */
+  join(member: MemberConfig, args: readonly string[] = []): RunningMember {
+    const members = memberList([...this.running.values()]);
+    return this.run(member, ["--join", "--members", members, ...args]);
   }
 
   /** Runs `flaredb member` against all nodes that run; it must succeed. */
   async member(...args: string[]): Promise<Record<string, unknown>> {
     const endpoints = this.endpoints.join(",");
-    const ca = this.#ca();
+    const ca = this.#caFile;
     const tls = ca === undefined ? [] : ["--cacert", ca];
     const all = ["member", ...args, "--endpoints", endpoints, "--json", ...tls];
     const { code, stdout, stderr } = await this.#sandbox.run(all);
@@ -108,11 +77,7 @@ export class Nodes {
   /** What a member that runs says who the members are. */
   async members(endpoints: readonly string[] = this.endpoints): Promise<readonly Member[]> {
     const list = async (client: EtcdClient) => (await client.memberList()).members;
-    return await withClient(endpoints, list, this.#ca());
-  }
-
-  #ca(): string | undefined {
-    return this.#certificates && join(this.#certificates, "ca.pem");
+    return await withClient(endpoints, list, { tls: this.tls });
   }
 
   /** Waits until these vote, and nobody else. */
@@ -131,42 +96,6 @@ export class Nodes {
     }, 120_000).catch((error) => {
       throw new Error(`${error.message}: found ${found}\n${this.transcripts()}`);
     });
-  }
-
-  /** The node that leads. */
-  async leader(): Promise<number> {
-    return await until("a leader", async () => {
-      try {
-        const { leaderNodeId } = await withClient(this.endpoints, (client) => client.status());
-        return this.running.has(leaderNodeId) && leaderNodeId;
-      } catch {
-        return false;
-      }
-    });
-  }
-
-  transcripts(): string {
-    return [...this.running.values()].map(({ process }) => process.transcript()).join("\n");
-  }
-}
-
-/** The nodes as `--members` takes them. */
-export function listOf(nodes: readonly Omit<RunningNode, "process">[]): string {
-  return nodes.map(({ id, peer, client }) => `${id}=${peer}/${client}`).join(",");
-}
-
-/** Makes calls with a client, which is closed afterwards. */
-export async function withClient<T>(
-  endpoints: readonly string[],
-  call: (client: EtcdClient) => Promise<T>,
-  ca?: string,
-): Promise<T> {
-  const tls = ca === undefined ? {} : { tls: { ca: readFileSync(ca) } };
-  const client = new EtcdClient({ endpoints, deadlineMs: 10_000, ...tls });
-  try {
-    return await call(client);
-  } finally {
-    client.close();
   }
 }
 
@@ -220,7 +149,7 @@ export class Writer {
 }
 
 /** Fails unless a node answers with all these keys. */
-export async function assertHolds(node: RunningNode, keys: readonly string[]): Promise<void> {
+export async function assertHolds(node: RunningMember, keys: readonly string[]): Promise<void> {
   await withClient([node.client], async (client) => {
     const { kvs } = await client.get("key-", { prefix: true });
     const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

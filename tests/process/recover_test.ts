@@ -1,45 +1,47 @@
-/** The way back from a lost quorum, with real processes: a new cluster begins with what one member has. */
+/** Recovery from permanent quorum loss, on real processes. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { fullTest } from "../harness/tiers.ts";
-import { assertHolds, listOf, Nodes, Writer } from "./nodes.ts";
-import { until, withSandbox } from "./support.ts";
+import { assertHolds, Nodes, Writer } from "./nodes.ts";
+import { withSandbox } from "./support.ts";
+import { memberList } from "../harness/process_cluster.ts";
+import { until } from "../harness/wait.ts";
 
 fullTest(
-  "a cluster that lost two of three members goes on from the third, and keeps the old ones out",
+  "a cluster is recovered from one of three members and rejects the old members",
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 3);
-      const members = listOf([...nodes.running.values()]);
+      const members = memberList([...nodes.running.values()]);
       const writer = new Writer(nodes);
       await writer.more(100);
-      // The leader has every write that was acknowledged.
+      // Recover from the leader, which has every acknowledged write.
       const leader = await nodes.leader();
       await writer.stop();
       const [destroyed, returning] = [1, 2, 3].filter((id) => id !== leader);
       await nodes.lose(destroyed);
       const old = await nodes.kill(returning);
       const [endpoint] = nodes.endpoints;
-      const ill = await sandbox.run(["doctor", endpoint]);
-      assert.equal(ill.code, 1, ill.stderr);
-      assert.match(ill.stdout, /^! Only 1 of 3 voters respond: .*`flaredb recover`/);
-      assert.match(ill.stdout, new RegExp(`^! Member ${destroyed} does not respond: `, "m"));
+      const unhealthy = await sandbox.run(["doctor", endpoint]);
+      assert.equal(unhealthy.code, 1, unhealthy.stderr);
+      assert.match(unhealthy.stdout, /^! Only 1 of 3 voters respond: .*`flaredb recover`/);
+      assert.match(unhealthy.stdout, new RegExp(`^! Member ${destroyed} does not respond: `, "m"));
       const survivor = await nodes.kill(leader);
 
-      const looked = await sandbox.run(["recover", survivor.data]);
-      assert.equal(looked.code, 1);
-      assert.match(looked.stdout, /^Missing: every write after index \d+/m);
-      assert.match(looked.stderr, /nothing was done yet/);
+      const dryRun = await sandbox.run(["recover", survivor.data]);
+      assert.equal(dryRun.code, 1);
+      assert.match(dryRun.stdout, /^Missing: every write after index \d+/m);
+      assert.match(dryRun.stderr, /no changes were made/);
       const data = join(sandbox.folder, "recovered");
       const recovered = await sandbox.run(["recover", survivor.data, "--data", data, "--yes"]);
       assert.equal(recovered.code, 0, recovered.stderr);
 
-      // The same command line as before, but for the folder.
+      // Restart with the original flags and the recovered data directory.
       const first = nodes.run({ ...survivor, data }, ["--members", members]);
       await nodes.votersAre([leader]);
       await assertHolds(first, writer.acknowledged);
       for (const id of [4, 5]) {
-        const place = nodes.place(id);
+        const place = nodes.allocate(id);
         assert.equal((await nodes.member("add", place.peer)).nodeId, id);
         nodes.join(place);
       }
@@ -47,17 +49,20 @@ fullTest(
 
       const { process } = nodes.run(old, ["--members", members]);
       nodes.running.delete(returning);
-      const refusal = new RegExp(
+      const rejection = new RegExp(
         `node ${returning} is of another cluster that is called "shop" too`,
       );
       await until(
-        () => `the refusal\n${process.transcript()}\n${nodes.transcripts()}`,
-        () => refusal.test(first.process.standardError),
+        () => `the rejection\n${process.transcript()}\n${nodes.transcripts()}`,
+        () => rejection.test(first.process.standardError),
       );
       for (const node of nodes.running.values()) await assertHolds(node, writer.acknowledged);
       await nodes.votersAre([leader, 4, 5]);
-      const well = await sandbox.run(["doctor", endpoint]);
-      // The disk of this machine may be slow or full.
-      assert.doesNotMatch(well.stdout + well.stderr, /voters|answer|vote|lags|versions|clocks/i);
+      const healthy = await sandbox.run(["doctor", endpoint]);
+      // Ignore findings about the test host's disk speed and free space.
+      assert.doesNotMatch(
+        healthy.stdout + healthy.stderr,
+        /voters|respond|vote|lags|versions|clock/i,
+      );
     }),
 );

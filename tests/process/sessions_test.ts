@@ -1,10 +1,10 @@
-/** Real processes serve client sessions: a write that comes twice takes effect once. */
+/** Client sessions deduplicate retried writes across real processes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdClient, EtcdSession } from "../../src/etcd/mod.ts";
 import { withSandbox } from "./support.ts";
 
-test("a write of a session that comes to one member after another takes effect once", () =>
+test("a session write sent to every member is applied once", () =>
   withSandbox(async (sandbox) => {
     const { nodes } = await sandbox.dev();
     const endpoints = nodes.map(({ client }) => client);

@@ -1,4 +1,4 @@
-/** Saving the state of a running member, and making a new cluster from it. */
+/** `flaredb snapshot save` and `restore`. */
 
 import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -8,7 +8,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { type RunningServer, serve } from "../../src/server/serve.ts";
+import { type RunningServer, serve, type ServerMember } from "../../src/server/mod.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../harness/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
@@ -19,43 +19,17 @@ import { until } from "../harness/wait.ts";
 const LONG = { timeout: 300_000 };
 process.env.ETCDCTL_API = "3";
 
-interface Member {
-  readonly nodeId: number;
-  readonly peer: { host: string; port: number };
-  readonly client: { host: string; port: number };
-}
-
-async function freeMembers(count: number): Promise<Member[]> {
+async function freeMembers(count: number): Promise<Required<ServerMember>[]> {
   const ports = await reservePorts(2 * count);
   return Array.from({ length: count }, (_, at) => ({
     nodeId: at + 1,
-    peer: { host: "127.0.0.1", port: ports[2 * at] },
-    client: { host: "127.0.0.1", port: ports[2 * at + 1] },
+    peer: `127.0.0.1:${ports[2 * at]}`,
+    client: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
 }
 
-function endpointOf({ client }: Member): string {
-  return `127.0.0.1:${client.port}`;
-}
-
-function start(members: Member[], nodeId: number, clusterId: string, data: string) {
-  const { peer, client } = members[nodeId - 1];
-  return serve({
-    nodeId,
-    clusterId,
-    data,
-    members,
-    join: false,
-    insecurePeer: false,
-    peerListen: `127.0.0.1:${peer.port}`,
-    clientListen: `127.0.0.1:${client.port}`,
-    tls: { peer: undefined, client: undefined, clientCertificates: false },
-    storageWriter: "direct",
-    requestBytesMax: 1.5 * 1024 * 1024,
-    tickMs: 20,
-    electionTicks: 10,
-    heartbeatTicks: 1,
-  });
+function start(members: ServerMember[], nodeId: number, clusterId: string, data: string) {
+  return serve({ nodeId, clusterId, data, members, storageWriter: "direct", tickMs: 20 });
 }
 
 async function run(...args: string[]): Promise<{ code: number; output: string; errors: string }> {
@@ -64,25 +38,25 @@ async function run(...args: string[]): Promise<{ code: number; output: string; e
   return { code, output: terminal.output, errors: terminal.errors };
 }
 
-test("a saved snapshot makes a new cluster with the same keys and revisions", LONG, async () => {
+test("a restored cluster has the same keys and revisions", LONG, async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshot-"));
   const running: RunningServer[] = [];
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
-    const client = new EtcdClient({ endpoints: [endpointOf(old[0])], deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [old[0].client], deadlineMs: 30_000 });
     for (let at = 0; at < 50; at++) await client.put(`key/${at % 20}`, `value ${at}`);
     const before = await client.get("key/", { prefix: true });
     client.close();
     const file = join(directory, "backup.db");
-    const saved = await run("snapshot", "save", file, "--endpoints", endpointOf(old[0]));
+    const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
     assert.equal(saved.code, 0, saved.errors);
     assert.match(saved.output, /^saved .* as of index \d+\n$/);
     const bytes = await readFile(file);
-    assert.equal(bytes.length % 512, 32, "what etcdctl takes for a snapshot with a checksum");
+    assert.equal(bytes.length % 512, 32, "etcdctl detects the checksum by this length");
 
     const members = await freeMembers(3);
-    const list = members.map(({ nodeId, peer }) => `${nodeId}=127.0.0.1:${peer.port}`).join(",");
+    const list = members.map(({ nodeId, peer }) => `${nodeId}=${peer}`).join(",");
     const restore = (id: number, from = file, cluster = "new") =>
       run(
         "snapshot",
@@ -98,17 +72,17 @@ test("a saved snapshot makes a new cluster with the same keys and revisions", LO
         list,
       );
     for (const id of [1, 2]) assert.equal((await restore(id)).code, 0);
-    assert.match((await restore(1)).errors, /holds data already/);
-    assert.match((await restore(3, file, "old")).errors, /must not have the name of the old one/);
+    assert.match((await restore(1)).errors, /already contains data/);
+    assert.match((await restore(3, file, "old")).errors, /must differ from the ID in the backup/);
     for (const length of [3, 300]) {
       const cut = join(directory, `cut-${length}.db`);
       await writeFile(cut, bytes.subarray(0, length));
       assert.ok((await restore(3, cut)).errors.includes(`Cannot read ${cut} as it is cut short`));
     }
     bytes[bytes.length >> 1] ^= 1;
-    await writeFile(join(directory, "damaged.db"), bytes);
+    await writeFile(join(directory, "corrupted.db"), bytes);
     assert.match(
-      (await restore(3, join(directory, "damaged.db"))).errors,
+      (await restore(3, join(directory, "corrupted.db"))).errors,
       /checksum does not hold/,
     );
 
@@ -117,7 +91,7 @@ test("a saved snapshot makes a new cluster with the same keys and revisions", LO
       running.push(await start(members, nodeId, "new", join(directory, `new-${nodeId}`)));
     }
     for (const member of members) {
-      const reader = new EtcdClient({ endpoints: [endpointOf(member)], deadlineMs: 60_000 });
+      const reader = new EtcdClient({ endpoints: [member.client], deadlineMs: 60_000 });
       const after = await reader.get("key/", { prefix: true });
       assert.deepEqual(after.kvs, before.kvs);
       assert.equal(after.header.revision, before.header.revision);
@@ -131,14 +105,14 @@ test("a saved snapshot makes a new cluster with the same keys and revisions", LO
   }
 });
 
-fullTest("nodes that were restored for different members found no cluster", LONG, async () => {
+fullTest("nodes restored with different member lists do not form a cluster", LONG, async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshot-"));
   const running: RunningServer[] = [];
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
     const file = join(directory, "backup.db");
-    const saved = await run("snapshot", "save", file, "--endpoints", endpointOf(old[0]));
+    const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
     assert.equal(saved.code, 0, saved.errors);
     const members = await freeMembers(2);
     for (const [id, list] of [["1", "1=127.0.0.1:1"], ["2", "1=127.0.0.1:1,2=127.0.0.1:2"]]) {
@@ -148,8 +122,8 @@ fullTest("nodes that were restored for different members found no cluster", LONG
       assert.equal(restored.code, 0, restored.errors);
       running.push(await start(members, Number(id), "new", data));
     }
-    const client = new EtcdClient({ endpoints: [endpointOf(members[0])], deadlineMs: 30_000 });
-    const reason = await until("they disagree", async () => {
+    const client = new EtcdClient({ endpoints: [members[0].client], deadlineMs: 30_000 });
+    const reason = await until("the bootstrap mismatch", async () => {
       const { errors } = await client.status();
       return errors.find((error) => error.includes("disagree"));
     });
@@ -162,7 +136,7 @@ fullTest("nodes that were restored for different members found no cluster", LONG
 });
 
 fullTest(
-  "snapshot save syncs the folder of its file, and fails when that fails",
+  "snapshot save fails if it cannot sync the output directory",
   { ...LONG, skip: straceMissing() },
   async () => {
     const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshot-"));
@@ -172,8 +146,8 @@ fullTest(
       const backups = join(directory, "backups");
       await mkdir(backups);
       const file = join(backups, "backup.db");
-      const save = ["snapshot", "save", file, "--endpoints", endpointOf(member)];
-      // Only what is called on the folder itself fails.
+      const save = ["snapshot", "save", file, "--endpoints", member.client];
+      // Inject the fsync failure only for the directory, not for the file.
       const strace = ["-f", "-qq", "-o", "/dev/null", "-P", backups, "-e", "trace=fsync"];
       const command = commandOf("../../src/cli/main.ts", save);
       const failed = await runProcess([
@@ -184,7 +158,7 @@ fullTest(
         ...command,
       ]);
       assert.equal(failed.code, 1, failed.errors);
-      assert.match(failed.errors, /backup\.db is whole, but a power cut may lose its name/);
+      assert.match(failed.errors, /backup\.db is complete but may not survive power loss/);
       const saved = await runProcess(["strace", ...strace, ...command]);
       assert.equal(saved.code, 0, saved.errors);
     } finally {
@@ -203,11 +177,11 @@ fullTest(
       const members = await freeMembers(1);
       const server = await start(members, 1, "old", join(directory, "old"));
       try {
-        const client = new EtcdClient({ endpoints: [endpointOf(members[0])], deadlineMs: 30_000 });
+        const client = new EtcdClient({ endpoints: [members[0].client], deadlineMs: 30_000 });
         await client.put("a", "1");
         client.close();
         const file = join(directory, "etcdctl.db");
-        const endpoint = `--endpoints=${endpointOf(members[0])}`;
+        const endpoint = `--endpoints=${members[0].client}`;
         const saved = await sandbox.runProgram("etcdctl", [endpoint, "snapshot", "save", file]);
         assert.equal(saved.code, 0, saved.stderr);
         const restored = await run(

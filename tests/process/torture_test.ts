@@ -1,6 +1,6 @@
 /**
- * Three real processes behind the loopback fault proxy, with clients whose history is checked; and the
- * proof that the check would notice a stale read. `deno task torture` does the same for an hour.
+ * Short torture run: checks client histories of three processes behind the fault proxy for
+ * linearizability, and verifies that the checker detects a stale read.
  */
 import assert from "node:assert/strict";
 import { TortureCluster } from "../harness/torture/cluster.ts";
@@ -12,7 +12,8 @@ import { Recorder } from "../harness/torture/recorder.ts";
 import { torture } from "../harness/torture/run.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { DEADLINE_MS, until, withSandbox } from "./support.ts";
+import { withSandbox } from "./support.ts";
+import { DEADLINE_MS, until } from "../harness/wait.ts";
 
 const LONG = { timeout: 300_000 };
 
@@ -29,7 +30,7 @@ fullTest(
 );
 
 fullTest(
-  "a stale read, as a member cut off serves it when asked not to be linearizable, is noticed",
+  "the checker detects a stale serializable read from a partitioned member",
   LONG,
   () =>
     withSandbox(async ({ folder }) => {
@@ -39,12 +40,16 @@ fullTest(
       try {
         await untilAllServe({ endpoints, deadlineMs: DEADLINE_MS, check: () => cluster.check() });
         const recorder = new Recorder();
-        const ask = async (input: KeyInput, id: number, serializable: boolean): Promise<number> => {
+        const request = async (
+          input: KeyInput,
+          id: number,
+          serializable: boolean,
+        ): Promise<number> => {
           const open = recorder.call(id, input);
           const call = { endpoint: endpoints[id - 1], deadlineMs: 5_000, serializable };
-          const answer = await perform(client, input, call);
-          recorder.answered(open, answer);
-          return answer.output.value;
+          const response = await perform(client, input, call);
+          recorder.answered(open, response);
+          return response.output.value;
         };
         const put = (value: number): KeyInput => ({
           key: "k",
@@ -55,11 +60,14 @@ fullTest(
         const { leader } = cluster;
         const stale = ids.find((id) => id !== leader)!;
 
-        await ask(put(1), leader, false);
-        await until("the value on the follower", async () => await ask(get, stale, false) === 1);
+        await request(put(1), leader, false);
+        await until(
+          "the value on the follower",
+          async () => await request(get, stale, false) === 1,
+        );
         const others = ids.filter((id) => id !== stale);
         network.apply(others.flatMap((id) => [held(id, stale), held(stale, id)]));
-        await ask(put(2), leader, false);
+        await request(put(2), leader, false);
         await assert.rejects(
           client.get("k", { endpoint: endpoints[stale - 1], deadlineMs: 500 }),
           { name: "EtcdError" },
@@ -68,7 +76,7 @@ fullTest(
           (await recorder.check((key, revision) => readVersion(client, key, revision))).problem;
         assert.equal(await problem(), undefined);
 
-        assert.equal(await ask(get, stale, true), 1);
+        assert.equal(await request(get, stale, true), 1);
         assert.equal(await problem(), "the history of key k is not linearizable");
       } finally {
         client.close();

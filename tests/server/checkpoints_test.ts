@@ -3,17 +3,17 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { withDirectory } from "../kv/support.ts";
-import { withSoleServer } from "./single_server.ts";
+import { withSingleServer } from "./single_server.ts";
 
-/** Writes 14 MiB to a member that is alone; returns whether its store has written a checkpoint since. */
+/** Writes 14 MiB to a single-member cluster and returns whether its store has checkpointed. */
 function hasCheckpointed(nodeId: number, data: string): Promise<boolean> {
-  return withSoleServer(nodeId, data, async (client) => {
+  return withSingleServer(nodeId, data, async (client) => {
     for (let at = 0; at < 14; at++) await client.put(`key${at}`, "x".repeat(1024 * 1024));
     return statSync(join(data, "kv.db")).size > 4 * 1024 * 1024;
   });
 }
 
-test("members write checkpoints of long values at different times", () =>
+test("members with different IDs checkpoint at different sizes", () =>
   withDirectory(async (directory) => {
     const found = [1, 3].map((id) => hasCheckpointed(id, join(directory, `${id}`)));
     assert.deepEqual(await Promise.all(found), [false, true]);

@@ -38,7 +38,7 @@ export function defineAlarm(command: Command, terminal: Terminal): void {
     );
 }
 
-/** By etcd's numbers. */
+/** Alarm names, indexed by etcd's `AlarmType`. */
 const NAMES: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
 function describe(raised: Awaited<ReturnType<EtcdClient["alarms"]>>): Output {

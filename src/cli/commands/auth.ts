@@ -51,7 +51,7 @@ export function defineAuth(command: Command, terminal: Terminal): void {
     );
 }
 
-/** As etcdctl, gives root its role when that is what is missing. */
+/** Enables authentication. Like etcdctl, grants the root role to the root user if it is missing. */
 async function enable(auth: EtcdAuth): Promise<void> {
   try {
     return await auth.enable();

@@ -46,10 +46,10 @@ export function defineCert(command: Command, terminal: Terminal): void {
 
   group.command("ca")
     .description("Generate a CA (ca.pem, ca.key)")
-    .option("--name <name>", "common name", "flaredb authority")
+    .option("--name <name>", "common name", "flaredb CA")
     .option("--days <days>", "validity period", integer(1, DAYS_MAX), CA_DAYS_DEFAULT)
     .action(async ({ name, days }) =>
-      print(await makeAuthority(name, expiryAfter(days), group.opts().dir))
+      print(await createCa(name, expiryAfter(days), group.opts().dir))
     );
 
   group.command("node")
@@ -73,7 +73,7 @@ export function defineCert(command: Command, terminal: Terminal): void {
     });
 }
 
-/** A certificate to make, and what its files are called. */
+/** Certificate request with the base name of its output files. */
 interface NamedRequest extends CertificateRequest {
   readonly fileName: string;
 }
@@ -83,7 +83,7 @@ function nodeRequest(
 ): NamedRequest {
   const nodeId = flags.id;
   const name = nodeCertificateName(flags.clusterId, nodeId);
-  const hosts = flags.hosts.split(",").map((one) => one.trim())
+  const hosts = flags.hosts.split(",").map((host) => host.trim())
     .filter((host) => host !== "");
   return {
     fileName: `node-${nodeId}`,
@@ -98,13 +98,13 @@ function expiryAfter(days: number): Date {
   return new Date(Date.now() + days * DAY_MS);
 }
 
-/** Where a certificate and its key are. */
+/** Paths of a certificate and its private key. */
 interface PairFiles {
   readonly certificate: string;
   readonly privateKey: string;
 }
 
-async function makeAuthority(
+async function createCa(
   commonName: string,
   notAfter: Date,
   directory: string,
@@ -117,13 +117,13 @@ async function makeAuthority(
 }
 
 async function makeCertificate(request: NamedRequest, directory: string): Promise<PairFiles> {
-  const authority = await openAuthority(directory);
+  const ca = await openCa(directory);
   const files = newFiles(directory, request.fileName);
-  writePair(files, await authority.issue(request));
+  writePair(files, await ca.issue(request));
   return files;
 }
 
-async function openAuthority(directory: string): Promise<CertificateAuthority> {
+async function openCa(directory: string): Promise<CertificateAuthority> {
   const { certificate, privateKey } = filesOf(directory, "ca");
   let pair: KeyPair;
   try {
@@ -133,7 +133,7 @@ async function openAuthority(directory: string): Promise<CertificateAuthority> {
     };
   } catch (error) {
     throw new CommandFailedError(
-      `cannot read the authority: ${errorMessage(error)}. \`flaredb cert ca\` makes one`,
+      `cannot read the CA: ${errorMessage(error)}. Create it with \`flaredb cert ca\``,
       { cause: error },
     );
   }
@@ -148,18 +148,22 @@ function filesOf(directory: string, name: string): PairFiles {
   };
 }
 
-/** The files to make, of which none exists. @throws CommandFailedError when one does */
+/**
+ * Returns the paths for a new key pair.
+ *
+ * @throws CommandFailedError if either file exists.
+ */
 function newFiles(directory: string, name: string): PairFiles {
   const files = filesOf(directory, name);
   for (const path of [files.privateKey, files.certificate]) {
     if (existsSync(path)) {
-      throw new CommandFailedError(`${path} exists already: it is not overwritten`);
+      throw new CommandFailedError(`${path} already exists: remove it or use another --dir`);
     }
   }
   return files;
 }
 
-/** Writes both files or none; a file that exists is never touched. */
+/** Writes both the certificate and the key, or neither. Never overwrites a file. */
 function writePair({ certificate, privateKey }: PairFiles, pair: KeyPair): void {
   const written: string[] = [];
   const write = (path: string, text: string, mode: number): void => {
@@ -172,6 +176,6 @@ function writePair({ certificate, privateKey }: PairFiles, pair: KeyPair): void 
     write(certificate, pair.certificate, CERTIFICATE_MODE);
   } catch (error) {
     for (const path of written) rmSync(path, { force: true });
-    throw failureOf("cannot write the files", error);
+    throw failureOf("cannot write the certificate and key", error);
   }
 }

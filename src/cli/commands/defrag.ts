@@ -9,7 +9,7 @@ import { examples } from "../common/command.ts";
 import { addCallOptions, withClient } from "../common/endpoints.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** How long each endpoint may take: what is free may be much. */
+/** Timeout per endpoint. Longer than usual because a large database takes time to defragment. */
 const TIMEOUT_MS_DEFAULT = 60_000;
 
 /** Defines `flaredb defrag`. */

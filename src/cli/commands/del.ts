@@ -25,6 +25,6 @@ export function defineDel(command: Command, terminal: Terminal): void {
         const { deleted, header: { revision } } = await client.delete(key, { prefix });
         return { text: `${deleted}`, revision, deleted };
       };
-      await runCall(erase, flags, terminal, { writesOnce: true });
+      await runCall(erase, flags, terminal, { exactlyOnce: true });
     });
 }

@@ -22,7 +22,7 @@ import { CommandFailedError } from "../common/errors.ts";
 import { formatLeaseId, parseLeaseId } from "../common/lease_id.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** The longest time to live, in seconds. */
+/** Maximum lease TTL in seconds, as in etcd. */
 const TTL_MAX = 9_000_000_000;
 
 /** Defines `flaredb lease`. */
@@ -88,11 +88,11 @@ async function describeLease(id: bigint, client: EtcdClient, withKeys: boolean):
   const { ttl, grantedTtl, keys } = await client.leaseTimeToLive(id, { keys: withKeys });
   const name = formatLeaseId(id);
   const texts = keys.map((key) => Buffer.from(key).toString());
-  const facts = { id: name, ttl, grantedTtl, ...(withKeys && { keys: texts }) };
-  if (ttl < 0) return { text: `lease ${name} already expired`, ...facts };
+  const fields = { id: name, ttl, grantedTtl, ...(withKeys && { keys: texts }) };
+  if (ttl < 0) return { text: `lease ${name} already expired`, ...fields };
   const attached = withKeys ? `, attached keys([${texts.join(" ")}])` : "";
   const text = `lease ${name} granted with TTL(${grantedTtl}s), remaining(${ttl}s)${attached}`;
-  return { text, ...facts };
+  return { text, ...fields };
 }
 
 async function keepAlive(
@@ -109,7 +109,7 @@ async function keepAlive(
     const text = `lease ${name} keepalived with TTL(${ttl})`;
     showOutput({ text, id: name, ttl }, flags, terminal);
     if (flags.once) return;
-    // Ending the wait is what the user wants then.
+    // An interrupt rejects the timer; the loop then exits normally.
     await setTimeout(ttl * 1000 / 3, undefined, { signal }).catch(() => {});
   }
 }

@@ -92,7 +92,7 @@ async function runLock(
       showKey(lock, undefined, flags, terminal);
       return await hold(lock, terminal);
     });
-  }, { endsItself: true });
+  }, { handlesInterrupt: true });
 }
 
 async function runElect(
@@ -114,10 +114,10 @@ async function runElect(
       showKey(leadership, Buffer.from(proposal), flags, terminal);
       return hold(leadership, terminal);
     });
-  }, { endsItself: true });
+  }, { handlesInterrupt: true });
 }
 
-/** The outcome of `waiting`, which rejects with the reason of the terminal's signal when that is aborted. */
+/** Awaits a lock or election, reporting Ctrl-C or SIGTERM as a command failure. */
 async function unlessInterrupted<Result>(
   waiting: Promise<Result>,
   { signal }: Terminal,
@@ -126,13 +126,15 @@ async function unlessInterrupted<Result>(
     return await waiting;
   } catch (error) {
     if (signal.aborted) {
-      throw new CommandFailedError("interrupted while it waited", { cause: error });
+      throw new CommandFailedError("interrupted while waiting for the lock or election", {
+        cause: error,
+      });
     }
     throw error;
   }
 }
 
-/** Releases a lock whatever becomes of `action`. */
+/** Runs `action`, then releases the lock even if the action fails. */
 async function releasing(lock: EtcdLock, action: () => Promise<number>): Promise<number> {
   try {
     return await action();
@@ -148,8 +150,8 @@ function showKey(
   terminal: Terminal,
 ): void {
   if (flags.json) {
-    const facts = { ...jsonBytes("key", key), ...(value && jsonBytes("value", value)) };
-    return terminal.out(`${JSON.stringify(facts)}\n`);
+    const fields = { ...jsonBytes("key", key), ...(value && jsonBytes("value", value)) };
+    return terminal.out(`${JSON.stringify(fields)}\n`);
   }
   for (const bytes of value === undefined ? [key] : [key, value]) {
     terminal.outBytes(bytes);
@@ -157,7 +159,11 @@ function showKey(
   }
 }
 
-/** Waits until the user asks to end. @throws CommandFailedError by rejection when the lock is lost */
+/**
+ * Holds the lock until the command is interrupted.
+ *
+ * @throws CommandFailedError if the lock is lost first.
+ */
 function hold(lock: EtcdLock, { signal }: Terminal): Promise<number> {
   return new Promise((resolve, reject) => {
     const end = (): void => lock.lost.aborted ? reject(lostError(lock)) : resolve(EXIT_CODE.ok);
@@ -168,27 +174,29 @@ function hold(lock: EtcdLock, { signal }: Terminal): Promise<number> {
 }
 
 function lostError({ lost }: EtcdLock): CommandFailedError {
-  return new CommandFailedError(`it is lost, and others may have it: ${errorMessage(lost.reason)}`);
+  return new CommandFailedError(
+    `lost the lock or leadership; another client may hold it: ${errorMessage(lost.reason)}`,
+  );
 }
 
-/** Runs a program, and ends it if the lock is lost. Resolves with its exit code. */
+/** Runs a program and resolves with its exit code. Terminates the program if the lock is lost. */
 async function runHolding(
   lock: EtcdLock,
   program: string,
   args: readonly string[],
   { signal }: Terminal,
 ): Promise<number> {
-  const place = {
+  const lockEnv = {
     ETCD_LOCK_KEY: Buffer.from(lock.key).toString(),
     ETCD_LOCK_REV: String(lock.revision),
   };
-  const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...place } });
-  // Not by the child's own kill: after that, Deno does not tell how the process really ended.
+  const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...lockEnv } });
+  // Avoid child.kill(): after it, Deno does not report the child's actual exit status.
   const end = (): void => void (child.pid !== undefined && process.kill(child.pid, "SIGTERM"));
-  // Ctrl-C reaches the program by itself.
-  const endWithUs = (): void => void (signal.reason === "SIGTERM" && end());
+  // Forward only SIGTERM: the terminal already sends Ctrl-C to the whole process group.
+  const forwardSigterm = (): void => void (signal.reason === "SIGTERM" && end());
   lock.lost.addEventListener("abort", end);
-  signal.addEventListener("abort", endWithUs);
+  signal.addEventListener("abort", forwardSigterm);
   try {
     const code = await new Promise<number | null>((resolve, reject) => {
       child.once("error", reject);
@@ -200,6 +208,6 @@ async function runHolding(
     throw failureOf(`cannot run ${program}`, error);
   } finally {
     lock.lost.removeEventListener("abort", end);
-    signal.removeEventListener("abort", endWithUs);
+    signal.removeEventListener("abort", forwardSigterm);
   }
 }

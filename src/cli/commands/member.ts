@@ -14,7 +14,7 @@ import { CommandFailedError, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import { memberFailure } from "./member_errors.ts";
 import { checkMemberName, findMember, memberName } from "../common/member_id.ts";
-import { commandForPeople } from "../common/runtime.ts";
+import { displayedCommand } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Defines `flaredb member`. */
@@ -45,7 +45,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
         const { members } = await client.memberList({ linearizable });
         const { leader } = await client.status();
         const text = tableOf(members, leader).trimEnd();
-        return { text, members: members.map(plain), leader: formatMemberId(leader) };
+        return { text, members: members.map(toJson), leader: formatMemberId(leader) };
       })
     );
 
@@ -61,7 +61,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .action((id) =>
       run(change(id, "", async (client, member) => ({
         ...await client.memberPromote(member.id),
-        text: `Member ${memberName(member)} is a voter now.`,
+        text: `Member ${memberName(member)} promoted to voter.`,
       })))
     );
 
@@ -71,8 +71,8 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .action((id) =>
       run(change(id, "", async (client, member) => {
         const { members } = await client.memberRemove(member.id);
-        const text = `Member ${memberName(member)} is removed; the members are ` +
-          `${members.map(memberName).join(", ")}. Its node stops by itself if it still runs.`;
+        const text = `Member ${memberName(member)} removed. Remaining members: ` +
+          `${members.map(memberName).join(", ")}. The removed node shuts down automatically.`;
         return { members, text };
       }))
     );
@@ -90,15 +90,15 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .action((id, address) =>
       run(change(id, address, async (client, member, before) => ({
         ...await client.memberUpdate(member.id, `${schemeOf(before)}://${address}`),
-        text: `Member ${memberName(member)} is reached at ${address} from now on.`,
+        text: `Member ${memberName(member)} updated: its peer address is now ${address}.`,
       })))
     );
 }
 
 function peerAddress(text: string): string {
   const address = parseAddress("the peer address", text);
-  const refusal = rejectWildcard(address, "--peer-listen");
-  if (refusal !== undefined) throw new UsageError(refusal);
+  const problem = rejectWildcard(address, "--peer-listen");
+  if (problem !== undefined) throw new UsageError(problem);
   if (address.port !== 0) return formatAddress(address);
   throw new UsageError("the port of the peer address must be from 1 to 65535: got 0");
 }
@@ -115,57 +115,57 @@ function tableOf(members: readonly Member[], leader: bigint): string {
   return table([["NODE", "ID", "NAME", "ROLE", "PEERS", "CLIENTS"], ...rows]);
 }
 
-function plain({ id, nodeId, name, isLearner, peerUrls, clientUrls }: Member) {
+function toJson({ id, nodeId, name, isLearner, peerUrls, clientUrls }: Member) {
   return { id: formatMemberId(id), nodeId, name, isLearner, peerUrls, clientUrls };
 }
 
-/** Adds a member; where `named` is not empty it takes that one's place. */
-function add(address: string, named: string, isLearner: boolean): Call {
-  return withMembers(named, address, async (client, before, replaced) => {
+/** Returns a call that adds a member. A non-empty `memberArg` identifies the voter to replace. */
+function add(address: string, memberArg: string, isLearner: boolean): Call {
+  return withMembers(memberArg, address, async (client, before, replaced) => {
     if (replaced !== undefined) requireVoter(replaced);
     const url = `${schemeOf(before)}://${address}`;
     const { member, members } = await client.memberAdd(url, { isLearner, replaces: replaced?.id });
     const name = memberName(member);
-    const what = replaced !== undefined
-      ? `It takes the place of member ${memberName(replaced)} once it has caught up`
+    const promotion = replaced !== undefined
+      ? `It replaces member ${memberName(replaced)} once it has caught up`
       : isLearner
       ? `It is a learner until \`flaredb member promote ${name}\``
       : "It becomes a voter once it has caught up";
-    const text = `Member ${name} is added. ${what}. Start it on its machine:\n` +
+    const text = `Member ${name} added. ${promotion}. Start it on its host:\n` +
       startCommandOf(member, members.filter(({ id }) => id !== replaced?.id));
-    const { id, nodeId } = plain(member);
-    return { text, id, nodeId, members: members.map(plain) };
+    const { id, nodeId } = toJson(member);
+    return { text, id, nodeId, members: members.map(toJson) };
   });
 }
 
 function requireVoter(replaced: Member): void {
   if (!replaced.isLearner) return;
   throw new CommandFailedError(
-    `member ${memberName(replaced)} is a learner, in whose place no voter can be: remove it and ` +
+    `member ${memberName(replaced)} is a learner, and only voters can be replaced: remove it and ` +
       "add another",
   );
 }
 
-/** The command line that starts a new member, with what only people know in capitals. */
+/** Returns the command that starts a new member, with uppercase placeholders for unknown values. */
 function startCommandOf(added: Member, members: readonly Member[]): string {
   const list = members.map((member) => {
     const [peer, client] = [member.peerUrls[0], member.clientUrls[0]];
-    const clients = client === undefined ? "" : `/${bare(client)}`;
-    return `${memberName(member)}=${bare(peer ?? "HOST:PORT")}${clients}`;
+    const clients = client === undefined ? "" : `/${withoutScheme(client)}`;
+    return `${memberName(member)}=${withoutScheme(peer ?? "HOST:PORT")}${clients}`;
   });
   const id = memberName(added);
-  const own = `node-${id}`;
+  const fileName = `node-${id}`;
   const peerTls = isSecure(added.peerUrls)
-    ? ` \\\n    --peer-trusted-ca-file ca.pem --peer-cert-file ${own}.pem --peer-key-file ${own}.key`
+    ? ` \\\n    --peer-trusted-ca-file ca.pem --peer-cert-file ${fileName}.pem --peer-key-file ${fileName}.key`
     : "";
   const clientTls = members.some(({ clientUrls }) => isSecure(clientUrls))
-    ? ` \\\n    --cert-file ${own}.pem --key-file ${own}.key --trusted-ca-file ca.pem --client-cert-auth`
+    ? ` \\\n    --cert-file ${fileName}.pem --key-file ${fileName}.key --trusted-ca-file ca.pem --client-cert-auth`
     : "";
-  return `  ${commandForPeople()} start --join --id ${id} --cluster-id NAME --data DIR \\\n` +
+  return `  ${displayedCommand()} start --join --id ${id} --cluster-id NAME --data DIR \\\n` +
     `    --client-listen HOST:PORT --members ${list.join(",")}${peerTls}${clientTls}`;
 }
 
-function bare(url: string): string {
+function withoutScheme(url: string): string {
   return url.replace(/^https?:\/\//, "");
 }
 
@@ -177,7 +177,7 @@ function schemeOf(members: readonly Member[]): string {
   return members.some(({ peerUrls }) => isSecure(peerUrls)) ? "https" : "http";
 }
 
-/** Changes the member that an argument names. */
+/** Returns a call that applies a membership change to the member identified by `id`. */
 function change(
   id: string,
   address: string,
@@ -189,25 +189,25 @@ function change(
 ): Call {
   return withMembers(id, address, async (client, before, member) => {
     const { text, members } = await call(client, member!, before);
-    return { text, members: members.map(plain) };
+    return { text, members: members.map(toJson) };
   });
 }
 
 /**
- * Calls with the members as they are, and the one that is named, unless that is ""; what the server
- * refuses becomes a sentence about them.
+ * Passes the current members and the one identified by `memberArg` (if non-empty) to `call`, and
+ * translates membership errors into actionable messages.
  */
 function withMembers(
-  named: string,
+  memberArg: string,
   address: string,
   call: (client: EtcdClient, members: readonly Member[], member?: Member) => Promise<Output>,
 ): Call {
   return async (client) => {
     const { members } = await client.memberList();
-    const member = named === "" ? undefined : findMember(members, named);
-    if (named !== "" && member === undefined) {
+    const member = memberArg === "" ? undefined : findMember(members, memberArg);
+    if (memberArg !== "" && member === undefined) {
       const names = members.map(memberName).join(", ");
-      throw new CommandFailedError(`there is no member ${named}: the members are ${names}`);
+      throw new CommandFailedError(`member ${memberArg} not found: the members are ${names}`);
     }
     try {
       return await call(client, members, member);

@@ -1,5 +1,5 @@
 /**
- * Why the members were not changed, as sentences for people that say what to do.
+ * Actionable error messages for rejected membership changes.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { CommandFailedError } from "../common/errors.ts";
 import { memberName } from "../common/member_id.ts";
 
 /**
- * The sentence for what a server said; undefined for what is not about members.
+ * Translates a server's membership error. Returns undefined for unrelated errors.
  *
- * @param member the member that was named, if one was.
- * @param address the address that was named, or "".
+ * @param member Member given on the command line, if any.
+ * @param address Peer address given on the command line, or "".
  */
 export function memberFailure(
   error: EtcdError,
@@ -20,45 +20,47 @@ export function memberFailure(
   member: Member | undefined,
   address: string,
 ): CommandFailedError | undefined {
-  const text = sentence(error.reason, members, member, address);
+  const text = messageFor(error.reason, members, member, address);
   return text === undefined ? undefined : new CommandFailedError(text, { cause: error });
 }
 
-function sentence(
+function messageFor(
   reason: string,
   members: readonly Member[],
   member: Member | undefined,
   address: string,
 ): string | undefined {
   const name = member === undefined ? "" : memberName(member);
-  if (/member not found/.test(reason)) return `member ${name} was removed a moment ago`;
+  if (/member not found/.test(reason)) return `member ${name} was removed concurrently`;
   if (/Peer URLs already exists/.test(reason)) {
     const owner = members.find(({ peerUrls }) =>
       peerUrls.some((url) => url.endsWith(`/${address}`))
     );
-    return `${address} is the address of member ${owner ? memberName(owner) : "another"} ` +
-      "already. To put a new member in its place, use `flaredb member replace`";
+    return `${address} is already used by ${owner ? `member ${memberName(owner)}` : "a member"}. ` +
+      "To replace that member, use `flaredb member replace`";
   }
   if (/in sync with leader/.test(reason)) {
     return `member ${name} has not caught ` +
       `up${member?.name === "" ? ", as it never started" : ""}: start it, wait until \`flaredb ` +
-      "status` shows its index near the others', and try again";
+      "status` shows its index close to the leader's, and retry";
   }
-  if (/can only promote a learner/.test(reason)) return `member ${name} is a voter already`;
+  if (/can only promote a learner/.test(reason)) return `member ${name} is already a voter`;
   if (/not enough started members/.test(reason)) {
     return members.length === 1
-      ? `member ${name} is the only one: a cluster without members holds nothing. Stop it instead`
-      : `without member ${name} too few of the others that run would be left for a majority. Bring a ` +
-        "dead member back or remove that one first";
+      ? `cannot remove member ${name}, the last member of the cluster: stop its node instead`
+      : `removing member ${name} would leave too few running voters for a quorum. Restart or ` +
+        "remove a failed member first";
   }
   if (/member URLs are invalid/.test(reason)) {
-    return `${address} cannot be the address of a member's peers: ` +
+    return `invalid peer address ${address}: ` +
       reason.replace(/^.*member URLs are invalid(: )?/, "");
   }
   if (/another change of the members/.test(reason)) {
-    return "another change of the members is under way and has not come to an end: is more than half " +
-      "of the voters running? Look at `flaredb member list`, then try again";
+    return "another membership change is still in progress. Check that a quorum of voters is " +
+      "running (see `flaredb member list`), then retry";
   }
-  if (/does not serve/.test(reason)) return `the server does not change members: ${reason}`;
+  if (/does not serve/.test(reason)) {
+    return `the server does not support membership changes: ${reason}`;
+  }
   return undefined;
 }

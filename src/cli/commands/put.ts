@@ -34,7 +34,7 @@ export function definePut(command: Command, terminal: Terminal): void {
         flags,
         terminal,
         (client) => client.put(key, value, { prevKv, lease }),
-        { writesOnce: true },
+        { exactlyOnce: true },
       );
       const { revision } = response.header;
       const previous = response.prevKv?.value;
@@ -51,7 +51,7 @@ export function definePut(command: Command, terminal: Terminal): void {
 async function readAll(terminal: Terminal): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of terminal.input()) chunks.push(chunk);
-  // What was read may be a part only.
+  // An interrupt ends stdin early, so the value may be truncated.
   if (terminal.signal.aborted) throw new CommandFailedError("interrupted. Nothing was written.");
   return Buffer.concat(chunks);
 }

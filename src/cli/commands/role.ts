@@ -102,7 +102,7 @@ export function defineRole(command: Command, terminal: Terminal): void {
     });
 }
 
-/** By their numbers. */
+/** Permission type names, indexed by their protobuf enum value. */
 const TYPE_NAMES = Object.keys(PermissionType).map((name) => name.toLowerCase());
 
 /** Parses a permission type case-insensitively, like etcdctl. */
@@ -114,7 +114,7 @@ function parsePermissionType(text: string): number {
 
 type Range = Pick<Permission, "key" | "rangeEnd">;
 
-/** The keys that the arguments name, as etcdctl reads them. */
+/** Converts key arguments and flags to a key range, following etcdctl. */
 function rangeOf(
   key: string,
   end: string | undefined,
@@ -124,17 +124,19 @@ function rangeOf(
   if (isPrefix && isOpen || end !== undefined && (isPrefix || isOpen)) {
     throw new UsageError("[end], --prefix and --from-key are mutually exclusive");
   }
-  // The smallest key there is.
+  // An empty key stands for the smallest valid key, a single zero byte.
   const first = Buffer.from(key || "\0");
   if (isPrefix) return { key: first, rangeEnd: prefixRangeEnd(Buffer.from(key)) };
   return { key: first, rangeEnd: isOpen ? Uint8Array.of(0) : Buffer.from(end ?? "") };
 }
 
-/** What a role permits, in etcdctl's words. */
+/** Formats a role's permissions like `etcdctl role get`. */
 export function describeRole(role: string, permissions: readonly Permission[]): string {
   const lines = (type: number) =>
-    permissions.filter((one) => one.type === type || one.type === PermissionType.readWrite)
-      .map((one) => `\t${one.rangeEnd.length === 0 ? textOf(one.key) : describeRange(one)}`);
+    permissions.filter((grant) => grant.type === type || grant.type === PermissionType.readWrite)
+      .map((grant) =>
+        `\t${grant.rangeEnd.length === 0 ? textOf(grant.key) : describeRange(grant)}`
+      );
   const read = lines(PermissionType.read);
   return [`Role ${role}`, "KV Read:", ...read, "KV Write:", ...lines(PermissionType.write)]
     .join("\n");

@@ -13,7 +13,7 @@ import { EXIT_CODE } from "../common/errors.ts";
 import { byteSize, table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** All are shown together, and one that hangs must not keep the others back for long. */
+/** Short timeout: the table is printed only after every endpoint has responded or timed out. */
 const TIMEOUT_MS_DEFAULT = 3_000;
 
 /** Defines `flaredb status`. */
@@ -31,15 +31,15 @@ export function defineStatus(command: Command, terminal: Terminal, setExitCode: 
     .action(async (flags) => setExitCode(await runStatus(flags, terminal)));
 }
 
-/** What one endpoint said, or why it said nothing. */
-type EndpointReport = Awaited<ReturnType<typeof ask>>;
+/** Status of one endpoint, or the error from requesting it. */
+type EndpointReport = Awaited<ReturnType<typeof fetchStatus>>;
 
 async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Promise<number> {
   const deadlineMs = flags.timeoutMs;
-  const { endpoints, ...how } = await connectionOf(flags, terminal);
+  const { endpoints, ...security } = await connectionOf(flags, terminal);
   const reports = await Promise.all(
     endpoints.map((endpoint) =>
-      ask(endpoint, new EtcdClient({ ...how, endpoints: [endpoint], deadlineMs }))
+      fetchStatus(endpoint, new EtcdClient({ ...security, endpoints: [endpoint], deadlineMs }))
     ),
   );
   const plain = reports.map((report) =>
@@ -54,8 +54,8 @@ async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Pr
   return isReached ? EXIT_CODE.failed : EXIT_CODE.unavailable;
 }
 
-/** Asks one endpoint, and closes its client. */
-async function ask(endpoint: string, client: EtcdClient) {
+/** Requests the status of one endpoint, then closes the client. */
+async function fetchStatus(endpoint: string, client: EtcdClient) {
   try {
     const { header, leader, ...status } = await client.status();
     return {
@@ -87,7 +87,7 @@ function rows(reports: readonly EndpointReport[]): string[][] {
 
 function row(report: EndpointReport): string[] {
   if ("error" in report) {
-    return [report.endpoint, ..."-".repeat(9).split(""), "gives no status"];
+    return [report.endpoint, ..."-".repeat(9).split(""), "status unavailable"];
   }
   return [
     report.endpoint,

@@ -72,7 +72,7 @@ export function defineUser(command: Command, terminal: Terminal): void {
   group.command("passwd <user>")
     .description("Change a password; read the new one from a prompt or stdin")
     .action(async (user) => {
-      const password = await askPassword(user, terminal);
+      const password = await promptPassword(user, terminal);
       await run(async ({ auth }) => {
         await auth.changePassword(user, password);
         return { text: "Password updated", user };
@@ -106,13 +106,13 @@ async function newUser(
   const password = flags.newUserPassword;
   if (!flags.password) return { name: given, password: undefined };
   if (password !== undefined) return { name: given, password };
-  const [name, own] = splitUser(given);
+  const [name, inlinePassword] = splitUser(given);
   if (name === "") throw new UsageError("the user name must not be empty");
-  return { name, password: own ?? await askPassword(name, terminal) };
+  return { name, password: inlinePassword ?? await promptPassword(name, terminal) };
 }
 
-/** Asks for a new password, at a terminal twice. */
-async function askPassword(user: string, terminal: Terminal): Promise<string> {
+/** Prompts for a new password, with a confirmation prompt if stdin is a terminal. */
+async function promptPassword(user: string, terminal: Terminal): Promise<string> {
   const password = await terminal.secret(`Password of ${user}: `);
   if (password === "") throw new UsageError("the password must not be empty");
   if (!terminal.inputIsTerminal) return password;

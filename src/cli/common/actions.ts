@@ -6,7 +6,7 @@
 
 import { Option } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../../etcd/client/mod.ts";
-import { type CallFlags, type ClientUse, withClient } from "./endpoints.ts";
+import { type CallFlags, type ClientBehavior, withClient } from "./endpoints.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Result of a command: `text` is printed by default, the other fields with `--json`. */
@@ -30,7 +30,7 @@ export async function runCall(
   call: Call,
   flags: CallFlags & OutputFlags,
   terminal: Terminal,
-  use?: ClientUse,
+  use?: ClientBehavior,
 ): Promise<void> {
   const output = await withClient(flags, terminal, call, use);
   if (output !== undefined) showOutput(output, flags, terminal);

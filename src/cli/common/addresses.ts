@@ -1,6 +1,5 @@
 /**
- * Network addresses and lists of members as they are written on a command line, and the search for
- * free ports.
+ * Parsing of address and member list arguments, and free port lookup.
  *
  * @module
  */
@@ -10,32 +9,32 @@ import { isAddress, isWildcard } from "../../transport/address.ts";
 import { toInteger } from "./command.ts";
 import { UsageError } from "./errors.ts";
 
-/** A place in the network. */
+/** TCP address. */
 export interface Address {
   /** A host name, an IPv4 address, or an IPv6 address without brackets. */
   readonly host: string;
-  /** The TCP port: from 0 to 65,535; 0 asks the system for a free one where one listens. */
+  /** TCP port, 0 to 65,535. Listening on port 0 selects a free port. */
   readonly port: number;
 }
 
-/** A member of a cluster, as `--members` names it. */
+/** One entry of `--members`. */
 export interface MemberAddress {
   readonly nodeId: number;
-  /** Where its peers reach it. */
+  /** Advertised peer address. */
   readonly peer: Address;
-  /** Where its clients reach it, when it was given. */
+  /** Advertised client address, if specified. */
   readonly client: Address | undefined;
 }
 
-/** Most members a cluster may have. */
+/** Maximum number of entries in `--members`. */
 export const MEMBERS_MAX = 31;
 const NODE_ID_MAX = Number.MAX_SAFE_INTEGER;
 
 /**
- * Reads `host:port`, `[IPv6]:port`, or the same behind `http://` or `https://`, which says nothing
- * here: whether TLS is spoken is told by the certificates.
+ * Parses `host:port` or `[IPv6]:port`. An `http://` or `https://` prefix is ignored, because the
+ * certificate options determine whether TLS is used.
  *
- * @throws UsageError naming `name` when it is none.
+ * @throws UsageError mentioning `name` if the address is invalid.
  */
 export function parseAddress(name: string, text: string): Address {
   const bare = text.trim().replace(/^https?:\/\//, "").replace(/\/$/, "");
@@ -48,9 +47,9 @@ export function parseAddress(name: string, text: string): Address {
 }
 
 /**
- * Why nobody can reach a node at an address such as `0.0.0.0:2380`; undefined for others.
+ * Returns an error message if an advertised address is a wildcard such as `0.0.0.0:2380`.
  *
- * @param option where such an address belongs
+ * @param option Listen flag to suggest for the wildcard address.
  */
 export function rejectWildcard(address: Address, option: string): string | undefined {
   if (!isWildcard(address.host)) return undefined;
@@ -59,15 +58,12 @@ export function rejectWildcard(address: Address, option: string): string | undef
     `the node with ${option} ${text}`;
 }
 
-/** Writes an address as `host:port`, with brackets around an IPv6 address. */
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatAddress({ host, port }: Address): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/**
- * Reads a comma-separated list of at least one address, with `http://` or `https://` kept where it is
- * given; repeated ones count once.
- */
+/** Parses a non-empty, comma-separated endpoint list. Keeps URL schemes and drops duplicates. */
 export function parseEndpoints(name: string, text: string): string[] {
   const parts = text.split(",").map((part) => part.trim()).filter((part) => part !== "");
   if (parts.length === 0) throw new UsageError(`${name} must list at least one HOST:PORT`);
@@ -80,14 +76,13 @@ export function parseEndpoints(name: string, text: string): string[] {
 }
 
 /**
- * Reads the members of a cluster: `1=host:peer-port,2=host:peer-port/host:client-port,…`, in
- * ascending order of their ids.
+ * Parses `1=host:peer-port,2=host:peer-port/host:client-port,…` and sorts it by node ID.
  *
- * @throws UsageError when a part does not fit or an id or address is named twice.
+ * @throws UsageError if an entry is malformed, or an ID or peer address is duplicated.
  */
 export function parseMembers(text: string): MemberAddress[] {
   const members: MemberAddress[] = [];
-  for (const part of text.split(",").map((one) => one.trim()).filter((one) => one !== "")) {
+  for (const part of text.split(",").map((item) => item.trim()).filter((item) => item !== "")) {
     const match = /^(\d+)=([^/]+)(?:\/(.+))?$/.exec(part);
     if (match === null) {
       throw new UsageError(
@@ -98,9 +93,9 @@ export function parseMembers(text: string): MemberAddress[] {
     const client = match[3] === undefined
       ? undefined
       : parseAddress("a client address in --members", match[3]);
-    const refusal = rejectWildcard(peer, "--peer-listen") ??
+    const problem = rejectWildcard(peer, "--peer-listen") ??
       (client && rejectWildcard(client, "--client-listen"));
-    if (refusal !== undefined) throw new UsageError(`in --members, ${refusal}`);
+    if (problem !== undefined) throw new UsageError(`in --members, ${problem}`);
     members.push({
       nodeId: parseInteger("an ID in --members", match[1], 1, NODE_ID_MAX),
       peer,
@@ -114,7 +109,7 @@ export function parseMembers(text: string): MemberAddress[] {
   }
   rejectRepeated("ID", members.map((member) => String(member.nodeId)));
   rejectRepeated("address", members.map((member) => formatAddress(member.peer)));
-  return members.sort((one, other) => one.nodeId - other.nodeId);
+  return members.sort((a, b) => a.nodeId - b.nodeId);
 }
 
 function parseInteger(name: string, text: string, min: number, max: number): number {
@@ -131,7 +126,7 @@ function rejectRepeated(what: string, values: readonly string[]): void {
   }
 }
 
-/** Whether nothing listens on this port of this host. */
+/** Checks whether a TCP port can be bound. */
 export function isPortFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -140,7 +135,7 @@ export function isPortFree(host: string, port: number): Promise<boolean> {
   });
 }
 
-/** Finds free ports: different ones, each free at the time of the call. */
+/** Returns `count` distinct ports that are currently free. The ports are not reserved. */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, () => listenAnywhere(host)),

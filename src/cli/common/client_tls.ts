@@ -37,7 +37,7 @@ export function clientTlsOf(flags: ClientTlsFlags): EtcdClientTls | undefined {
   };
 }
 
-/** An environment variable; undefined when it is unset, empty, or may not be read. */
+/** Returns an environment variable, or undefined if it is unset, empty or denied by Deno. */
 export function environment(name: string): string | undefined {
   try {
     return process.env[name] || undefined;

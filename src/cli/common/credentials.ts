@@ -15,7 +15,11 @@ export interface CredentialFlags {
   readonly password?: string;
 }
 
-/** Who calls; undefined for nobody, or whom the certificate names. @throws UsageError */
+/**
+ * Resolves the user name and password, prompting if needed. Returns undefined if no user is set.
+ *
+ * @throws UsageError if the user name is empty, or `--password` has no `--user`.
+ */
 export async function credentialsOf(
   flags: CredentialFlags,
   terminal: Terminal,
@@ -26,13 +30,13 @@ export async function credentialsOf(
     if (flags.password === undefined) return undefined;
     throw new UsageError("--password requires --user");
   }
-  const [user, own] = splitUser(given);
+  const [user, inlinePassword] = splitUser(given);
   if (user === "") throw new UsageError("--user requires a non-empty user name");
-  if (own !== undefined) return { user, password: own };
+  if (inlinePassword !== undefined) return { user, password: inlinePassword };
   return { user, password: password ?? await terminal.secret(`Password of ${user}: `) };
 }
 
-/** The name of a user, and the password behind it. */
+/** Splits `NAME[:PASSWORD]` at the first colon. */
 export function splitUser(text: string): [name: string, password: string | undefined] {
   const colon = text.indexOf(":");
   return colon < 0 ? [text, undefined] : [text.slice(0, colon), text.slice(colon + 1)];

@@ -25,7 +25,7 @@ import { type CredentialFlags, credentialsOf } from "./credentials.ts";
 import { CommandFailedError, EXIT_CODE } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The endpoint that is asked when none is named. */
+/** Endpoint used when neither `--endpoints` nor `FLAREDB_ENDPOINTS` is set. */
 export const ENDPOINT_DEFAULT = "127.0.0.1:2379";
 const TIMEOUT_MS_DEFAULT = 10_000;
 const SESSION_END_MS_MAX = 1_000;
@@ -80,21 +80,21 @@ export function addCallOptions(command: Command, timeoutMs = TIMEOUT_MS_DEFAULT)
   return addConnectionOptions(command).addOption(timeoutOption(timeoutMs));
 }
 
-/** Whom a client command asks, and how. */
+/** Resolved connection settings of a client command. */
 export interface Connection {
-  /** At least one. */
+  /** Client endpoints; never empty. */
   readonly endpoints: readonly string[];
-  /** How it speaks TLS, when it does. */
+  /** TLS certificates, if any are configured. */
   readonly tls?: EtcdClientTls;
-  /** Who calls, when that is a user with a password. */
+  /** User name and password, if password authentication is used. */
   readonly credentials?: Credentials;
 }
 
 /**
  * Resolves the connection settings from flags and environment variables.
  *
- * @throws UsageError when an endpoint is no address. CommandFailedError when a certificate cannot be
- *   read.
+ * @throws UsageError if an endpoint is invalid.
+ * @throws CertificateError if a certificate file cannot be read.
  */
 export async function connectionOf(
   flags: ConnectionFlags,
@@ -110,33 +110,35 @@ export async function connectionOf(
   };
 }
 
-/** How a command uses its client. */
-export interface ClientUse {
-  /** Writes go through a session, and are repeated when they are in doubt. */
-  readonly writesOnce?: boolean;
-  /** It ends by itself when the user asks to, and needs its client for that. */
-  readonly endsItself?: boolean;
+/** Options for {@linkcode withClient}. */
+export interface ClientBehavior {
+  /** Sends writes through a session, so that writes with an unknown outcome are retried safely. */
+  readonly exactlyOnce?: boolean;
+  /** Keeps the client open on interrupt, so that the command can clean up (release a lock). */
+  readonly handlesInterrupt?: boolean;
 }
 
 /**
- * Makes a call with a client that is closed afterwards, or at once when the user asks to end.
+ * Runs `call` with a new client, which is closed when the call ends or is interrupted.
  *
- * @throws CommandFailedError that says what failed and what to check.
+ * @throws CommandFailedError with a troubleshooting hint if a request fails.
  */
 export async function withClient<Result>(
   flags: CallFlags,
   terminal: Terminal,
   call: (client: EtcdClient) => Promise<Result>,
-  use: ClientUse = {},
+  use: ClientBehavior = {},
 ): Promise<Result> {
   const connection = await connectionOf(flags, terminal);
-  const session = use.writesOnce === true ? new EtcdSession() : undefined;
+  const session = use.exactlyOnce === true ? new EtcdSession() : undefined;
   const client = new EtcdClient({ ...connection, deadlineMs: flags.timeoutMs, session });
   const close = (): void => client.close();
-  if (use.endsItself !== true) terminal.signal.addEventListener("abort", close, { once: true });
+  if (use.handlesInterrupt !== true) {
+    terminal.signal.addEventListener("abort", close, { once: true });
+  }
   try {
     const result = await call(client);
-    // Otherwise it expires by itself.
+    // Best effort: a session that is not closed expires on the server.
     await client.endSession({ deadlineMs: SESSION_END_MS_MAX }).catch(() => {});
     return result;
   } catch (error) {
@@ -150,7 +152,7 @@ export async function withClient<Result>(
   }
 }
 
-/** A member that has no leader may know why: it says so in its status. */
+/** Refines a "no leader" error with the cause from the member's status, if it reports one. */
 async function withReason(error: EtcdError, client: EtcdClient): Promise<EtcdError> {
   if (error.reason !== EtcdStatus.noLeader.details) return error;
   const { endpoint } = error;
@@ -161,78 +163,78 @@ async function withReason(error: EtcdError, client: EtcdClient): Promise<EtcdErr
   return new EtcdError({ ...error, reason });
 }
 
-/** Turns a failed call into a sentence: what happened, what it means, what to check. */
+/** Converts a failed request to a command error with a hint and an exit code. */
 export function explain(error: EtcdError, interrupted: boolean): CommandFailedError {
   const outcome = error.mayHaveTakenEffect
-    ? " The write may have taken effect: read the key before you write it again."
+    ? " The write may have taken effect: read the key before retrying."
     : "";
   if (interrupted) return new CommandFailedError(`interrupted.${outcome}`, { cause: error });
   const unavailable = error.status === GrpcStatus.UNAVAILABLE ||
     error.status === GrpcStatus.DEADLINE_EXCEEDED;
-  return new CommandFailedError(`${sentenceOf(error)}${outcome}`, {
+  return new CommandFailedError(`${describeFailure(error)}${outcome}`, {
     cause: error,
     exitCode: unavailable ? EXIT_CODE.unavailable : EXIT_CODE.failed,
   });
 }
 
-/** What a failed call means and what to check, whatever became of a write. */
-export function sentenceOf(error: EtcdError): string {
+/** Describes a failed request and how to troubleshoot it, omitting the outcome of a write. */
+export function describeFailure(error: EtcdError): string {
   const { endpoint, reason, status, unreached } = error;
-  if (unreached.length > 0) return unreachedSentence(unreached);
+  if (unreached.length > 0) return describeConnectionFailures(unreached);
   if (reason === EtcdStatus.noLeader.details) {
-    return `${endpoint} knows of no leader. Are more than half of the nodes running, and can they ` +
-      "reach each other?";
+    return `${endpoint} has no leader. Check that a majority of the nodes are running and can ` +
+      "reach each other.";
   }
   if (reason === EtcdStatus.timedOut.details) {
-    return `${endpoint} could not do it in time: the cluster is slow, or has just lost its leader. ` +
-      "--timeout-ms waits longer.";
+    return `request timed out on ${endpoint}: the cluster is slow or has just lost its leader. ` +
+      "Retry, or increase --timeout-ms.";
   }
   if (status === GrpcStatus.DEADLINE_EXCEEDED) {
-    return `${endpoint} has not answered in time: it is slow, or hangs. --timeout-ms waits longer; ` +
-      "further --endpoints are asked instead.";
+    return `${endpoint} did not respond in time. Increase --timeout-ms, or list more --endpoints ` +
+      "for failover.";
   }
-  // A server of this API says more.
+  // An etcd API server prefixes its errors, so an unprefixed error comes from another service.
   if (status === GrpcStatus.UNIMPLEMENTED && !/^(etcdserver|flaredb): /.test(reason)) {
-    return `${endpoint} does not serve clients: it may be where the peers of a node reach it. Check ` +
+    return `${endpoint} does not serve the etcd API: it may be a peer port. Check ` +
       "--endpoints.";
   }
-  const said = reason.replace(/^(etcdserver|flaredb): /, "");
-  if (status === GrpcStatus.UNAVAILABLE) return `${endpoint}: ${said}`;
+  const detail = reason.replace(/^(etcdserver|flaredb): /, "");
+  if (status === GrpcStatus.UNAVAILABLE) return `${endpoint}: ${detail}`;
   const hint = reason === AUTH_STATUS["user-name-empty"].details
-    ? ". Once users are turned on, each call needs --user NAME."
+    ? ". Authentication is enabled: use --user NAME."
     : "";
-  return `${endpoint} answered ${error.code}: ${said}${hint}`;
+  return `${endpoint} returned ${error.code}: ${detail}${hint}`;
 }
 
-/** What to check where there is no connection, by what kind of problem it is. */
+/** Troubleshooting hints for each kind of connection failure. */
 const HINTS: Readonly<Record<ConnectionProblemKind, string>> = {
   "refused": "Is a node running there? Check --endpoints; `flaredb dev` starts three nodes.",
-  "unreachable": "Check --endpoints, the network and its firewalls.",
-  "silent": "Its node must be started again if that lasts.",
-  "closed": "Does it need --cacert? Has --cert ended? Its log tells when it has too many clients.",
+  "unreachable": "Check --endpoints, the network and any firewalls.",
+  "silent": "Restart the node if it stays unresponsive.",
+  "closed": "Check --cacert, the expiry of --cert, and the node's log for a connection limit.",
   "unknown-host": "Check --endpoints.",
   "tls": "Check --cacert, --cert and --key, and https:// in --endpoints.",
 };
 
-function unreachedSentence(unreached: readonly UnreachedEndpoint[]): string {
-  const what = unreached.map(({ endpoint, text }) => `${endpoint}: ${text}`);
+function describeConnectionFailures(unreached: readonly UnreachedEndpoint[]): string {
+  const failures = unreached.map(({ endpoint, text }) => `${endpoint}: ${text}`);
   const hints = new Set(unreached.map(({ kind }) => HINTS[kind]));
-  return `cannot connect to ${what.join("; ")}. ${[...hints].join(" ")}`;
+  return `cannot connect to ${failures.join("; ")}. ${[...hints].join(" ")}`;
 }
 
-/** Whether a write that failed so may succeed when it is repeated. */
-export function mayPass(error: unknown): boolean {
+/** Returns true if a write that failed with this error may succeed on retry. */
+export function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
   const { UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, INTERNAL, UNKNOWN } = GrpcStatus;
-  const passing = [UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, INTERNAL, UNKNOWN];
-  // Too many requests pass; a full database, or a message that is too large, does not.
-  return passing.includes(error.status) ||
+  const transient = [UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, INTERNAL, UNKNOWN];
+  // Backpressure is transient; an exceeded quota or an oversized message is not.
+  return transient.includes(error.status) ||
     error.status === GrpcStatus.RESOURCE_EXHAUSTED && /too many requests/.test(error.reason);
 }
 
 /**
- * Waits until a node says of itself that it leads. Resolves with its place in `endpoints`, from 1, or
- * with undefined when `signal` is aborted before.
+ * Polls the endpoints until one reports that it is the leader. Resolves with its 1-based position
+ * in `endpoints`, or undefined if `signal` is aborted first.
  */
 export async function findLeader(
   endpoints: readonly string[],
@@ -240,17 +242,17 @@ export async function findLeader(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   while (!signal.aborted) {
-    const leads = await Promise.all(endpoints.map((endpoint) => saysItLeads(endpoint, pollMs)));
+    const leads = await Promise.all(endpoints.map((endpoint) => isLeader(endpoint, pollMs)));
     const found = leads.indexOf(true);
     if (found >= 0) return found + 1;
-    // Ending the wait is what the caller wants then.
+    // An abort rejects the timer; the loop then exits normally.
     await setTimeout(pollMs, undefined, { signal }).catch(() => {});
   }
   return undefined;
 }
 
-/** Its status is for users who have logged in; its metrics are for everybody. */
-async function saysItLeads(endpoint: string, pollMs: number): Promise<boolean> {
+/** Reads leadership from `/metrics`, which unlike the Status RPC never requires authentication. */
+async function isLeader(endpoint: string, pollMs: number): Promise<boolean> {
   try {
     const signal = AbortSignal.timeout(Math.max(1000, pollMs));
     const response = await fetch(`http://${endpoint}/metrics`, { signal });

@@ -1,5 +1,5 @@
 /**
- * What can go wrong in a command, and the exit codes that say so.
+ * CLI error types and exit codes.
  *
  * @module
  */
@@ -10,30 +10,29 @@ import { RaftError } from "../../raft/errors.ts";
 
 export { errorMessage };
 
-/** The exit codes of `flaredb`; the same for every command. */
+/** Exit codes shared by all `flaredb` commands. */
 export const EXIT_CODE = {
-  /** Done. For reads this includes finding nothing. */
+  /** Success, including a read that matches no keys. */
   ok: 0,
-  /** The command failed; standard error says why and what may have taken effect. */
+  /** The command failed. Stderr states the cause and whether a write may have taken effect. */
   failed: 1,
-  /** The command line is wrong; nothing was done. */
+  /** Invalid command line; the command had no effect. */
   usage: 2,
-  /** No endpoint answered in time. */
+  /** No endpoint responded in time. */
   unavailable: 3,
-  /** The node was removed from its cluster, or has lost its data: it never takes part again. */
+  /** The node was removed from its cluster or has lost its data, and cannot rejoin under its ID. */
   expelled: 4,
 } as const;
 
-/** The command line is wrong: an unknown option, a missing argument, a value out of its range. */
+/** The command line is invalid: an unknown option, a missing argument or an out-of-range value. */
 export class UsageError extends RaftError {
   constructor(message: string) {
     super("USAGE", message);
   }
 }
 
-/** The command failed; the message is a sentence for people, with what to check. */
+/** A CLI command failed; the message states the cause and what to check. */
 export class CommandFailedError extends RaftError {
-  /** The exit code to end with. */
   readonly exitCode: number;
 
   constructor(
@@ -45,32 +44,38 @@ export class CommandFailedError extends RaftError {
   }
 }
 
-/** What to throw when a command cannot go on: `what` it cannot do, and why, unless the error says that. */
-export function failureOf(what: string, cause: unknown): CommandFailedError {
+/**
+ * Wraps `cause` in a command error prefixed with `context`, unless it already is a command error.
+ */
+export function failureOf(context: string, cause: unknown): CommandFailedError {
   if (cause instanceof CommandFailedError) return cause;
-  return new CommandFailedError(`${what}: ${errorMessage(cause)}`, { cause });
+  return new CommandFailedError(`${context}: ${errorMessage(cause)}`, { cause });
 }
 
-/** Does what may fail. @throws CommandFailedError as {@linkcode failureOf} makes it */
-export function attempt<Result>(what: string, action: () => Result): Result {
+/** Runs `action` and wraps any error with {@linkcode failureOf}. */
+export function attempt<Result>(context: string, action: () => Result): Result {
   try {
     return action();
   } catch (error) {
-    throw failureOf(what, error);
+    throw failureOf(context, error);
   }
 }
 
-/** Makes the folder of a node's data, unless it exists. @throws CommandFailedError */
+/**
+ * Creates a data directory if it is missing.
+ *
+ * @throws CommandFailedError if the directory cannot be created.
+ */
 export function makeDataDirectory(path: string): void {
-  attempt(`cannot make the folder ${path}`, () => makePrivateDirectory(path));
+  attempt(`cannot create directory ${path}`, () => makePrivateDirectory(path));
 }
 
-/** The exit code of a command that has thrown this. */
+/** Returns the exit code for an error thrown by a command. */
 export function exitCodeOf(error: unknown): number {
   return error instanceof CommandFailedError ? error.exitCode : EXIT_CODE.failed;
 }
 
-/** Errors of ours are sentences; any other error is a bug, of which the stack is needed as well. */
+/** Returns the message of an expected error, or the stack trace of any other error (a bug). */
 export function describe(error: unknown): string {
   if (error instanceof RaftError) return error.message;
   return error instanceof Error && error.stack !== undefined ? error.stack : errorMessage(error);

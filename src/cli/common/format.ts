@@ -1,5 +1,5 @@
 /**
- * How keys, values and tables are written: as bytes for pipes, as texts in JSON.
+ * Output formatting for keys, values, tables and sizes.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { KeyValue } from "../../kv/model/mod.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** `{[name]: text}` for bytes that are UTF-8, else `{[name + "Base64"]: base64}`. */
+/** Returns `{[name]: text}` for valid UTF-8, otherwise `{[name + "Base64"]: base64}`. */
 export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
   try {
     return { [name]: UTF8.decode(bytes) };
@@ -18,7 +18,7 @@ export function jsonBytes(name: string, bytes: Uint8Array): Record<string, strin
   }
 }
 
-/** A key as JSON shows it. */
+/** Converts a key-value pair to its `--json` representation. */
 export function jsonPair(pair: KeyValue) {
   return {
     ...jsonBytes("key", pair.key),
@@ -30,7 +30,7 @@ export function jsonPair(pair: KeyValue) {
   };
 }
 
-/** A table of texts with its columns aligned; the first row is the heading. */
+/** Formats rows as a table with aligned columns. The first row is the header. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths = rows[0].map((_, column) => Math.max(...rows.map((row) => row[column].length)));
   return rows.map((row) =>
@@ -38,7 +38,7 @@ export function table(rows: readonly (readonly string[])[]): string {
   ).join("");
 }
 
-/** A number of bytes for people: `512 B`, `1.5 MiB`. */
+/** Formats a byte count in binary units: `512 B`, `1.5 MiB`. */
 export function byteSize(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let value = bytes;

@@ -1,5 +1,5 @@
 /**
- * Ids of leases on the command line: 64 bits, written as hexadecimal, as etcdctl does.
+ * Lease ID arguments: 64-bit integers in hexadecimal, as in etcdctl.
  *
  * @module
  */
@@ -15,7 +15,7 @@ export function parseLeaseId(text: string): bigint {
   throw new InvalidArgumentError("Expected a non-zero hexadecimal lease ID.");
 }
 
-/** Writes an id. */
+/** Formats a lease ID as 16 hexadecimal digits. */
 export function formatLeaseId(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }

@@ -1,5 +1,5 @@
 /**
- * The log of a node on the command line: one line a message, for people or as JSON.
+ * Line-oriented logger for `flaredb start`, with text and JSON formats.
  *
  * @module
  */
@@ -9,16 +9,16 @@ import type { Logger } from "../../raft/mod.ts";
 /** Log levels in ascending severity. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 
-/** How important a message must be to be written. */
+/** Severity of a log message. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** What could end a line, move the cursor, or show a text in another order than it has. */
+/** Characters that can break a line, move the cursor or reorder displayed text. */
 const CONTROL = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** Makes a line, without its end, of a text that is one already. */
+/** Formats a single-line message as a log line, without the trailing newline. */
 export type LogFormat = (at: Date, level: LogLevel, text: string) => string;
 
-/** For people: the time of day, the level and the text. */
+/** Text log format: UTC time of day, level and message. */
 export const textFormat: LogFormat = (at, level, text) =>
   `${at.toISOString().slice(11, 23)} ${level.padEnd(5)} ${text}`;
 
@@ -27,17 +27,17 @@ export function jsonFormat(node: number): LogFormat {
   return (time, level, message) => JSON.stringify({ time, level, node, message });
 }
 
-/** A logger that writes messages of at least `level` as lines, by `write`. */
+/** Creates a logger that passes messages at or above `level` to `write`, one line each. */
 export function lineLogger(
   level: LogLevel,
   write: (line: string) => void,
   format: LogFormat = textFormat,
   now: () => Date = () => new Date(),
 ): Logger {
-  const least = LOG_LEVELS.indexOf(level);
+  const threshold = LOG_LEVELS.indexOf(level);
   const at = (name: LogLevel) => (text: string): void => {
-    if (LOG_LEVELS.indexOf(name) < least) return;
-    // Texts of other nodes and clients are among them.
+    if (LOG_LEVELS.indexOf(name) < threshold) return;
+    // Prevent log injection: messages can contain text from peers and clients.
     write(`${format(now(), name, text.replace(CONTROL, " "))}\n`);
   };
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };

@@ -1,6 +1,5 @@
 /**
- * How members are named on a command line: by the small number of their node, or by the id that etcd's
- * tools use.
+ * Member arguments, which accept either a node ID or the member ID that etcd's tools use.
  *
  * @module
  */
@@ -11,28 +10,30 @@ import { CommandFailedError } from "./errors.ts";
 
 /** Commander parser for a node ID or member ID. Returns it in normalized form. */
 export function checkMemberName(text: string): string {
-  const named = text.toLowerCase().replace(/^0x/, "");
-  if (/^[0-9a-f]{1,20}$/.test(named) && !/^0+$/.test(named)) return named;
+  const normalized = text.toLowerCase().replace(/^0x/, "");
+  if (/^[0-9a-f]{1,20}$/.test(normalized) && !/^0+$/.test(normalized)) return normalized;
   throw new InvalidArgumentError("Expected a node ID or member ID from `flaredb member list`.");
 }
 
 /**
- * The member that a checked text names: by the id of its node, or by its own as hexadecimal, which
- * etcdctl prints, or as decimal, which its JSON holds. undefined when there is none.
+ * Finds a member by node ID, hexadecimal member ID (as etcdctl prints it) or decimal member ID (as
+ * in etcdctl's JSON). Returns undefined if none matches.
  *
- * @throws CommandFailedError when two members could be meant.
+ * @throws CommandFailedError if several members match.
  */
-export function findMember(members: readonly Member[], named: string): Member | undefined {
+export function findMember(members: readonly Member[], normalized: string): Member | undefined {
   const found = members.filter(({ id, nodeId }) =>
-    [String(nodeId), formatMemberId(id), String(id)].includes(named)
+    [String(nodeId), formatMemberId(id), String(id)].includes(normalized)
   );
   if (found.length <= 1) return found[0];
   throw new CommandFailedError(
-    `${named} could mean ${found.map(memberName).join(" or ")}: give the other id of the member`,
+    `ID ${normalized} matches members ${
+      found.map(memberName).join(" and ")
+    }: use the member's other ID`,
   );
 }
 
-/** How people are told of a member: by its node where the server says which that is. */
+/** Returns a member's display name: its node ID if the server reports one, else its member ID. */
 export function memberName({ id, nodeId }: Member): string {
   return nodeId === 0 ? formatMemberId(id) : String(nodeId);
 }

@@ -1,12 +1,12 @@
 /**
- * The runtime this process runs on, and what is known about it.
+ * JavaScript runtime detection and compatibility warnings.
  *
  * @module
  */
 
 import process from "node:process";
 
-/** The runtime's name and version, such as `"Deno 2.9.3"`. */
+/** Returns the runtime's name and version, such as `"Deno 2.9.3"`. */
 export function runtimeName(): string {
   const { deno, bun } = process.versions as Record<string, string | undefined>;
   if (deno !== undefined) return `Deno ${deno}`;
@@ -22,16 +22,16 @@ export function runtimeWarning(name: string = runtimeName()): string | undefined
 }
 
 /**
- * What to tell people when a command could not be loaded because the runtime lacks a part that it needs, such
- * as SQLite in Node 20; undefined for any other error.
+ * Returns upgrade advice if `error` reports a missing built-in module, such as `node:sqlite` on
+ * Node 20. Returns undefined for other errors.
  */
 export function runtimeTooOld(error: unknown, name: string = runtimeName()): string | undefined {
   if ((error as { code?: unknown }).code !== "ERR_UNKNOWN_BUILTIN_MODULE") return undefined;
-  return `this needs Node 22.16 or later, Deno or Bun, and runs on ${name}. With any Node, use ` +
+  return `this command requires Node 22.16 or later, Deno or Bun: found ${name}. Upgrade, or use ` +
     "`npx --yes deno@2.9.3 run -A npm:@flaredb/raft/flaredb` in place of `npx flaredb`";
 }
 
-/** How people run this `flaredb`: from the package, which holds JavaScript, or from the sources. */
-export function commandForPeople(module: string = import.meta.url): string {
+/** Returns the `flaredb` invocation to show in hints, for the npm package or a source checkout. */
+export function displayedCommand(module: string = import.meta.url): string {
   return module.endsWith(".ts") ? "npx --yes deno@2.9.3 task flaredb" : "npx flaredb";
 }

@@ -1,5 +1,5 @@
 /**
- * How to start another process of this very command on the same runtime.
+ * Command line for spawning another `flaredb` process on the current runtime.
  *
  * @module
  */
@@ -8,26 +8,26 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { WORKER_FILE } from "../../storage/sqlite/mod.ts";
 
-/** The environment variable in which `flaredb dev` tells its nodes where the page reaches it. */
+/** Environment variable that passes the URL of the `flaredb dev` control server to its nodes. */
 export const CONTROL_VARIABLE = "FLAREDB_DEV_CONTROL";
 
-/** What a process of `flaredb` may use, where the runtime can limit it (Deno). */
+/** Deno permissions of a child process. Ignored on other runtimes. */
 export interface Permissions {
-  /** Addresses, `host:port`, it may listen on or connect to. */
+  /** Addresses (`host:port`) that the process may listen on or connect to. */
   readonly net: readonly string[];
-  /** Directories it may read and write. */
-  readonly folders: readonly string[];
-  /** Files it may read, such as certificates; that of the thread that writes is added. */
+  /** Directories with read and write access. */
+  readonly directories: readonly string[];
+  /** Readable files, such as certificates. The log writer's worker script is always added. */
   readonly files?: readonly string[];
-  /** Environment variables it may read, besides those of gRPC. */
+  /** Readable environment variables, in addition to `GRPC_*`. */
   readonly env?: readonly string[];
 }
 
 /**
- * The program and arguments that run `flaredb` with `args` on this runtime: with all permissions, or
- * with those given.
+ * Returns the executable and arguments that run `flaredb` with `args`. Grants all permissions
+ * unless `permissions` is given.
  */
-export function ownCommand(
+export function selfCommand(
   args: readonly string[],
   permissions?: Permissions,
 ): readonly [string, readonly string[]] {
@@ -44,18 +44,18 @@ function withFile(permissions: Permissions, file: string): Permissions {
   return { ...permissions, files: [...permissions.files ?? [], file] };
 }
 
-/** Deno's options for these permissions, beside which a node needs no others. */
+/** Converts permissions to `deno run` flags. */
 export function denoFlags(permissions: Permissions | undefined): string[] {
   if (permissions === undefined) return ["-A"];
-  const { net, folders, files = [], env = [] } = permissions;
-  // A comma in a path is doubled, as a single one separates paths.
+  const { net, directories, files = [], env = [] } = permissions;
+  // Deno separates paths with commas; a literal comma is escaped by doubling it.
   const list = (paths: readonly string[]): string =>
     paths.map((path) => path.replaceAll(",", ",,")).join(",");
   return [
     "--no-prompt",
     `--allow-net=${net.join(",")}`,
-    `--allow-read=${list([...folders, ...files])}`,
-    `--allow-write=${list(folders)}`,
+    `--allow-read=${list([...directories, ...files])}`,
+    `--allow-write=${list(directories)}`,
     `--allow-env=${["GRPC_*", ...env].join(",")}`,
   ];
 }

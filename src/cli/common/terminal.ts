@@ -1,13 +1,13 @@
 /**
- * What a command sees of the process around it: its standard streams and the wish of the user that
- * it ends. Commands get it passed in, so that tests can run them without a process.
+ * Standard streams and termination signals, injected into commands so that tests can run them
+ * in-process.
  *
  * @module
  */
 
 import process from "node:process";
 
-/** The surroundings of a command. */
+/** Standard streams and interrupt signal of a command. */
 export interface Terminal {
   /** Writes to standard output. */
   out(text: string): void;
@@ -15,25 +15,25 @@ export interface Terminal {
   outBytes(bytes: Uint8Array): void;
   /** Writes to standard error. */
   error(text: string): void;
-  /** Whether standard error is a terminal, on which a line can be rewritten. */
+  /** Whether stderr is a TTY, which allows progress lines to be updated in place. */
   readonly errorIsTerminal: boolean;
-  /** The bytes of standard input; they end early when `signal` is aborted. */
+  /** Streams standard input. Ends early when `signal` is aborted. */
   input(): AsyncIterable<Uint8Array>;
-  /** Whether somebody types what standard input has. */
+  /** Whether stdin is a TTY. */
   readonly inputIsTerminal: boolean;
-  /** Asks for a line that is not shown; where nobody types, it is the next one of standard input. */
+  /** Prompts for a line without echo. If stdin is not a TTY, reads its next line instead. */
   secret(question: string): Promise<string>;
-  /** Aborted when the user asks the command to end: SIGINT (Ctrl-C) or SIGTERM. */
+  /** Aborted on SIGINT (Ctrl-C) or SIGTERM. */
   readonly signal: AbortSignal;
 }
 
-/** The surroundings of this process. Installs handlers for SIGINT and SIGTERM. */
+/** Returns the terminal of the current process and installs SIGINT and SIGTERM handlers. */
 export function processTerminal(): Terminal {
   const controller = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) {
     process.on(name, () => controller.abort(name));
   }
-  // Whoever read our output has gone away, `head` for one: there is nobody left to write to.
+  // Ignore write errors, such as EPIPE after `head` has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   return {
     out: (text) => void process.stdout.write(text),
@@ -41,16 +41,16 @@ export function processTerminal(): Terminal {
     error: (text) => void process.stderr.write(text),
     errorIsTerminal: process.stderr.isTTY === true,
     inputIsTerminal: process.stdin.isTTY === true,
-    secret: (question) => askSecret(question, controller.signal),
+    secret: (question) => promptSecret(question, controller.signal),
     input: () => untilAborted(process.stdin, controller.signal),
     signal: controller.signal,
   };
 }
 
-/** What was read of standard input beyond the last secret. */
+/** Input read past the end of the last password, kept for the next prompt. */
 let unread = "";
 
-async function askSecret(question: string, signal: AbortSignal): Promise<string> {
+async function promptSecret(question: string, signal: AbortSignal): Promise<string> {
   const { stdin, stderr } = process;
   if (stdin.isTTY) {
     stderr.write(question);
@@ -58,12 +58,12 @@ async function askSecret(question: string, signal: AbortSignal): Promise<string>
   }
   const line = new SecretLine(unread);
   try {
-    const chunks = line.isWhole
+    const chunks = line.isComplete
       ? []
       : untilAborted(stdin.iterator({ destroyOnReturn: false }), signal);
     for await (const chunk of chunks) {
       line.type(chunk.toString());
-      if (line.isWhole) break;
+      if (line.isComplete) break;
     }
   } finally {
     if (stdin.isTTY) {
@@ -76,36 +76,38 @@ async function askSecret(question: string, signal: AbortSignal): Promise<string>
   return line.text;
 }
 
-/** A line that somebody types, with the keys that a terminal would look after if it showed it. */
+/**
+ * Minimal line editor for password entry in raw mode. Handles Enter, Backspace, Ctrl-C and Ctrl-D.
+ */
 export class SecretLine {
-  /** What it holds so far. */
+  /** Text entered so far. */
   text = "";
-  /** What was typed after its end. */
+  /** Input received after the line terminator. */
   rest = "";
-  /** Whether its end was typed. */
-  isWhole = false;
+  /** Whether the line terminator has been received. */
+  isComplete = false;
 
   constructor(typed = "") {
     this.type(typed);
   }
 
-  /** Takes what was typed. */
+  /** Processes typed characters. */
   type(typed: string): void {
     for (const character of typed) {
-      if (this.isWhole) this.rest += character;
+      if (this.isComplete) this.rest += character;
       else if (character === "\n" || character === "\r" || character === "\x04") {
-        this.isWhole = true;
+        this.isComplete = true;
       } else if (character === "\x7f" || character === "\b") this.text = this.text.slice(0, -1);
-      // Ctrl-C, which comes as a character here.
+      // In raw mode, Ctrl-C arrives as a character instead of a signal.
       else if (character === "\x03") process.kill(process.pid, "SIGINT");
       else this.text += character;
     }
-    // Windows and some pipes end a line with two characters.
-    if (this.isWhole) this.rest = this.rest.replace(/^\n/, "");
+    // Drop the LF of a CRLF line ending.
+    if (this.isComplete) this.rest = this.rest.replace(/^\n/, "");
   }
 }
 
-/** What `input` yields until it ends or `signal` is aborted, also while a read waits. */
+/** Yields chunks until `input` ends or `signal` is aborted, even during a pending read. */
 export async function* untilAborted(
   input: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
@@ -116,14 +118,14 @@ export async function* untilAborted(
   });
   const chunks = input[Symbol.asyncIterator]();
   for (;;) {
-    // A read that waits for a terminal cannot be called back: it is left to the end of the process.
+    // A pending TTY read cannot be canceled, so it is abandoned until the process exits.
     const next = await Promise.race([chunks.next(), aborted]);
     if (next.done === true) return;
     yield next.value;
   }
 }
 
-/** Waits until what was written to the standard streams has left the process. */
+/** Waits until stdout and stderr are flushed. */
 export async function flushOutput(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     await new Promise<void>((resolve) => {

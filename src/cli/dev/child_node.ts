@@ -1,5 +1,5 @@
 /**
- * One node run as a child process: its command line, its log as lines, and its end.
+ * Runs `flaredb start` as a child process and captures its log.
  *
  * @module
  */
@@ -9,46 +9,52 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { formatAddress } from "../common/addresses.ts";
 import type { Address } from "../common/addresses.ts";
-import { CONTROL_VARIABLE, ownCommand } from "../common/self_command.ts";
+import { CONTROL_VARIABLE, selfCommand } from "../common/self_command.ts";
 
-/** What a node of `flaredb dev` is started with. */
+/** Configuration of a node run as a child process. */
 export interface ChildNodeOptions {
   readonly id: number;
   readonly clusterId: string;
-  /** The folder of its data. */
+  /** Data directory. */
   readonly data: string;
   readonly peer: Address;
   readonly client: Address;
-  /** Where the peers of all members listen, this one's included. */
+  /** Peer addresses of all members, including this node. */
   readonly peers: readonly Address[];
-  /** All members, as `--members` takes them. */
+  /** Value of `--members`. */
   readonly members: string;
-  /** Serve the page, which reaches the process that starts the nodes here. Default: no page. */
+  /** URL of the `flaredb dev` control server. If set, the node serves the dashboard. */
   readonly control?: string;
-  /** More arguments of `flaredb start`. */
+  /** Additional arguments for `flaredb start`. */
   readonly extraArguments: readonly string[];
 }
 
-/** A node in a process of its own. It ends when this process ends, however that happens. */
+/** Node in a child process. It shuts down when the parent exits, even after SIGKILL. */
 export class ChildNode {
-  /** Resolves once the process has ended and its log is complete, with a text that says how. */
+  /**
+   * Resolves with a description of the exit status once the process has exited and its log is read.
+   */
   readonly ended: Promise<string>;
   private readonly child: ChildProcess;
   private running = true;
 
-  /** Starts the process. `log` gets each line it writes. */
+  /** Spawns the process and passes each line of its stdout and stderr to `log`. */
   constructor(options: ChildNodeOptions, log: (line: string) => void) {
     const { control } = options;
-    const [program, args] = ownCommand(startArguments(options), {
+    const [program, args] = selfCommand(startArguments(options), {
       net: [formatAddress(options.client), ...options.peers.map(formatAddress)],
-      folders: [options.data],
+      directories: [options.data],
       env: [CONTROL_VARIABLE],
     });
     this.child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe"],
-      env: { ...process.env, ...(control !== undefined && { [CONTROL_VARIABLE]: control }) },
+      env: {
+        ...process.env,
+        // NODE_NO_WARNINGS keeps Node's notice about experimental SQLite off the `dev` screen.
+        ...(control !== undefined && { [CONTROL_VARIABLE]: control, NODE_NO_WARNINGS: "1" }),
+      },
     });
-    // Its standard input stays open as long as this process lives; a write is never attempted.
+    // The child's stdin is never written to; it only closes to signal that the parent has exited.
     this.child.stdin?.on("error", () => {});
     for (const stream of [this.child.stdout, this.child.stderr]) {
       if (stream) createInterface({ input: stream }).on("line", log);
@@ -56,7 +62,7 @@ export class ChildNode {
     this.ended = new Promise((resolve) => {
       this.child.once("error", (error) => {
         this.running = false;
-        resolve(`cannot be started: ${error.message}`);
+        resolve(`failed to spawn: ${error.message}`);
       });
       this.child.once("close", (code, signal) => {
         this.running = false;
@@ -65,17 +71,16 @@ export class ChildNode {
     });
   }
 
-  /** The id of the serving process; 0 when it could not be started. */
+  /** Process ID, or 0 if spawning failed. */
   get pid(): number {
     return this.child.pid ?? 0;
   }
 
-  /** Whether the process has not ended yet. */
   get isRunning(): boolean {
     return this.running;
   }
 
-  /** Asks the process to end, and ends it by force when it has not after `deadlineMs`. */
+  /** Sends SIGTERM, then SIGKILL if the process is still running after `deadlineMs`. */
   async stop(deadlineMs: number): Promise<void> {
     if (!this.running) return;
     this.signal("SIGTERM");
@@ -84,13 +89,13 @@ export class ChildNode {
     clearTimeout(timer);
   }
 
-  /** Not by the child's own `kill`: after that, Deno does not tell how the process really ended. */
+  /** Sends a signal. Avoids `child.kill()`, after which Deno misreports the exit status. */
   signal(name: "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
     if (!this.running || this.pid === 0) return;
     try {
       process.kill(this.pid, name);
     } catch {
-      // It has ended this moment.
+      // The process has just exited.
     }
   }
 }

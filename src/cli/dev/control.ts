@@ -1,9 +1,9 @@
 /**
- * The requests of the page to `flaredb dev` itself: to stop, pause and start its nodes, and to pass others on
- * to another node while that of the page is down.
+ * HTTP control server of `flaredb dev`. The dashboard uses it to stop, pause and start nodes, and
+ * as a proxy to another node while the node that served the dashboard is down.
  *
- * Other web pages must not get in. A browser names the origin of a page, which must be one of the nodes,
- * and the path begins with a secret that only these know.
+ * To block cross-site requests, the `Origin` header must match a node and the path must start with
+ * a secret known only to the nodes.
  *
  * @module
  */
@@ -16,25 +16,24 @@ import type { DevNode } from "./node.ts";
 
 const HOST = "127.0.0.1";
 
-/** A control that listens. */
+/** Running control server. */
 export interface DevControl {
-  /** What the paths begin with. */
+  /** Base URL, including the secret path prefix. */
   readonly url: string;
-  /** Stops listening. */
   close(): void;
 }
 
-/** Listens on a free port of this machine. */
+/** Starts the control server on a free loopback port. */
 export async function startControl(nodes: readonly DevNode[]): Promise<DevControl> {
   const secret = randomBytes(16).toString("hex");
   const server = createServer((incoming, response) => {
     const { port } = server.address() as AddressInfo;
     const [, given, ...path] = (incoming.url ?? "").split("/");
     const origin = incoming.headers.origin ?? "";
-    const isOurs = nodes.some(({ options: { client } }) =>
+    const isNodeOrigin = nodes.some(({ options: { client } }) =>
       origin === `http://${formatAddress(client)}` || origin === `http://localhost:${client.port}`
     );
-    if (!isOurs || given !== secret || incoming.headers.host !== `${HOST}:${port}`) {
+    if (!isNodeOrigin || given !== secret || incoming.headers.host !== `${HOST}:${port}`) {
       return void response.writeHead(403).end();
     }
     response.setHeader("access-control-allow-origin", origin);
@@ -56,16 +55,16 @@ export async function startControl(nodes: readonly DevNode[]): Promise<DevContro
   };
 }
 
-/** `nodes`, `nodes/2/stop`, `nodes/2/pause`, `nodes/2/start`, and `through/2/` before a path of node 2. */
+/** Handles `nodes`, `nodes/ID/{stop,pause,start}` and the proxy route `through/ID/PATH`. */
 async function respond(
   nodes: readonly DevNode[],
-  [what, id, ...rest]: readonly string[],
+  [route, id, ...rest]: readonly string[],
   incoming: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const node = nodes.find(({ options }) => String(options.id) === id);
-  if (what === "through" && node !== undefined) {
-    return passOn(node, `/${rest.join("/")}`, incoming, response);
+  if (route === "through" && node !== undefined) {
+    return proxy(node, `/${rest.join("/")}`, incoming, response);
   }
   if (node !== undefined && incoming.method === "POST") {
     if (rest[0] === "stop") await node.stop();
@@ -76,25 +75,25 @@ async function respond(
   response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(states));
 }
 
-function passOn(
+function proxy(
   { options: { client } }: DevNode,
   path: string,
   incoming: IncomingMessage,
   response: ServerResponse,
 ): void {
   const { authorization } = incoming.headers;
-  const onward = request({
+  const upstream = request({
     ...{ host: client.host, port: client.port, method: incoming.method, path },
     headers: authorization === undefined ? {} : { authorization },
-  }, (passed) => {
-    const { "content-type": type = "text/plain" } = passed.headers;
-    response.writeHead(passed.statusCode ?? 502, { "content-type": type });
-    passed.pipe(response);
+  }, (upstreamResponse) => {
+    const { "content-type": type = "text/plain" } = upstreamResponse.headers;
+    response.writeHead(upstreamResponse.statusCode ?? 502, { "content-type": type });
+    upstreamResponse.pipe(response);
   });
-  onward.on(
+  upstream.on(
     "error",
     () => response.headersSent ? response.destroy() : response.writeHead(502).end(),
   );
-  response.on("close", () => onward.destroy());
-  incoming.pipe(onward);
+  response.on("close", () => upstream.destroy());
+  incoming.pipe(upstream);
 }

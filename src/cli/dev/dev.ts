@@ -8,16 +8,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
+import { VERSION } from "../../base/version.ts";
 import { type Address, formatAddress, freePorts, isPortFree } from "../common/addresses.ts";
-import type { ChildNodeOptions } from "./child_node.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
-import { startControl } from "./control.ts";
-import { DevNode } from "./node.ts";
 import { ENDPOINT_DEFAULT, findLeader } from "../common/endpoints.ts";
 import { CommandFailedError, EXIT_CODE, makeDataDirectory } from "../common/errors.ts";
+import { table } from "../common/format.ts";
 import { LOG_LEVELS, type LogLevel } from "../common/log.ts";
-import { commandForPeople, runtimeName, runtimeWarning } from "../common/runtime.ts";
+import { displayedCommand, runtimeName, runtimeWarning } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
+import type { ChildNodeOptions } from "./child_node.ts";
+import { startControl } from "./control.ts";
+import { DevNode } from "./node.ts";
 
 const HOST = "127.0.0.1";
 const NODE_COUNT = 3;
@@ -28,7 +30,7 @@ const LEADER_POLL_MS = 50;
 export function defineDev(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
   command
     .description(
-      "Start three node processes on 127.0.0.1, stream their logs, and serve a web UI that " +
+      "Start three node processes on 127.0.0.1 and serve a dashboard that " +
         "can stop and start them. Ctrl-C stops the cluster. Nodes are not restarted " +
         "automatically; if all of them exit, the exit code is 1.",
     )
@@ -42,7 +44,8 @@ export function defineDev(command: Command, terminal: Terminal, setExitCode: Set
     .option("--cluster-id <name>", "cluster ID", "dev")
     .option("--tick-ms <ms>", "Raft tick interval, as for `flaredb start`", integer(1, 60_000))
     .addOption(
-      new Option("--log-level <level>", "log level").choices(LOG_LEVELS).default("info" as const),
+      new Option("--log-level <level>", "node log level (default: error, or info with --json)")
+        .choices(LOG_LEVELS),
     )
     .option(
       "--json",
@@ -51,7 +54,11 @@ export function defineDev(command: Command, terminal: Terminal, setExitCode: Set
     )
     .addHelpText(
       "after",
-      examples("flaredb dev", "flaredb dev --data ./data", "flaredb dev --port 0 --json"),
+      examples(
+        "flaredb dev",
+        "flaredb dev --data ./data --log-level info",
+        "flaredb dev --port 0 --json",
+      ),
     )
     .action(async (flags) => setExitCode(await runDev(flags, terminal)));
 }
@@ -61,35 +68,39 @@ interface DevFlags {
   readonly port?: number;
   readonly clusterId: string;
   readonly tickMs?: number;
-  readonly logLevel: LogLevel;
+  readonly logLevel?: LogLevel;
   readonly json?: boolean;
 }
 
 async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
   const { clusterId, json = false } = flags;
-  const say = (text: string) => json ? terminal.error(text) : terminal.out(text);
-  const extraArguments = ["--log-level", flags.logLevel];
+  const print = (text: string) => json ? terminal.error(text) : terminal.out(text);
+  const extraArguments = ["--log-level", flags.logLevel ?? (json ? "info" : "error")];
   if (flags.tickMs !== undefined) extraArguments.push("--tick-ms", String(flags.tickMs));
-  const ports = await choosePorts(flags, say);
-  const kept = flags.data;
-  const data = kept === undefined ? mkdtempSync(join(tmpdir(), "flaredb-dev-")) : resolve(kept);
+  const ports = await choosePorts(flags, print);
+  const persistentData = flags.data;
+  const data = persistentData === undefined
+    ? mkdtempSync(join(tmpdir(), "flaredb-dev-"))
+    : resolve(persistentData);
   try {
     const nodes = nodeOptions(clusterId, data, ports, extraArguments);
     for (const node of nodes) makeDataDirectory(node.data);
-    say(`flaredb on ${runtimeName()}: ${NODE_COUNT} nodes, cluster "${clusterId}"\n`);
+    print(`flaredb ${VERSION} on ${runtimeName()}: starting cluster "${clusterId}"\n`);
     const warning = runtimeWarning();
-    if (warning !== undefined) say(`warning: ${warning}\n`);
-    say(`data: ${data}${kept === undefined ? " (removed at the end; --data DIR keeps it)" : ""}\n`);
-    return await supervise(nodes, json, say, terminal);
+    if (warning !== undefined) print(`warning: ${warning}\n`);
+    return await supervise(nodes, print, terminal, (running, leader) => {
+      if (json) terminal.out(JSON.stringify({ nodes: running.map(describe), leader }) + "\n");
+      else terminal.out(summary(running, leader, data, flags));
+    });
   } finally {
-    if (kept === undefined) rmSync(data, { recursive: true, force: true });
+    if (persistentData === undefined) rmSync(data, { recursive: true, force: true });
   }
 }
 
-/** The client and peer port of each node in turn. */
+/** Returns the ports of all nodes, alternating client and peer. */
 async function choosePorts(
   flags: DevFlags,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number[]> {
   const count = NODE_COUNT * 2;
   const base = flags.port ?? PORT_DEFAULT;
@@ -100,11 +111,11 @@ async function choosePorts(
   if (taken.length === 0) return ports;
   if (flags.port !== undefined) {
     throw new CommandFailedError(
-      `something listens on ${HOST}:${taken.join(` and ${HOST}:`)} already: ` +
-        "choose another --port, or 0 for free ones",
+      `address already in use: ${taken.map((port) => `${HOST}:${port}`).join(", ")}. ` +
+        "Choose another --port, or 0 for any free ports",
     );
   }
-  say(`taken on ${HOST}: port ${taken.join(", ")}; free ports are used instead\n`);
+  print(`Default ports in use (${taken.join(", ")}); using free ports instead.\n`);
   return freePorts(HOST, count);
 }
 
@@ -125,17 +136,18 @@ function nodeOptions(
     data: join(data, `node-${id}`),
     client: at(2 * id - 2),
     peer: at(2 * id - 1),
-    peers: ids.map((one) => at(2 * one - 1)),
+    peers: ids.map((peerId) => at(2 * peerId - 1)),
     members,
     extraArguments,
   }));
 }
 
+/** Runs the nodes until interrupted or until all have exited. Returns the exit code. */
 async function supervise(
   options: readonly ChildNodeOptions[],
-  json: boolean,
-  say: (text: string) => void,
+  print: (text: string) => void,
   terminal: Terminal,
+  onFirstLeader: (nodes: readonly DevNode[], leader: number) => void,
 ): Promise<number> {
   const nodes: DevNode[] = [];
   const control = await startControl(nodes);
@@ -144,65 +156,55 @@ async function supervise(
     const check = (): void => {
       if (nodes.every(({ state }) => state === "ended")) resolve();
     };
-    for (const one of options) {
-      const log = (line: string): void => say(`node ${one.id} | ${line}\n`);
-      nodes.push(new DevNode({ ...one, control: control.url }, log, check));
+    for (const child of options) {
+      const log = (line: string): void => print(`node ${child.id} | ${line}\n`);
+      nodes.push(new DevNode({ ...child, control: control.url }, log, check));
     }
   });
   const stopped = new Promise<void>((resolve) => {
     const stop = async (): Promise<void> => {
       finished.abort();
-      say("stopping\n");
+      print("Stopping the cluster.\n");
       await Promise.all(nodes.map((node) => node.stop()));
       resolve();
     };
     if (terminal.signal.aborted) void stop();
     else terminal.signal.addEventListener("abort", () => void stop(), { once: true });
   });
-  const announced = announceLeader(nodes, json, say, terminal, finished.signal);
+  const endpoints = options.map(({ client }) => formatAddress(client));
+  const announced = findLeader(endpoints, LEADER_POLL_MS, finished.signal).then((leader) => {
+    if (leader !== undefined) onFirstLeader(nodes, leader);
+  });
   await Promise.race([allEnded, stopped]);
   const isStopping = finished.signal.aborted;
   finished.abort();
   await announced;
   control.close();
-  say(isStopping ? "all nodes have stopped\n" : "all nodes have ended\n");
+  print(isStopping ? "All nodes stopped.\n" : "All nodes exited unexpectedly.\n");
   return isStopping ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
-/** Waits for the first leader and says how to use the cluster. */
-async function announceLeader(
-  nodes: readonly DevNode[],
-  json: boolean,
-  say: (text: string) => void,
-  terminal: Terminal,
-  signal: AbortSignal,
-): Promise<void> {
-  const endpoints = nodes.map((node) => formatAddress(node.options.client));
-  const leader = await findLeader(endpoints, LEADER_POLL_MS, signal);
-  if (leader === undefined) return;
-  if (json) {
-    terminal.out(JSON.stringify({ nodes: nodes.map(describe), leader }) + "\n");
-    return;
-  }
-  say(`\n${NODE_COUNT} nodes are running; node ${leader} leads.\n`);
-  for (const node of nodes) {
-    const { id, client, peer } = node.options;
-    say(
-      `  node ${id}: clients ${formatAddress(client)}, peers ${formatAddress(peer)}, ` +
-        `process ${node.pid}\n`,
-    );
-  }
-  // The first node of the default ports is what the client commands ask unless told otherwise.
-  const option = endpoints[0] === ENDPOINT_DEFAULT ? "" : ` --endpoints ${endpoints[0]}`;
-  const flaredb = commandForPeople();
-  say(
-    `See it, and stop a node to see the others go on: http://${endpoints[0]}/\n` +
-      `Write and read, from another terminal:\n` +
-      `  ${flaredb} put greeting hello${option}\n` +
-      `  ${flaredb} get greeting${option}\n` +
-      `  etcdctl --endpoints=${endpoints.join(",")} get greeting\n` +
-      `Ctrl-C stops all three.\n\n`,
-  );
+/** Formats the startup screen: members, dashboard URL and commands to try. */
+function summary(nodes: readonly DevNode[], leader: number, data: string, flags: DevFlags): string {
+  const rows = nodes.map(describe).map(({ id, client, peer, pid }) => {
+    return [`${id}`, id === leader ? "leader" : "follower", client, peer, `${pid}`];
+  });
+  const endpoint = formatAddress(nodes[0].options.client);
+  const option = endpoint === ENDPOINT_DEFAULT ? "" : ` --endpoints ${endpoint}`;
+  const dataHint = flags.data === undefined ? " (temporary; use --data DIR to keep it)" : "";
+  const logHint = flags.logLevel ? "" : " Use --log-level info to show the Raft logs.";
+  return [
+    "",
+    table([["NODE", "ROLE", "CLIENT", "PEER", "PID"], ...rows]),
+    `Dashboard: http://${endpoint}/`,
+    `Data:      ${data}${dataHint}`,
+    "",
+    "Try in another terminal:",
+    `  ${displayedCommand()} put greeting hello${option}`,
+    `  ${displayedCommand()} get greeting${option}`,
+    "",
+    `Press Ctrl-C to stop.${logHint}\n`,
+  ].join("\n");
 }
 
 function describe(node: DevNode) {

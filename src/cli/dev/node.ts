@@ -1,5 +1,5 @@
 /**
- * A node of `flaredb dev` that can be stopped, paused and started again.
+ * Node of `flaredb dev` that can be stopped, paused and restarted.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { ChildNode, type ChildNodeOptions } from "./child_node.ts";
 
 const STOP_DEADLINE_MS = 10_000;
 
-/** One node, through all processes that run it. */
+/** Tracks one node across restarts of its process. */
 export class DevNode {
   readonly options: ChildNodeOptions;
   readonly #log: (line: string) => void;
@@ -17,7 +17,7 @@ export class DevNode {
   #isPaused = false;
   #isStopped = false;
 
-  /** Starts it. @param onEnd called whenever its process has ended. */
+  /** Starts the node. `onEnd` is called each time its process exits. */
   constructor(options: ChildNodeOptions, log: (line: string) => void, onEnd: () => void) {
     this.options = options;
     this.#log = log;
@@ -25,18 +25,18 @@ export class DevNode {
     this.#child = this.#run();
   }
 
-  /** The id of its process. */
+  /** ID of the node's most recent process. */
   get pid(): number {
     return this.#child.pid;
   }
 
-  /** `ended` is one that has ended by itself. */
+  /** Process state. `stopped` follows a call to `stop()`; `ended` is an unexpected exit. */
   get state(): "running" | "paused" | "stopped" | "ended" {
     if (this.#child.isRunning) return this.#isPaused ? "paused" : "running";
     return this.#isStopped ? "stopped" : "ended";
   }
 
-  /** Goes on after a pause, or starts it again from its data. */
+  /** Resumes a paused node, or restarts an exited node from its data directory. */
   start(): void {
     if (this.#isPaused) this.#child.signal("SIGCONT");
     this.#isPaused = false;
@@ -45,17 +45,17 @@ export class DevNode {
     this.#child = this.#run();
   }
 
-  /** Freezes its process: the others cannot tell it from one that hangs. */
+  /** Suspends the process with SIGSTOP, so that it appears hung to its peers. */
   pause(): void {
     this.#child.signal("SIGSTOP");
     this.#isPaused = this.#child.isRunning;
   }
 
-  /** Ends its process. */
+  /** Shuts the node down and waits for its process to exit. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const ended = this.#child.stop(STOP_DEADLINE_MS);
-    // A frozen process does not hear that it shall end.
+    // A suspended process cannot handle SIGTERM until it is resumed.
     if (this.#isPaused) this.#child.signal("SIGCONT");
     this.#isPaused = false;
     await ended;
@@ -63,8 +63,8 @@ export class DevNode {
 
   #run(): ChildNode {
     const child = new ChildNode(this.options, this.#log);
-    void child.ended.then((how) => {
-      if (!this.#isStopped) this.#log(`has ended: ${how}`);
+    void child.ended.then((status) => {
+      if (!this.#isStopped) this.#log(`exited: ${status}`);
       this.#onEnd();
     });
     return child;

@@ -1,7 +1,7 @@
 /**
- * The engine of `flaredb load`: keeps a bounded number of writes in flight, repeats those that
- * failed in passing, and keeps the order of writes to the same key. A write of unknown outcome is
- * repeated too: `put` sees to it that it takes effect once.
+ * Write pipeline of `flaredb load`. Bounds the writes in flight, retries transient failures and
+ * preserves the order of writes to each key. Writes with an unknown outcome are also retried, so
+ * the `put` callback must deduplicate them.
  *
  * @module
  */
@@ -10,43 +10,43 @@ import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
 import type { LoadRecord } from "./records.ts";
 
-/** What the engine is given. */
-export interface LoadPumpOptions {
-  /** Most writes in flight: from 1. */
+/** Options for {@linkcode writeRecords}. */
+export interface BatchWriterOptions {
+  /** Maximum number of concurrent writes; at least 1. */
   readonly inFlight: number;
-  /** Give up when no write at all was acknowledged for so long. */
+  /** Aborts the load if no write is acknowledged for this long. */
   readonly patienceMs: number;
-  /** Ends the load early. */
+  /** Cancels the load. */
   readonly signal: AbortSignal;
-  /** Writes once; `attempt` counts from 0, for choosing another endpoint each time. */
+  /** Attempts one write. `attempt` starts at 0 and can be used to rotate endpoints. */
   readonly put: (record: LoadRecord, attempt: number) => Promise<void>;
-  /** Called when a write is not attempted any more, whatever became of it. */
+  /** Called after the final attempt of a write, successful or not. */
   readonly ended?: (record: LoadRecord) => void;
-  /** Whether a failed write may succeed when it is repeated. */
-  readonly mayPass: (error: unknown) => boolean;
-  /** Says for people why a write failed. */
+  /** Returns true if a failed write should be retried. */
+  readonly isTransient: (error: unknown) => boolean;
+  /** Formats a write error for display. */
   readonly describe: (error: unknown) => string;
-  /** Called once a write is acknowledged, before it is counted. When it throws, the write failed. */
+  /** Called for each acknowledged write before it is counted. Throwing fails the write. */
   readonly acknowledged: (record: LoadRecord) => void;
-  /** Called when a write has failed for good. */
+  /** Called when a write has failed permanently. */
   readonly failed: (record: LoadRecord, error: unknown) => void;
   /** A monotonic clock, in milliseconds. */
   readonly now: () => number;
 }
 
-/** How far a load is; updated in place while it runs. */
+/** Progress of a bulk load, updated in place. */
 export interface LoadState {
   acknowledged: number;
   failed: number;
-  /** Attempts that were repeated. */
+  /** Number of retries. */
   retried: number;
-  /** Bytes of the input up to the last acknowledged record. */
+  /** Input offset of the end of the furthest acknowledged record. */
   inputBytes: number;
-  /** Why the load ended before its input, or undefined. */
+  /** Reason for aborting before the end of the input, if any. */
   stoppedBecause: string | undefined;
 }
 
-/** A load at its start. */
+/** Returns the state of a load that has not started. */
 export function initialLoadState(): LoadState {
   return { acknowledged: 0, failed: 0, retried: 0, inputBytes: 0, stoppedBecause: undefined };
 }
@@ -55,41 +55,41 @@ const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 500;
 
 /**
- * Writes all records; resolves when the last is acknowledged or has failed.
+ * Writes all records. Resolves once each has been acknowledged or has failed.
  *
- * @throws whatever reading the records throws, after the writes under way have ended.
+ * @throws Any error from reading the input, after the writes in flight have finished.
  */
-export async function pumpRecords(
+export async function writeRecords(
   records: AsyncIterable<LoadRecord>,
   state: LoadState,
-  options: LoadPumpOptions,
+  options: BatchWriterOptions,
 ): Promise<void> {
-  const pump = new LoadPump(records[Symbol.asyncIterator](), state, options);
-  await Promise.all(Array.from({ length: options.inFlight }, () => pump.work()));
-  if (pump.inputError !== undefined) throw pump.inputError;
+  const writer = new BatchWriter(records[Symbol.asyncIterator](), state, options);
+  await Promise.all(Array.from({ length: options.inFlight }, () => writer.work()));
+  if (writer.inputError !== undefined) throw writer.inputError;
 }
 
-class LoadPump {
+class BatchWriter {
   inputError: unknown;
   private readonly records: AsyncIterator<LoadRecord>;
   private readonly state: LoadState;
-  private readonly options: LoadPumpOptions;
-  /** The last write to each key that is in flight. */
+  private readonly options: BatchWriterOptions;
+  /** Most recent in-flight write for each key. */
   private readonly lastOfKey = new Map<string, Promise<void>>();
   private lastAcknowledgedMs: number;
   private ended = false;
 
-  constructor(records: AsyncIterator<LoadRecord>, state: LoadState, options: LoadPumpOptions) {
+  constructor(records: AsyncIterator<LoadRecord>, state: LoadState, options: BatchWriterOptions) {
     this.records = records;
     this.state = state;
     this.options = options;
     this.lastAcknowledgedMs = options.now();
   }
 
-  /** Takes one record after the other until there are no more. */
+  /** Worker loop: writes one record at a time until the input ends or the load is aborted. */
   async work(): Promise<void> {
     while (!this.ended) {
-      if (this.options.signal.aborted) return this.stop("it was interrupted");
+      if (this.options.signal.aborted) return this.stop("interrupted");
       const record = await this.next();
       if (record === undefined) return;
       const { buffer, byteOffset, length } = record.key;
@@ -105,7 +105,7 @@ class LoadPump {
     try {
       const result = await this.records.next();
       if (result.done !== true) return result.value;
-      if (this.options.signal.aborted) this.stop("it was interrupted");
+      if (this.options.signal.aborted) this.stop("interrupted");
     } catch (error) {
       this.inputError ??= error;
     }
@@ -132,7 +132,7 @@ class LoadPump {
         this.state.inputBytes = Math.max(this.state.inputBytes, record.inputBytes);
         return;
       } catch (error) {
-        if (!this.options.mayPass(error) || this.outOfPatience(error)) {
+        if (!this.options.isTransient(error) || this.shouldAbort(error)) {
           this.state.failed += 1;
           this.options.failed(record, error);
           return;
@@ -143,11 +143,11 @@ class LoadPump {
     }
   }
 
-  /** Whether to repeat no more; the first to notice ends the load. */
-  private outOfPatience(error: unknown): boolean {
+  /** Aborts the load if it was interrupted or has stalled. Returns true if retries must stop. */
+  private shouldAbort(error: unknown): boolean {
     if (this.state.stoppedBecause !== undefined) return true;
     if (this.options.signal.aborted) {
-      this.stop("it was interrupted");
+      this.stop("interrupted");
       return true;
     }
     const waitedMs = this.options.now() - this.lastAcknowledgedMs;
@@ -159,13 +159,13 @@ class LoadPump {
     return true;
   }
 
-  private stop(because: string): void {
+  private stop(reason: string): void {
     this.ended = true;
-    this.state.stoppedBecause ??= because;
+    this.state.stoppedBecause ??= reason;
   }
 }
 
-/** Waits before the next attempt, or until the user asks to end. */
+/** Waits with exponential backoff and jitter. Returns early if `signal` is aborted. */
 async function backoff(attempt: number, signal: AbortSignal): Promise<void> {
   const bound = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** attempt);
   const delayMs = bound * (0.5 + Math.random() / 2);

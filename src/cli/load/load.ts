@@ -14,8 +14,8 @@ import {
   type Connection,
   type ConnectionFlags,
   connectionOf,
-  mayPass,
-  sentenceOf,
+  describeFailure,
+  isTransient,
 } from "../common/endpoints.ts";
 import {
   attempt,
@@ -26,7 +26,7 @@ import {
 } from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
 import { LoadProgress } from "./progress.ts";
-import { initialLoadState, type LoadState, pumpRecords } from "./batch_writer.ts";
+import { initialLoadState, type LoadState, writeRecords } from "./batch_writer.ts";
 import { detectFormat, type LoadFormat, type LoadRecord, readRecords } from "./records.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -97,12 +97,12 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
   const clients = openClients(await connectionOf(flags, terminal), session);
   const writes = new Map<LoadRecord, SessionWrite>();
   const describe = (error: unknown): string =>
-    error instanceof EtcdError ? sentenceOf(error) : errorMessage(error);
+    error instanceof EtcdError ? describeFailure(error) : errorMessage(error);
   const state = initialLoadState();
   const progress = new LoadProgress(input.totalBytes, performance.now());
   const stopShowing = showProgress(progress, state, terminal);
   try {
-    await pumpRecords(readRecords(input.bytes, format), state, {
+    await writeRecords(readRecords(input.bytes, format), state, {
       inFlight,
       patienceMs,
       signal: terminal.signal,
@@ -117,7 +117,7 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
         writes.get(record)?.end();
         writes.delete(record);
       },
-      mayPass,
+      isTransient,
       describe,
       acknowledged: acknowledgedFile.add,
       failed: (record, error) => showFailure(record, describe(error), state, terminal),
@@ -140,19 +140,19 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
 }
 
 /**
- * One client an endpoint, which starts there and goes on to the others: so the writes are spread
- * over all members, and leave one that is lost.
+ * Creates one client per endpoint. Each prefers its own endpoint and fails over to the others,
+ * which spreads the writes across all members.
  */
-function openClients({ endpoints, ...how }: Connection, session: EtcdSession): EtcdClient[] {
+function openClients({ endpoints, ...security }: Connection, session: EtcdSession): EtcdClient[] {
   return endpoints.map((_, first) => {
-    const inTurn = [...endpoints.slice(first), ...endpoints.slice(0, first)];
-    return new EtcdClient({ ...how, endpoints: inTurn, session });
+    const rotated = [...endpoints.slice(first), ...endpoints.slice(0, first)];
+    return new EtcdClient({ ...security, endpoints: rotated, session });
   });
 }
 
 interface Input {
   readonly bytes: AsyncIterable<Uint8Array>;
-  /** The size, when it is known before it has been read. */
+  /** Input size; undefined for stdin and pipes. */
   readonly totalBytes: number | undefined;
 }
 
@@ -160,8 +160,10 @@ function openInput(file: string, terminal: Terminal): Input {
   if (file === "-") return { bytes: terminal.input(), totalBytes: undefined };
   return attempt(`cannot open ${file}`, () => {
     const stat = statSync(file);
-    if (stat.isDirectory()) throw new CommandFailedError(`${file} is a folder`);
-    // Opened here, so that a file that cannot be read is refused before anything is written.
+    if (stat.isDirectory()) {
+      throw new CommandFailedError(`${file} is a directory: specify a file, or - for stdin`);
+    }
+    // Open eagerly, so that an unreadable file fails before any key is written.
     const descriptor = openSync(file, "r");
     return {
       bytes: createReadStream(file, { fd: descriptor, highWaterMark: 256 * 1024 }),
@@ -175,7 +177,7 @@ interface AcknowledgedFile {
   readonly close: () => void;
 }
 
-/** A record is in the file before it is counted, so that the file is never behind what was said. */
+/** Opens the `--acknowledged` file. Writes are synchronous, so it never lags the reported count. */
 function openAcknowledged(file: string | undefined): AcknowledgedFile {
   if (file === undefined) return { add: () => {}, close: () => {} };
   const descriptor = attempt(`cannot open ${file}`, () => openSync(file, "a"));
@@ -188,7 +190,7 @@ function openAcknowledged(file: string | undefined): AcknowledgedFile {
   };
 }
 
-/** Shows the progress until the returned function is called: one line rewritten, or plain lines. */
+/** Prints progress periodically (in place on a TTY) until the returned function is called. */
 function showProgress(progress: LoadProgress, state: LoadState, terminal: Terminal): () => void {
   const rewrite = terminal.errorIsTerminal;
   const show = (): void => {
@@ -211,5 +213,7 @@ function showFailure(
   if (state.failed > FAILURES_SHOWN_MAX) return;
   const start = terminal.errorIsTerminal ? "\r\x1b[K" : "";
   terminal.error(`${start}line ${record.line} failed: ${reason}\n`);
-  if (state.failed === FAILURES_SHOWN_MAX) terminal.error("further failures are only counted\n");
+  if (state.failed === FAILURES_SHOWN_MAX) {
+    terminal.error("further failures are counted but not printed\n");
+  }
 }

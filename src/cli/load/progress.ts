@@ -1,26 +1,26 @@
 /**
- * How far a load is, as a line of text: the share of the input, the rate and the remaining time.
+ * Progress output of `flaredb load`: percentage, write rate and estimated time remaining.
  *
  * @module
  */
 
 import type { LoadState } from "./batch_writer.ts";
 
-/** Turns the state of a load into lines, remembering earlier states for the rate. */
+/** Formats load progress, computing the write rate over a sliding window. */
 export class LoadProgress {
   private readonly totalBytes: number | undefined;
   private readonly startMs: number;
-  /** Earlier states, oldest first, over at most `WINDOW_MS`. */
+  /** Progress samples covering the last `WINDOW_MS`, oldest first. */
   private samples: { readonly atMs: number; readonly acknowledged: number }[];
 
-  /** `totalBytes`: the size of the input, when it is known. */
+  /** @param totalBytes Input size, if known. */
   constructor(totalBytes: number | undefined, startMs: number) {
     this.totalBytes = totalBytes;
     this.startMs = startMs;
     this.samples = [{ atMs: startMs, acknowledged: 0 }];
   }
 
-  /** The line for a load under way. */
+  /** Records a sample and returns the current progress line. */
   line(state: LoadState, nowMs: number): string {
     this.samples.push({ atMs: nowMs, acknowledged: state.acknowledged });
     while (this.samples.length > 2 && this.samples[1].atMs <= nowMs - WINDOW_MS) {
@@ -39,7 +39,7 @@ export class LoadProgress {
     return parts.join(", ");
   }
 
-  /** The line for a load that has ended. */
+  /** Returns the summary line of a finished load. */
   summary(state: LoadState, nowMs: number): string {
     const tookMs = nowMs - this.startMs;
     const rate = perSecond(state.acknowledged, tookMs);
@@ -59,12 +59,12 @@ function perSecond(amount: number, ms: number): number {
   return ms <= 0 ? 0 : Math.round((amount * 1000) / ms);
 }
 
-/** A whole number with commas between thousands. */
+/** Formats an integer with thousands separators. */
 export function count(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
-/** A time span for people: `0.4 s`, `12 s`, `3 min 20 s`, `2 h 5 min`. */
+/** Formats a duration: `0.4 s`, `12 s`, `3 min 20 s`, `2 h 5 min`. */
 export function duration(ms: number): string {
   if (ms < 10_000) return `${(ms / 1000).toFixed(1)} s`;
   const seconds = Math.round(ms / 1000);

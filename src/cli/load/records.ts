@@ -1,6 +1,6 @@
 /**
- * The input of `flaredb load`: bytes of a file become records of a key and a value. Bytes are kept as
- * they are; nothing is decoded on the way but JSON.
+ * TSV and JSON Lines parsing for `flaredb load`. TSV keys and values are passed through as raw
+ * bytes.
  *
  * @module
  */
@@ -8,20 +8,20 @@
 import { Buffer } from "node:buffer";
 import { CommandFailedError, errorMessage } from "../common/errors.ts";
 
-/** How the input is written. */
+/** Input file format. */
 export type LoadFormat = "tsv" | "jsonl";
 
-/** One key and value to write, and where it was found. */
+/** Key-value pair to write, with its position in the input. */
 export interface LoadRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The line it stands on, from 1. */
+  /** 1-based line number. */
   readonly line: number;
-  /** How many bytes of the input end with this line. */
+  /** Input offset of the end of the record's line. */
   readonly inputBytes: number;
 }
 
-/** Most bytes of one line. */
+/** Maximum length of an input line in bytes. */
 export const LINE_BYTES_MAX: number = 16 * 1024 * 1024;
 
 /** Infers the input format from the file extension. */
@@ -30,9 +30,9 @@ export function detectFormat(file: string): LoadFormat {
 }
 
 /**
- * The records of an input, in its order. Empty lines are skipped.
+ * Yields the input's records in order, skipping empty lines.
  *
- * @throws CommandFailedError naming the line that cannot be read.
+ * @throws CommandFailedError with the line number if a line is malformed.
  */
 export async function* readRecords(
   input: AsyncIterable<Uint8Array>,
@@ -58,15 +58,15 @@ async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
   for await (const chunk of input) {
     let start = 0;
     for (let end = chunk.indexOf(0x0a); end >= 0; end = chunk.indexOf(0x0a, start)) {
-      const piece = chunk.subarray(start, end);
-      checkLine(restBytes + piece.length);
-      yield restBytes === 0 ? piece : Buffer.concat([...rest, piece]);
+      const segment = chunk.subarray(start, end);
+      checkLine(restBytes + segment.length);
+      yield restBytes === 0 ? segment : Buffer.concat([...rest, segment]);
       rest = [];
       restBytes = 0;
       start = end + 1;
     }
     if (start < chunk.length) {
-      // A copy: the stream may use the chunk's memory again.
+      // Copy the partial line, because the stream may reuse the chunk's buffer.
       rest.push(chunk.slice(start));
       restBytes += chunk.length - start;
     }
@@ -77,19 +77,19 @@ async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 
 function checkLine(lineBytes: number): void {
   if (lineBytes <= LINE_BYTES_MAX) return;
-  throw new CommandFailedError(`a line is longer than ${LINE_BYTES_MAX} bytes`);
+  throw new CommandFailedError(`an input line exceeds the limit of ${LINE_BYTES_MAX} bytes`);
 }
 
-const NOTHING = new Uint8Array();
+const EMPTY = new Uint8Array();
 
-/** A key, a tab, a value; a line without a tab is a key with an empty value. */
+/** Splits a line into key and value at the first tab. Without a tab, the value is empty. */
 function parseTsv(bytes: Uint8Array): [Uint8Array, Uint8Array] {
   const tab = bytes.indexOf(0x09);
-  if (tab < 0) return [bytes, NOTHING];
+  if (tab < 0) return [bytes, EMPTY];
   return [bytes.subarray(0, tab), bytes.subarray(tab + 1)];
 }
 
-/** Refuses what is no UTF-8: to put another character in its place would alter the data. */
+/** Rejects invalid UTF-8, because replacement characters would silently alter the data. */
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 function parseJsonLine(bytes: Uint8Array, line: number): [Uint8Array, Uint8Array] {
@@ -113,17 +113,17 @@ function jsonBytes(fields: Record<string, unknown>, name: string, line: number):
   const base64 = fields[`${name}Base64`];
   if (typeof text === "string" && base64 === undefined) {
     if (/\p{Surrogate}/u.test(text)) {
-      throw new CommandFailedError(`line ${line}: "${name}" holds half a surrogate pair`);
+      throw new CommandFailedError(`line ${line}: "${name}" contains an unpaired surrogate`);
     }
     return Buffer.from(text, "utf8");
   }
   if (typeof base64 === "string" && text === undefined) {
     const decoded = Buffer.from(base64, "base64");
-    // Buffer skips what is no base64, and ends at the first padding.
+    // Validate by round trip: Buffer ignores invalid base64 characters and anything after padding.
     if (decoded.toString("base64") === base64) return decoded;
     throw new CommandFailedError(`line ${line}: "${name}Base64" is not base64 with padding`);
   }
   throw new CommandFailedError(
-    `line ${line} must have a text "${name}", or bytes as "${name}Base64"`,
+    `line ${line} must have either a string "${name}" or a string "${name}Base64"`,
   );
 }

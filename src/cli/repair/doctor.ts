@@ -9,8 +9,8 @@ import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
 import { parseEndpoints } from "../common/addresses.ts";
 import { examples, type SetExitCode } from "../common/command.ts";
-import { examineCluster, judgeCluster } from "./doctor_cluster.ts";
-import { examineDirectory, judgeDirectory } from "./doctor_data_directory.ts";
+import { diagnoseCluster, examineCluster } from "./doctor_cluster.ts";
+import { diagnoseDirectory, examineDirectory } from "./doctor_data_directory.ts";
 import {
   addSecurityOptions,
   type CallFlags,
@@ -20,7 +20,7 @@ import {
 import { EXIT_CODE, UsageError } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** One member that hangs must not hold up the others' reports for long. */
+/** Short timeout, so that one hung member does not delay the whole diagnosis. */
 const TIMEOUT_MS_DEFAULT = 3_000;
 
 /** Defines `flaredb doctor`. */
@@ -41,10 +41,10 @@ export function defineDoctor(command: Command, terminal: Terminal, setExitCode: 
     )
     .action(async (target, flags) => {
       const findings = existsSync(target)
-        ? judgeDirectory(await examineDirectory(resolve(target)))
-        : judgeCluster(await cluster(target, flags, terminal));
+        ? diagnoseDirectory(await examineDirectory(resolve(target)))
+        : diagnoseCluster(await cluster(target, flags, terminal));
       for (const finding of findings) terminal.out(`! ${finding}\n`);
-      if (findings.length === 0) terminal.out(`${target}: nothing is wrong\n`);
+      if (findings.length === 0) terminal.out(`${target}: no problems found\n`);
       else setExitCode(EXIT_CODE.failed);
     });
 }

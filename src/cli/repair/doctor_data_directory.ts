@@ -1,39 +1,46 @@
 /**
- * What `flaredb doctor` finds in the data folder of a node.
+ * Data directory checks of `flaredb doctor`.
  *
  * @module
  */
 
 import { isOpenToOthers } from "../../base/files.ts";
+import { FREE_FRACTION_MIN, readSpace } from "../../server/disk_space.ts";
+import {
+  type DataDirectoryReport,
+  STORE_REGION,
+  verifyDataDirectory,
+} from "../../server/verify.ts";
 import { measureSync } from "../../storage/sqlite/mod.ts";
-import { FREE_PART_MIN, readSpace } from "../../server/disk_space.ts";
-import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../common/runtime.ts";
-import { nodeData, STORE_REGION } from "../../server/verify.ts";
-import { type NodeReport, verifyNode } from "./storage_verify.ts";
+import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
-/** What is known of a folder. */
+/** Diagnostic data collected from a data directory. */
 export interface DirectoryReport {
-  readonly data: Pick<NodeReport, "directory" | "locked" | "problems" | "regions">;
-  /** Whether every user of the machine may use it. */
+  readonly data: Pick<DataDirectoryReport, "directory" | "locked" | "problems" | "regions">;
+  /** Whether the directory is accessible to all local users. */
   readonly isOpenToOthers: boolean;
-  /** How long a synced write takes, in milliseconds, or why none can be made. */
+  /** Median fsync latency in milliseconds, or the error message if the test write failed. */
   readonly syncMs: number | string;
-  /** The part of its disk that is free. */
-  readonly freePart: number;
+  /** Free fraction of the file system, from 0 to 1. */
+  readonly freeFraction: number;
 }
 
-/** Looks at a folder. @throws StorageError when it is not that of a node */
+/**
+ * Verifies a data directory and measures its disk.
+ *
+ * @throws StorageError if the directory contains no node data.
+ */
 export async function examineDirectory(directory: string): Promise<DirectoryReport> {
-  const data = verifyNode(nodeData(directory));
-  // Not every file system tells.
+  const data = verifyDataDirectory(directory);
+  // Some file systems do not support statfs.
   const { free, total } = await readSpace(directory).catch(() => ({ free: 1, total: 1 }));
   return {
     data,
     isOpenToOthers: isOpenToOthers(directory),
     syncMs: syncMsOf(directory),
-    freePart: total === 0 ? 1 : free / total,
+    freeFraction: total === 0 ? 1 : free / total,
   };
 }
 
@@ -45,48 +52,52 @@ function syncMsOf(directory: string): number | string {
   }
 }
 
-/** What is wrong, as sentences that say what to do. */
-export function judgeDirectory({ data, syncMs, freePart, ...report }: DirectoryReport): string[] {
+/** Returns the problems found, each with a suggested fix. */
+export function diagnoseDirectory(
+  { data, syncMs, freeFraction, ...report }: DirectoryReport,
+): string[] {
   const { directory } = data;
-  const findings = judgeData(data);
+  const findings = checkData(data);
   if (report.isOpenToOthers) {
-    findings.push(`Every user of this machine may use ${directory}: \`chmod o= ${directory}\`.`);
+    findings.push(`All local users can access ${directory}: run \`chmod o= ${directory}\`.`);
   }
   if (typeof syncMs === "string") {
-    const advice = /EACCES|EPERM/.test(syncMs) ? " Start as the user who owns it." : "";
-    findings.push(`Nothing can be written in ${directory}: ${syncMs}.${advice}`);
+    const advice = /EACCES|EPERM/.test(syncMs) ? " Run as the directory's owner." : "";
+    findings.push(`Cannot write to ${directory}: ${syncMs}.${advice}`);
   } else if (syncMs > SLOW_DISK_MS) {
     findings.push(
-      `The disk is slow: a synced write takes ${syncMs.toFixed(0)} ms. Use another one.`,
+      `The disk is slow: a synced write takes ${syncMs.toFixed(0)} ms. Use a faster disk.`,
     );
   }
-  if (freePart < FREE_PART_MIN) {
+  if (freeFraction < FREE_FRACTION_MIN) {
     findings.push(
-      `The disk has ${Math.floor(100 * freePart)} % left: free some, as a full one stops the node.`,
+      `The disk has ${
+        Math.floor(100 * freeFraction)
+      } % left: free some space before the node stops.`,
     );
   }
   const warning = runtimeWarning();
   return warning === undefined ? findings : [...findings, `${warning}.`];
 }
 
-function judgeData({ locked, problems, regions }: DirectoryReport["data"]): string[] {
+function checkData({ locked, problems, regions }: DirectoryReport["data"]): string[] {
   if (locked) {
-    return ["A node runs on this data: `flaredb doctor HOST:PORT` asks it, or stop it first."];
+    return ["The directory is in use by a node: run `flaredb doctor HOST:PORT`, or stop the node."];
   }
   if (problems.length > 0) {
     return [
       ...problems.map((problem) => `${problem}.`),
-      "What is damaged cannot be repaired: replace this member (`flaredb member replace`). If a majority " +
-      "is lost, take another member's folder or a backup.",
+      "Corrupted data cannot be repaired: replace this member (`flaredb member replace`). If " +
+      "quorum is lost, recover from another member's directory or restore a backup.",
     ];
   }
   const region = regions.find(({ regionId }) => regionId === STORE_REGION);
   if (region === undefined) {
-    return ["The node has taken part in no cluster yet. Its log says whom it waits for."];
+    return ["The node has not bootstrapped or joined a cluster. Its log names the missing peers."];
   }
   if (region.hasLostEntries) {
     return [
-      `Part of the log of node ${region.peerId} is lost, which it had acknowledged, so it has no vote: ` +
+      `Node ${region.peerId} has lost acknowledged log entries and cannot vote: ` +
       "replace it (`flaredb member replace`).",
     ];
   }
@@ -94,12 +105,12 @@ function judgeData({ locked, problems, regions }: DirectoryReport["data"]): stri
   if (!members.removed.includes(peerId)) return [];
   if (confState.votersOutgoing.includes(peerId)) {
     return [
-      `Node ${peerId} was being replaced when it stopped, and its vote may be needed until that is done. ` +
+      `Node ${peerId} was being replaced when it stopped, and its vote may still be needed. ` +
       "Keep this data as long as `flaredb member list` shows the node.",
     ];
   }
   return [
-    `Node ${peerId} was removed from its cluster, and this data is of no use any more. Add a new ` +
-    "member (`flaredb member add`) and start it with an empty folder.",
+    `Node ${peerId} was removed from its cluster, so this data is obsolete. Add a new ` +
+    "member (`flaredb member add`) and start it with an empty data directory.",
   ];
 }

@@ -4,14 +4,14 @@
  * @module
  */
 
-import { rename, rm } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { createPrivateFile, syncDirectory } from "../../base/files.ts";
-import { type EtcdClient, EtcdError, openBackup } from "../../etcd/client/mod.ts";
+import { saveBackup } from "../../server/backup.ts";
+import { ServerError } from "../../server/errors.ts";
+import { parseMembers } from "../common/addresses.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
-import { CommandFailedError, errorMessage, failureOf } from "../common/errors.ts";
+import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -57,69 +57,36 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
       "new data directory; must not contain data (required)",
       nonEmpty,
     )
-    .action(async (file, flags) => {
-      const { restore } = await import("../../server/restore.ts");
-      await restore(flags, resolve(file), terminal);
-    });
+    .action((file, flags) => restore(flags, resolve(file), terminal));
 }
 
 async function save(flags: CallFlags, file: string, terminal: Terminal): Promise<void> {
-  const partial = `${file}.part`;
   try {
-    const bytes = await withClient(
-      flags,
-      terminal,
-      (client) => saveFromAny(client, partial),
-    );
-    // Reads it whole: what is damaged must not be found out when it is needed.
-    const { index } = await openBackup(partial);
-    await rename(partial, file);
-    syncName(file);
+    const { bytes, index } = await withClient(flags, terminal, (etcd) => saveBackup(etcd, file));
     terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
   } catch (error) {
-    await rm(partial, { force: true });
-    throw failureOf("cannot save the snapshot", error);
+    throw error instanceof ServerError ? error : failureOf("cannot save the snapshot", error);
   }
 }
 
-/** Makes the name of a file durable, whose content is. */
-function syncName(file: string): void {
+async function restore(
+  flags: { id: number; clusterId: string; members: string; data: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const { id: nodeId, clusterId } = flags;
+  const data = resolve(flags.data);
+  const voters = parseMembers(flags.members).map((member) => member.nodeId);
+  if (!voters.includes(nodeId)) throw new UsageError(`--id ${nodeId} is not listed in --members`);
+  // Imported on demand, so that `snapshot save` does not load the storage engine.
+  const { restoreBackup } = await import("../../server/mod.ts");
   try {
-    syncDirectory(dirname(file));
-  } catch (cause) {
-    throw new CommandFailedError(
-      `${file} is whole, but a power cut may lose its name: cannot sync ${dirname(file)}: ` +
-        errorMessage(cause),
-      { cause },
+    const index = await restoreBackup({ file, data, nodeId, clusterId, voters });
+    terminal.out(
+      `restored node ${nodeId} of cluster ${clusterId} in ${data}: its log begins after index ` +
+        `${index}\n`,
     );
-  }
-}
-
-/** A large state takes long; a member that hangs must not keep the command forever. */
-const SAVE_DEADLINE_MS = 86_400_000;
-
-/** Saves what one endpoint has; when that breaks off, it begins anew at the next. */
-async function saveFromAny(client: EtcdClient, path: string): Promise<number> {
-  for (let left = client.endpoints.length - 1;; left--) {
-    try {
-      return await saveTo(client, path);
-    } catch (error) {
-      if (left === 0 || !(error instanceof EtcdError) || !error.retryable) throw error;
-    }
-  }
-}
-
-async function saveTo(client: EtcdClient, path: string): Promise<number> {
-  const handle = await createPrivateFile(path);
-  try {
-    let bytes = 0;
-    for await (const chunk of client.snapshot({ deadlineMs: SAVE_DEADLINE_MS })) {
-      await handle.writeFile(chunk);
-      bytes += chunk.length;
-    }
-    await handle.sync();
-    return bytes;
-  } finally {
-    await handle.close();
+  } catch (error) {
+    throw failureOf("cannot restore", error);
   }
 }

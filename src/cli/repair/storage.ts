@@ -7,7 +7,7 @@
 import type { Command } from "@commander-js/extra-typings";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { runDump } from "./storage_dump.ts";
-import { nodeData } from "../../server/verify.ts";
+import { storageChecks } from "../../server/verify.ts";
 import { runVerify } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -35,7 +35,7 @@ export function defineStorage(
     );
   const dataOf = (directory: string) => {
     const { logOnly, scratch } = group.opts();
-    return logOnly ? { directory, scratchDirectory: scratch } : nodeData(directory, scratch);
+    return storageChecks(directory, { logOnly, scratchDirectory: scratch });
   };
 
   group.command("verify <dir>")
@@ -45,7 +45,7 @@ export function defineStorage(
         "of the Raft log, and that the key-value store is consistent with the log and any " +
         "pending snapshot.",
     )
-    .action((directory) => setExitCode(runVerify(dataOf(directory), group.opts(), terminal)));
+    .action((directory) => setExitCode(runVerify(directory, group.opts(), terminal)));
 
   group.command("dump <dir>")
     .description("Print the state and log entries of each region")

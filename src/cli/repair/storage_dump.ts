@@ -1,5 +1,5 @@
 /**
- * `flaredb storage dump`: the records of a node's data, as lines of text or JSON.
+ * `flaredb storage dump`: prints a node's Raft state and log entries as text or JSON.
  *
  * @module
  */
@@ -9,16 +9,13 @@ import { type DumpRecord, dumpStorage, type VerifyOptions } from "../../storage/
 import { EXIT_CODE } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** Lines are written together up to about this many characters. */
+/** Number of characters buffered before output is flushed. */
 const CHUNK_LENGTH = 64 * 1024;
 
-/** Bytes of a command or context that a line of text shows. */
+/** Maximum bytes of an entry's command or context shown in text output. */
 const SHOWN_BYTES = 48;
 
-/**
- * Writes every record that the options ask for. Whatever `verify` would object to is written to the
- * standard error as well, and makes the exit code 1.
- */
+/** Prints the selected records. Verification problems go to stderr and result in exit code 1. */
 export function runDump(
   data: VerifyOptions,
   flags: { json?: boolean; region?: number; from?: number; to?: number; limit?: number },
@@ -26,7 +23,7 @@ export function runDump(
 ): number {
   const write = flags.json ? jsonLine : textLine;
   let chunk = "";
-  let sound = true;
+  let isValid = true;
   const flush = (): void => {
     terminal.out(chunk);
     chunk = "";
@@ -41,8 +38,8 @@ export function runDump(
   try {
     dumpStorage(options, (record) => {
       if (record.kind === "problem") {
-        if (sound) terminal.error(WARNING);
-        sound = false;
+        if (isValid) terminal.error(WARNING);
+        isValid = false;
         terminal.error(problemLine(record) + "\n");
       }
       const line = write(record.kind === "entry" ? withoutHashes(record) : record);
@@ -52,17 +49,17 @@ export function runDump(
   } finally {
     flush();
   }
-  return sound ? EXIT_CODE.ok : EXIT_CODE.failed;
+  return isValid ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
-const WARNING = "warning: this data is not sound, and what is written of it may lack parts or be " +
-  "of an earlier time:\n";
+const WARNING = "warning: verification failed, so this dump may be incomplete or " +
+  "out of date:\n";
 
 function problemLine({ problem, omitted }: Extract<DumpRecord, { kind: "problem" }>): string {
   return `! ${problem}` + (omitted === 0 ? "" : `\n! … and ${omitted} more`);
 }
 
-/** Bytes become base64, in fields whose names say so. */
+/** Formats a record as JSON. Binary fields are base64-encoded and named accordingly. */
 function jsonLine(record: DumpRecord): string {
   if (record.kind === "entry") {
     const { command, context, ...entry } = record;
@@ -78,7 +75,7 @@ function jsonLine(record: DumpRecord): string {
   );
 }
 
-/** Problems are told on the standard error alone. */
+/** Formats a record as text. Returns undefined for problems, which go only to stderr. */
 function textLine(record: DumpRecord): string | undefined {
   switch (record.kind) {
     case "problem":
@@ -95,18 +92,22 @@ function textLine(record: DumpRecord): string | undefined {
         `members ${JSON.stringify(members)}`;
     }
     case "entry": {
-      const context = record.context === undefined ? "" : `, context ${shown(record.context)}`;
+      const context = record.context === undefined
+        ? ""
+        : `, context ${formatValue(record.context)}`;
       const type = record.type === "normal" ? "" : ` ${record.type}`;
-      return `  ${record.index} term ${record.term}${type} ${shown(record.command)}${context}`;
+      return `  ${record.index} term ${record.term}${type} ${
+        formatValue(record.command)
+      }${context}`;
     }
     case "damaged":
-      return `  CORRUPTED row in ${record.table}: ${record.row.map(shown).join(" ")}`;
+      return `  CORRUPTED row in ${record.table}: ${record.row.map(formatValue).join(" ")}`;
   }
 }
 
-function shown(value: string | number | Uint8Array | null): string {
+function formatValue(value: string | number | Uint8Array | null): string {
   if (!(value instanceof Uint8Array)) return String(value);
-  // Printable ASCII is shown as it is, every other byte as \xNN.
+  // Escape quotes, backslashes and all bytes outside printable ASCII in hexadecimal.
   let text = "";
   for (const byte of value.subarray(0, SHOWN_BYTES)) {
     const plain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c && byte !== 0x22;
@@ -117,7 +118,7 @@ function shown(value: string | number | Uint8Array | null): string {
 
 type Entry = Extract<DumpRecord, { kind: "entry" }>;
 
-/** Whoever guesses long enough finds the password of a hash: it is for nobody who looks at a log. */
+/** Masks password hashes in a log entry, since they could be brute-forced offline. */
 function withoutHashes(entry: Entry): Entry {
   const text = Buffer.from(entry.command).toString("latin1");
   if (!text.includes("scrypt$")) return entry;

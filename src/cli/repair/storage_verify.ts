@@ -1,5 +1,5 @@
 /**
- * `flaredb storage verify`: the report about a node's data, as text or JSON.
+ * `flaredb storage verify`: prints the verification report of a data directory as text or JSON.
  *
  * @module
  */
@@ -7,49 +7,48 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KV_FILE } from "../../kv/mod.ts";
-import { type RegionReport, type StorageReport, verifyStorage } from "../../storage/sqlite/mod.ts";
+import {
+  type DataDirectoryReport,
+  type VerifiedStore,
+  verifyDataDirectory,
+} from "../../server/verify.ts";
+import type { RegionReport, StorageReport } from "../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { byteSize, table } from "../common/format.ts";
-import type { FoundStore, NodeData } from "../../server/verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** The report about a node's data: its log, and its key-value store where it has one. */
-export type NodeReport = StorageReport & { readonly store: FoundStore | undefined };
-
-/** Verifies the data of a stopped node. @throws StorageError as `verifyStorage` does */
-export function verifyNode(data: NodeData): NodeReport {
-  return { ...verifyStorage(data), store: data.foundStore?.() };
-}
-
-/** Verifies and writes the report; the exit code says whether the data is sound. */
+/** Verifies a data directory and prints the report. Returns exit code 1 if it has problems. */
 export function runVerify(
-  data: NodeData,
-  flags: { json?: boolean; logOnly?: boolean },
+  directory: string,
+  flags: { json?: boolean; logOnly?: boolean; scratch?: string },
   terminal: Terminal,
 ): number {
-  const report = verifyNode(data);
+  const report = verifyDataDirectory(directory, {
+    logOnly: flags.logOnly,
+    scratchDirectory: flags.scratch,
+  });
   const text = (): string => describe(report, flags.logOnly ?? false);
   terminal.out(flags.json ? JSON.stringify(report) + "\n" : text());
   return report.sound ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
-function describe(report: NodeReport, logOnly: boolean): string {
+function describe(report: DataDirectoryReport, logOnly: boolean): string {
   const { problems, problemsOmitted } = report;
   const lines = [report.directory];
   if (!report.locked) lines.push(...describeFiles(report, logOnly));
   if (report.regions.length > 0) lines.push("", describeRegions(report.regions).trimEnd());
   lines.push("");
-  if (report.sound) lines.push("sound: everything holds");
+  if (report.sound) lines.push("OK: no problems found");
   else {
     for (const problem of problems) lines.push(`! ${problem}`);
     if (problemsOmitted > 0) lines.push(`! … and ${problemsOmitted} more`);
     const count = problems.length + problemsOmitted;
-    if (!report.locked) lines.push(`not sound: ${count} ${count === 1 ? "problem" : "problems"}`);
+    if (!report.locked) lines.push(`FAILED: ${count} ${count === 1 ? "problem" : "problems"}`);
   }
   return lines.join("\n") + "\n";
 }
 
-function describeFiles(report: NodeReport, logOnly: boolean): string[] {
+function describeFiles(report: DataDirectoryReport, logOnly: boolean): string[] {
   const { identity, formatVersion, wal } = report;
   const free = report.freeBytes === undefined ? "" : `, ${byteSize(report.freeBytes)} of it free`;
   const owner = identity === undefined
@@ -63,21 +62,23 @@ function describeFiles(report: NodeReport, logOnly: boolean): string[] {
   ];
 }
 
-function describeStore({ directory, store }: NodeReport): string[] {
+function describeStore({ directory, store }: DataDirectoryReport): string[] {
   if (store === undefined) {
-    const found = existsSync(join(directory, KV_FILE)) ? "could not be read" : "there is none";
+    const found = existsSync(join(directory, KV_FILE)) ? "could not be read" : "not found";
     return [`  key-value store  ${found}`];
   }
   const lines = [`  key-value store  ${describeRows(store)}`];
-  if (store.logDamage !== undefined) {
-    lines.push(`                   ${store.logDamage}): what follows is dropped, and applied anew`);
+  if (store.walCorruption !== undefined) {
+    lines.push(
+      `                   ${store.walCorruption}): later writes will be replayed from the Raft log`,
+    );
   }
   return lines;
 }
 
-function describeRows({ layout, appliedIndex, revision, keys, versions }: FoundStore): string {
+function describeRows({ layout, appliedIndex, revision, keys, versions }: VerifiedStore): string {
   if (revision !== undefined) return `revision ${revision}, ${keys} keys in ${versions} versions`;
-  if (layout > 0) return `of layout ${layout}, its rows were not read`;
+  if (layout > 0) return `layout ${layout}, rows not read`;
   return appliedIndex === 0 ? "has no tables yet" : "could not be read";
 }
 
@@ -85,8 +86,8 @@ function describeWal(wal: NonNullable<StorageReport["wal"]>): string {
   if (wal.frames === 0 && wal.tornFrame === 0) return "";
   const torn = wal.tornFrame === 0
     ? ""
-    : `; a last transaction is torn at frame ${wal.tornFrame} and will be dropped, as a crash ` +
-      "before it was acknowledged leaves it";
+    : `; the last transaction is torn at frame ${wal.tornFrame} and will be discarded (expected ` +
+      "after a crash during an unacknowledged write)";
   return `, ${wal.transactions} transactions in ${wal.frames} frames${torn}`;
 }
 

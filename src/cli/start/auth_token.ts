@@ -1,5 +1,5 @@
 /**
- * What users are given when they log in: `--auth-token` of `flaredb start`, as etcd has it.
+ * Parser for `flaredb start --auth-token`, which uses etcd's syntax.
  *
  * @module
  */
@@ -11,7 +11,11 @@ import { attempt, UsageError } from "../common/errors.ts";
 
 const NAME = "--auth-token";
 
-/** Reads `simple`, or `jwt,sign-method=…,priv-key=FILE,pub-key=FILE,ttl=TIME`. @throws UsageError */
+/**
+ * Parses `simple` or `jwt,sign-method=…,priv-key=FILE,pub-key=FILE,ttl=DURATION`.
+ *
+ * @throws UsageError if a setting is unknown, repeated or missing.
+ */
 export function parseAuthToken(text: string): "simple" | JwtOptions {
   const [kind, ...parts] = text.split(",");
   if (kind === "simple" && parts.length === 0) return kind;
@@ -22,14 +26,14 @@ export function parseAuthToken(text: string): "simple" | JwtOptions {
     const isKnown = ["sign-method", "priv-key", "pub-key", "ttl"].includes(name!);
     if (!isKnown || !value || more !== undefined || given.has(name!)) {
       throw new UsageError(
-        `${NAME} jwt takes sign-method, priv-key, pub-key and ttl, each once: found "${part}"`,
+        `${NAME} jwt accepts sign-method, priv-key, pub-key and ttl, once each: got "${part}"`,
       );
     }
     given.set(name!, value);
   }
   const signMethod = given.get("sign-method");
   if (signMethod === undefined) {
-    throw new UsageError(`${NAME} jwt needs sign-method, such as RS512`);
+    throw new UsageError(`${NAME} jwt requires sign-method, such as RS512`);
   }
   const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) =>
     contentsOf(given.get(name))

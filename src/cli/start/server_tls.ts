@@ -7,36 +7,26 @@
 
 import { resolve } from "node:path";
 import { type Command, Option, type OptionValues } from "@commander-js/extra-typings";
-import { isLoopback } from "../../transport/address.ts";
-import { type Address, formatAddress, type MemberAddress } from "../common/addresses.ts";
-import { UsageError } from "../common/errors.ts";
+import {
+  checkSecurity,
+  type SecurityOptions,
+  type ServerAddresses,
+  type TlsFiles,
+} from "../../server/security.ts";
+import { errorMessage, UsageError } from "../common/errors.ts";
 
-/** Files of certificates: absolute paths. */
-export interface TlsFiles {
-  /** The authority that the other side's certificate must come from. */
-  readonly ca?: string;
-  readonly certificate: string;
-  readonly privateKey: string;
-}
-
-/** How a node speaks with its peers and its clients; plaintext where there are no files. */
-export interface ServerTls {
-  readonly peer: TlsFiles | undefined;
-  readonly client: TlsFiles | undefined;
-  /** Whether clients must show a certificate of `client.ca`. */
-  readonly clientCertificates: boolean;
-  /** Names that requests of HTTP in plaintext may address this node by, besides those it knows. */
-  readonly hostNames?: readonly string[];
-  /** The names that clients' certificates may have; undefined: those of the cluster's clients. */
-  readonly clientNames?: readonly string[];
-}
-
-/** Where plaintext would go. */
-export interface PlaintextReach {
-  readonly members: readonly MemberAddress[];
-  readonly peerListen: Address;
-  readonly clientListen: Address;
-}
+/** Flags that correspond to the server's security options, for error messages. */
+const FLAG_NAMES = {
+  members: "--members",
+  peerListen: "--peer-listen",
+  clientListen: "--client-listen",
+  peerTls: "--peer-cert-file (see `flaredb cert`)",
+  clientTls: "--cert-file (see `flaredb cert`)",
+  clientCertificates: "--client-cert-auth and --trusted-ca-file",
+  insecurePeer: "--insecure-peer",
+  insecureClient: "--insecure-client",
+  openClient: "--open-client",
+};
 
 type ServerTlsFlags = ReturnType<
   ReturnType<typeof addServerTlsOptions<Record<never, never>>>["opts"]
@@ -94,12 +84,15 @@ export function addServerTlsOptions<Flags extends OptionValues>(command: Command
 }
 
 /**
- * Reads how to speak with peers and clients.
+ * Converts the TLS flags to server options.
  *
- * @throws UsageError when options do not go together, or plaintext would leave the machine without
- *   having been asked for.
+ * @throws UsageError if the flags are inconsistent or leave a non-loopback address unprotected.
  */
-export function serverTlsOf(flags: ServerTlsFlags, reach: PlaintextReach): ServerTls {
+export function securityOptions(
+  flags: ServerTlsFlags,
+  addresses: ServerAddresses,
+): SecurityOptions {
+  const { insecurePeer, insecureClient, openClient } = flags;
   const peer = filesOf("peer-", flags.peerTrustedCaFile, flags.peerCertFile, flags.peerKeyFile);
   const client = filesOf("", flags.trustedCaFile, flags.certFile, flags.keyFile);
   const clientCertificates = flags.clientCertAuth ?? false;
@@ -109,27 +102,23 @@ export function serverTlsOf(flags: ServerTlsFlags, reach: PlaintextReach): Serve
   if (clientCertificates !== (client?.ca !== undefined)) {
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
-  rejectPlaintext(flags, "peer", peer, "--peer-cert-file", [
-    ["--peer-listen", reach.peerListen],
-    ...reach.members.map((member) => ["a peer address in --members", member.peer] as const),
-  ]);
-  rejectPlaintext(flags, "client", client, "--cert-file", [
-    ["--client-listen", reach.clientListen],
-  ]);
-  rejectOpenPort(flags, client, clientCertificates, reach.clientListen);
+  if (openClient && client === undefined) {
+    throw new UsageError("--open-client requires --cert-file; use --insecure-client for plaintext");
+  }
   const clientNames = flags.clientCertAllowedHostname?.split(",")
     .map((name) => name.trim());
   if (clientNames !== undefined && !clientCertificates) {
     throw new UsageError("--client-cert-allowed-hostname requires --client-cert-auth");
   }
   const hostNames = flags.hostWhitelist?.split(",").map((name) => name.trim());
-  return {
-    peer,
-    client,
-    clientCertificates,
-    ...(clientNames && { clientNames }),
-    ...(hostNames && { hostNames }),
-  };
+  const tls = { peer, client, clientCertificates, clientNames, hostNames };
+  const options = { tls, insecurePeer, insecureClient, openClient };
+  try {
+    checkSecurity({ ...options, ...addresses }, FLAG_NAMES);
+  } catch (error) {
+    throw new UsageError(errorMessage(error));
+  }
+  return options;
 }
 
 function filesOf(
@@ -147,42 +136,4 @@ function filesOf(
     certificate: resolve(certificate),
     privateKey: resolve(privateKey),
   };
-}
-
-function rejectPlaintext(
-  flags: ServerTlsFlags,
-  who: "peer" | "client",
-  files: TlsFiles | undefined,
-  option: string,
-  addresses: readonly (readonly [string, Address])[],
-): void {
-  if (files !== undefined) return;
-  const asked = who === "peer" ? flags.insecurePeer : flags.insecureClient;
-  const beyond = addresses.find(([, { host }]) => !isLoopback(host));
-  if (asked || beyond === undefined) return;
-  const [name, address] = beyond;
-  throw new UsageError(
-    `${who} traffic on a non-loopback address requires TLS: ${name} is ` +
-      `${formatAddress(address)}. Use ${option} (see \`flaredb cert\`), or ` +
-      `--insecure-${who} on a trusted network`,
-  );
-}
-
-/** Encryption alone keeps nobody out: beyond this machine clients show who they are. */
-function rejectOpenPort(
-  flags: ServerTlsFlags,
-  files: TlsFiles | undefined,
-  clientCertificates: boolean,
-  listen: Address,
-): void {
-  const asked = flags.openClient;
-  if (asked && files === undefined) {
-    throw new UsageError("--open-client requires --cert-file; use --insecure-client for plaintext");
-  }
-  if (asked || files === undefined || clientCertificates || isLoopback(listen.host)) return;
-  throw new UsageError(
-    "a non-loopback address requires client certificates: --client-listen is " +
-      `${formatAddress(listen)}. Use --client-cert-auth and --trusted-ca-file, or --open-client ` +
-      "on a trusted network",
-  );
 }

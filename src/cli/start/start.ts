@@ -8,9 +8,11 @@ import { existsSync } from "node:fs";
 import { join as joinPath, resolve } from "node:path";
 import process from "node:process";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { isOpenToOthers } from "../../base/files.ts";
+import { VERSION } from "../../base/version.ts";
 import type { AutoCompactionOptions } from "../../etcd/mod.ts";
 import { type Logger, RaftError } from "../../raft/mod.ts";
+import { type RunningServer, serve, ServerError, type ServerOptions } from "../../server/mod.ts";
+import { SERVER_DEFAULTS } from "../../server/options.ts";
 import { isWildcard } from "../../transport/address.ts";
 import {
   type Address,
@@ -19,7 +21,6 @@ import {
   parseAddress,
   parseMembers,
 } from "../common/addresses.ts";
-import { parseAuthToken } from "./auth_token.ts";
 import { environment } from "../common/client_tls.ts";
 import { examples, integer, nonEmpty, type SetExitCode, toInteger } from "../common/command.ts";
 import { parseDuration } from "../common/duration.ts";
@@ -32,23 +33,19 @@ import {
   UsageError,
 } from "../common/errors.ts";
 import { jsonFormat, lineLogger, LOG_LEVELS, textFormat } from "../common/log.ts";
-import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import { runtimeName, runtimeWarning } from "../common/runtime.ts";
-import { type RunningServer, serve } from "../../server/serve.ts";
-import type { ServerOptions } from "../../server/options.ts";
-import { addServerTlsOptions, serverTlsOf } from "./server_tls.ts";
+import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { VERSION } from "../../base/version.ts";
+import { parseAuthToken } from "./auth_token.ts";
+import { explainServerError } from "./server_errors.ts";
+import { addServerTlsOptions, securityOptions } from "./server_tls.ts";
 
-const TICK_MS_DEFAULT = 100;
-const ELECTION_TICKS_DEFAULT = 10;
-const HEARTBEAT_TICKS_DEFAULT = 1;
 const STOP_DEADLINE_MS = 8_000;
 
-/** As in etcd. */
-const REQUEST_BYTES_DEFAULT = 1.5 * 1024 * 1024;
 const TXN_OPERATIONS_DEFAULT = 128;
-/** Where etcd begins to warn: while a longer request travels, heartbeats come late. */
+/**
+ * Upper bound of `--max-request-bytes`. Larger requests delay heartbeats; etcd warns at this size.
+ */
 const REQUEST_BYTES_BOUND = 10 * 1024 * 1024;
 
 /** Defines `flaredb start`. */
@@ -107,18 +104,18 @@ function addStartOptions(command: Command) {
       (text) => parseAddress("--client-listen", text),
     )
     .optionsGroup("Raft options:")
-    .option("--tick-ms <ms>", "tick interval", integer(1, 60_000), TICK_MS_DEFAULT)
+    .option("--tick-ms <ms>", "tick interval", integer(1, 60_000), SERVER_DEFAULTS.tickMs)
     .option(
       "--election-ticks <n>",
       "election timeout, randomized between n and 2n ticks",
       integer(2, 10_000),
-      ELECTION_TICKS_DEFAULT,
+      SERVER_DEFAULTS.electionTicks,
     )
     .option(
       "--heartbeat-ticks <n>",
       "heartbeat interval in ticks",
       integer(1, 10_000),
-      HEARTBEAT_TICKS_DEFAULT,
+      SERVER_DEFAULTS.heartbeatTicks,
     )
     .addOption(
       new Option(
@@ -148,7 +145,7 @@ function addStartOptions(command: Command) {
       "--max-request-bytes <n>",
       "maximum write request size, up to 10 MiB, identical on all members",
       integer(1024, REQUEST_BYTES_BOUND),
-      REQUEST_BYTES_DEFAULT,
+      SERVER_DEFAULTS.requestBytesMax,
     )
     .option(
       "--max-txn-ops <n>",
@@ -196,7 +193,7 @@ function addStartOptions(command: Command) {
       300,
     )
     .optionsGroup("Options:")
-    .option("--ui", "serve the web UI at / on the client port")
+    .option("--ui", "serve the dashboard at / on the client port")
     .addOption(
       new Option("--log-level <level>", "log level").choices(LOG_LEVELS).default("info" as const),
     )
@@ -216,13 +213,13 @@ async function runStart(flags: StartFlags, terminal: Terminal): Promise<number> 
     return await run({ ...given, logger }, terminal.signal, flags.stopWithStdin ?? false);
   } catch (error) {
     if (format === textFormat) throw error;
-    // Whoever reads the log by a program must not miss why the node has ended.
+    // Log the fatal error as JSON too, so that log collectors do not drop it.
     logger.error(describe(error));
     return exitCodeOf(error);
   }
 }
 
-/** Runs a node to its end. */
+/** Runs a server until shutdown or failure. Returns the exit code. */
 async function run(
   options: ServerOptions & { readonly logger: Logger },
   signal: AbortSignal,
@@ -233,12 +230,14 @@ async function run(
   const warning = runtimeWarning();
   if (warning !== undefined) logger.warn(warning);
   makeDataDirectory(options.data);
-  warnOfOpenFiles(options, logger);
   const server = await open(options);
-  const asked = wishToEnd(signal, withStandardInput);
-  const failure = await Promise.race([asked.then((why) => logger.info(why)), server.stopped]);
+  const shutdown = shutdownRequested(signal, withStandardInput);
+  const failure = await Promise.race([
+    shutdown.then((reason) => logger.info(reason)),
+    server.stopped,
+  ]);
   await stopWithin(server, STOP_DEADLINE_MS);
-  if (failure instanceof CommandFailedError) throw failure;
+  if (failure instanceof ServerError) throw explainServerError(failure, options.nodeId);
   if (failure instanceof Error) {
     throw new CommandFailedError(`the node has stopped: ${failure.message}`, { cause: failure });
   }
@@ -251,14 +250,21 @@ async function open(options: ServerOptions): Promise<RunningServer> {
     return await serve(options);
   } catch (error) {
     if (error instanceof RaftError) {
-      const exitCode = exitCodeOf(error);
-      throw new CommandFailedError(`cannot start: ${error.message}`, { cause: error, exitCode });
+      const failure = error instanceof ServerError
+        ? explainServerError(error, options.nodeId)
+        : error;
+      const exitCode = exitCodeOf(failure);
+      throw new CommandFailedError(`cannot start: ${failure.message}`, { cause: error, exitCode });
     }
     throw error;
   }
 }
 
-/** Reads the options. @throws UsageError when one is missing or does not fit. */
+/**
+ * Converts flags to server options.
+ *
+ * @throws UsageError if a flag is missing or invalid.
+ */
 function serverOptions(flags: StartFlags): Omit<ServerOptions, "logger"> {
   const nodeId = flags.id;
   const data = resolve(flags.data);
@@ -267,19 +273,25 @@ function serverOptions(flags: StartFlags): Omit<ServerOptions, "logger"> {
   const clientListen = flags.clientListen ?? self.client ??
     { host: "127.0.0.1", port: 2379 };
   const peerListen = flags.peerListen ?? self.peer;
-  // Without --members it is recorded where clients reach this node.
+  // Without --members, the advertised client address comes from the stored membership.
   if (flags.members !== undefined) requireClientAddress(self, clientListen);
+  const addresses = {
+    members: members.map(({ nodeId, peer, client }) => ({
+      nodeId,
+      peer: formatAddress(peer),
+      client: client && formatAddress(client),
+    })),
+    peerListen: formatAddress(peerListen),
+    clientListen: formatAddress(clientListen),
+  };
   return {
     nodeId,
     clusterId: flags.clusterId,
     data,
-    members: members.map((member) => withClient(member, nodeId, clientListen)),
-    // Without --members there is data, which must not become that of a new cluster.
+    ...addresses,
+    // Without --members this is a restart, which must never bootstrap a new cluster.
     join: join || flags.members === undefined,
-    peerListen: formatAddress(peerListen),
-    clientListen: formatAddress(clientListen),
-    tls: serverTlsOf(flags, { members, peerListen, clientListen }),
-    insecurePeer: flags.insecurePeer ?? false,
+    ...securityOptions(flags, addresses),
     storageWriter: flags.storageWriter,
     compaction: {
       entriesMax: flags.compactEntries,
@@ -307,7 +319,7 @@ function serverOptions(flags: StartFlags): Omit<ServerOptions, "logger"> {
   };
 }
 
-/** The members that are known beforehand, this node among them. */
+/** Returns the members from `--members`, adding this node if it is not listed. */
 function membersOf(
   flags: StartFlags,
   nodeId: number,
@@ -319,12 +331,12 @@ function membersOf(
   if (text === undefined && !hasData) {
     throw new UsageError(`--members is required ${join ? "with --join" : "on first start"}`);
   }
-  const named = text === undefined ? [] : parseMembers(text);
-  const known = named.find((member) => member.nodeId === nodeId);
-  if (known !== undefined) return { members: named, self: known };
+  const listed = text === undefined ? [] : parseMembers(text);
+  const known = listed.find((member) => member.nodeId === nodeId);
+  if (known !== undefined) return { members: listed, self: known };
   const peer = flags.peerListen;
   if (!join && !hasData) {
-    const ids = named.map((member) => member.nodeId).join(", ");
+    const ids = listed.map((member) => member.nodeId).join(", ");
     throw new UsageError(
       `--id ${nodeId} is not listed in --members (${ids}). To join an existing cluster, use ` +
         "--join and --peer-listen",
@@ -334,10 +346,10 @@ function membersOf(
     throw new UsageError(`--peer-listen is required when --members does not list node ${nodeId}`);
   }
   const self = { nodeId, peer, client: undefined };
-  return { members: [...named, self].sort((one, other) => one.nodeId - other.nodeId), self };
+  return { members: [...listed, self].sort((a, b) => a.nodeId - b.nodeId), self };
 }
 
-/** Where a node listens everywhere, nothing but its options says where its clients reach it. */
+/** Requires an advertised client address if the node listens on a wildcard address. */
 function requireClientAddress({ nodeId, client }: MemberAddress, listen: Address): void {
   if (client !== undefined || !isWildcard(listen.host)) return;
   throw new UsageError(
@@ -360,44 +372,29 @@ function autoCompactionOf(flags: StartFlags): AutoCompactionOptions | undefined 
   return retentionMs === 0 ? undefined : { mode, retentionMs };
 }
 
-function withClient(member: MemberAddress, nodeId: number, clientListen: Address): MemberAddress {
-  if (member.nodeId !== nodeId || member.client !== undefined) return member;
-  return { ...member, client: clientListen };
-}
-
-/** Data and private keys are for this node alone; whoever made them may not know. */
-function warnOfOpenFiles({ data, tls }: ServerOptions, logger: Logger): void {
-  const keys = [tls.peer, tls.client].flatMap((files) =>
-    files === undefined ? [] : files.privateKey
-  );
-  for (const path of new Set([data, ...keys])) {
-    if (isOpenToOthers(path)) logger.warn(`${path} is open to every user of this machine`);
-  }
-}
-
-/** Resolves when the user or, if asked for, the parent process wants this one to end. */
-function wishToEnd(signal: AbortSignal, withStandardInput: boolean): Promise<string> {
+/** Resolves with a log message on SIGINT or SIGTERM, or optionally when stdin closes. */
+function shutdownRequested(signal: AbortSignal, withStandardInput: boolean): Promise<string> {
   return new Promise((resolve) => {
     const onSignal = (): void => resolve(`stopping: ${String(signal.reason)}`);
     if (signal.aborted) onSignal();
     else signal.addEventListener("abort", onSignal, { once: true });
     if (!withStandardInput) return;
-    const onEnd = (): void => resolve("stopping: standard input has ended");
+    const onEnd = (): void => resolve("stopping: stdin closed");
     process.stdin.on("end", onEnd).on("close", onEnd).on("error", onEnd).resume();
   });
 }
 
-/** Stops the server; a disk that hangs must not keep the process from ending. */
+/** Stops the server with a deadline, so that a hung disk cannot block process exit. */
 async function stopWithin(server: RunningServer, deadlineMs: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new CommandFailedError(`could not stop within ${deadlineMs} ms`)),
+      () => reject(new CommandFailedError(`shutdown timed out after ${deadlineMs} ms`)),
       deadlineMs,
     );
   });
   try {
-    await Promise.race([server.stop(), late]);
+    await Promise.race([server.stop(), timeout]);
   } finally {
     clearTimeout(timer);
   }

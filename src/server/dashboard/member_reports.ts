@@ -1,6 +1,6 @@
 /**
- * The state of each member, for the page. The member that serves the page requests the reports of the others
- * over the transport of the nodes, so the page needs no other address, certificate or user.
+ * Per-member state for the dashboard. The serving member fetches the others' reports over the peer
+ * transport, so the browser needs no additional addresses or credentials.
  *
  * @module
  */
@@ -15,36 +15,36 @@ import { GrpcTransport } from "../../transport/grpc/mod.ts";
 import type { TransportHandler } from "../../transport/contract.ts";
 import { VERSION } from "../../base/version.ts";
 
-/** The least time between two requests to a member, in milliseconds. */
+/** Minimum interval between report requests to a member, in milliseconds. */
 const REQUEST_INTERVAL_MS = 900;
 
-/** How long a member has to respond, in milliseconds. */
+/** Timeout of a report request in milliseconds. */
 const REQUEST_TIMEOUT_MS = 3_000;
 
-/** How long the page waits for the first reports, in milliseconds. */
+/** Maximum time a dashboard request waits for uncached reports, in milliseconds. */
 const FIRST_REPORTS_MS = 500;
 
-/** Without requests for so long, in milliseconds, nobody has the page open, and what is known is too old. */
+/** Time without dashboard requests after which cached reports are discarded, in milliseconds. */
 const IDLE_MS = 3_000;
 
 const ELECTIONS_KEPT = 60;
 
-/** A node that became a candidate or the leader. */
+/** Election event: a node became a candidate or the leader. */
 interface ElectionStep {
-  /** In milliseconds since 1970, by the clock of the member that reports it. */
+  /** Unix time in milliseconds, by the reporting member's clock. */
   readonly at: number;
   readonly term: number;
   readonly nodeId: number;
   readonly role: "candidate" | "leader";
 }
 
-/** The state of a member. */
+/** Raft status and resource usage of a member, as shown on the dashboard. */
 export type MemberReport = ReturnType<typeof reportOf>;
 
-/** Keeps the last elections, as an observer of the node. */
+/** Node observer that records recent election events. */
 export class ElectionLog implements Observer {
   readonly steps: ElectionStep[] = [];
-  /** How many leaders this member has seen since it was started. */
+  /** Number of leader changes seen since this member started. */
   leaderChanges = 0;
 
   leaderChanged(...[, { leaderNodeId, term }]: Parameters<Required<Observer>["leaderChanged"]>) {
@@ -63,8 +63,8 @@ export class ElectionLog implements Observer {
   }
 }
 
-/** The parts of a node that a report is made from. */
-export interface ReportedParts {
+/** Server components that a member report is built from. */
+export interface ReportSources {
   readonly node: Node;
   readonly store: KvStore;
   readonly storage: SqliteNodeStorage;
@@ -72,8 +72,8 @@ export interface ReportedParts {
   readonly callTimes: CallTimes;
 }
 
-/** The report of this member. */
-export function reportOf({ node, store, storage, elections, callTimes }: ReportedParts) {
+/** Builds the local member's report. */
+export function reportOf({ node, store, storage, elections, callTimes }: ReportSources) {
   const status = node.status();
   const { nodeId, role, term, leaderNodeId, commitIndex, lastApplied, lastIndex } = status;
   const { problem, waitsFor, progress } = status;
@@ -83,7 +83,7 @@ export function reportOf({ node, store, storage, elections, callTimes }: Reporte
   return {
     ...{ nodeId, role, term, leaderNodeId, commitIndex, lastApplied, lastIndex },
     problem: problem ?? waitsFor,
-    /** The positions of the others in the log; only the leader knows them. */
+    /** Replication progress of each follower; empty unless this member is the leader. */
     followers: [...progress ?? []].map(([peerId, { matchIndex, state }]) => ({
       ...{ nodeId: nodes.get(peerId), matchIndex, state },
     })),
@@ -94,9 +94,9 @@ export function reportOf({ node, store, storage, elections, callTimes }: Reporte
     revision: store.revision,
     ...store.size(),
     elections: elections.steps,
-    reads: counted(reads),
-    writes: counted(writes),
-    syncs: counted(storage.commitDurations()),
+    reads: bucketsOf(reads),
+    writes: bucketsOf(writes),
+    syncs: bucketsOf(storage.commitDurations()),
   };
 }
 
@@ -107,13 +107,13 @@ function decodeReport(bytes: Uint8Array): MemberReport {
   return { reads: empty, writes: empty, syncs: empty, ...report, problem } as MemberReport;
 }
 
-function counted({ bounds, counts }: Histogram) {
+function bucketsOf({ bounds, counts }: Histogram) {
   return { bounds, counts };
 }
 
-/** The transport of a node, which also carries reports. */
+/** Peer transport that also exchanges dashboard reports. */
 export class ReportingTransport extends GrpcTransport {
-  /** Makes the report of this member; set once its node is open. */
+  /** Builds the local member's report. Assigned once the node is open. */
   report: () => MemberReport = () => {
     throw new Error("this member has not started yet");
   };
@@ -131,8 +131,8 @@ export class ReportingTransport extends GrpcTransport {
   }
 
   /**
-   * The last report of each of these nodes, and its age in milliseconds. Newer ones are requested, but not
-   * waited for, except for a moment where there is none of late.
+   * Returns each node's cached report and its age, and refreshes the cache in the background. Waits
+   * briefly only for nodes that have not been queried recently.
    */
   async reports(nodeIds: readonly number[], self: number) {
     const first = nodeIds.flatMap((nodeId) => {
@@ -143,8 +143,8 @@ export class ReportingTransport extends GrpcTransport {
       return isNew && response !== undefined ? [response] : [];
     });
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const late = new Promise((resolve) => timer = setTimeout(resolve, FIRST_REPORTS_MS));
-    if (first.length > 0) await Promise.race([Promise.all(first), late]);
+    const timeout = new Promise((resolve) => timer = setTimeout(resolve, FIRST_REPORTS_MS));
+    if (first.length > 0) await Promise.race([Promise.all(first), timeout]);
     clearTimeout(timer);
     const now = performance.now();
     return nodeIds.map((nodeId) => {
@@ -154,7 +154,7 @@ export class ReportingTransport extends GrpcTransport {
     });
   }
 
-  /** Requests the report of a node, unless that was done just now. */
+  /** Requests a node's report, at most once per `REQUEST_INTERVAL_MS`. */
   #request(nodeId: number): Promise<void> | undefined {
     const now = performance.now();
     const latest = this.#latest.get(nodeId) ?? { at: now, requestedAt: -Infinity };
@@ -166,7 +166,7 @@ export class ReportingTransport extends GrpcTransport {
       latest.report = decodeReport(response);
       latest.at = performance.now();
     }).catch(() => {
-      // The member is down or sent no valid report; its last one ages.
+      // The member is down or sent an invalid report. Keep its previous report.
     });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The page at `/` of the client port, and the state of the members, which the API does not have. That state
- * holds nothing that `/metrics` does not, so it needs no user either.
+ * Dashboard routes on the client port: the HTML at `/` and member state at `/ui/members`. They
+ * expose no more than `/metrics` does, and likewise require no authentication.
  *
  * @module
  */
@@ -10,15 +10,15 @@ import type { HttpHandler, HttpResponse } from "../../etcd/mod.ts";
 import type { Node } from "../../node/mod.ts";
 import type { ReportingTransport } from "./member_reports.ts";
 
-/** Options of the page. */
-export interface LivePageOptions {
-  /** On `flaredb dev`: the URL that stops and starts its processes. */
+/** Dashboard options. */
+export interface DashboardOptions {
+  /** URL of the `flaredb dev` control server. Enables the buttons that stop and start nodes. */
   readonly control?: string;
 }
 
-/** The handlers of the page, by path. */
-export function livePage(
-  { control }: LivePageOptions,
+/** Returns the dashboard's HTTP handlers, keyed by path. */
+export function dashboardRoutes(
+  { control }: DashboardOptions,
   clusterId: string,
   node: Node,
   transport: ReportingTransport,
@@ -27,8 +27,10 @@ export function livePage(
   return {
     "/": async ({ method, metadata }) => {
       if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
-      const packed = await (page ??= loadPage(control));
-      return /\bgzip\b/.test(String(metadata["accept-encoding"])) ? packed : unpacked(packed);
+      const compressed = await (page ??= loadPage(control));
+      return /\bgzip\b/.test(String(metadata["accept-encoding"]))
+        ? compressed
+        : decompress(compressed);
     },
     "/ui/members": async () => {
       const members = node.members();
@@ -42,13 +44,13 @@ export function livePage(
 
 const HEADERS = { "x-content-type-options": "nosniff", "cache-control": "no-store" };
 
-/** The page for those who do not ask for gzip, as `curl` without options. */
-function unpacked({ status, headers, body }: HttpResponse): HttpResponse {
+/** Decompresses a response for clients that do not accept gzip, such as plain `curl`. */
+function decompress({ status, headers, body }: HttpResponse): HttpResponse {
   const { "content-encoding": _, ...others } = headers ?? {};
   return { status, headers: others, body: gunzipSync(body as Uint8Array) };
 }
 
-/** Loads the page at the first request for it. It is kept as gzip, which every browser reads. */
+/** Imports the dashboard bundle and builds its gzip response. Called on the first request. */
 async function loadPage(control: string | undefined): Promise<HttpResponse> {
   const { PAGE, POLICY } = await import("./dashboard_bundle.js");
   const origins = control === undefined ? "'self'" : `'self' ${new URL(control).origin}`;

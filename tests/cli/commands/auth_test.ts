@@ -1,4 +1,4 @@
-/** `flaredb user`, `role` and `auth`, and logging in by the options of every client command. */
+/** `flaredb user`, `role` and `auth`, and the authentication flags of client commands. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAuthToken } from "../../../src/cli/start/auth_token.ts";
@@ -9,7 +9,7 @@ import { fullTest } from "../../harness/tiers.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 
 fullTest(
-  "users and roles are looked after as with etcdctl, and commands log in",
+  "user, role and auth commands match etcdctl, and --user authenticates",
   () =>
     withServer(async ({ address }) => {
       const run = async (line: string, input = "") => {
@@ -25,7 +25,10 @@ fullTest(
       assert.equal(await run("user add ann:pass"), "User ann created\n");
       assert.equal(await run("user grant-role ann shop"), "Role shop is granted to user ann\n");
       assert.equal(await run("auth enable"), "Authentication Enabled\n");
-      assert.match(await run("get a"), /user name is empty\. .* each call needs --user NAME/);
+      assert.match(
+        await run("get a"),
+        /user name is empty\. Authentication is enabled: use --user NAME/,
+      );
       const status = new FakeTerminal("");
       const code = await runCommandLine(["status", "--endpoints", address], status);
       assert.equal(code, EXIT_CODE.failed, "the member was reached");
@@ -57,13 +60,13 @@ fullTest(
     }),
 );
 
-test("a line that is not shown ends with Enter, and can be corrected", () => {
+test("the password prompt handles Backspace and ends at Enter", () => {
   const line = new SecretLine("secreX");
   line.type("\x7ft\r\nnext");
-  assert.deepEqual([line.text, line.isWhole, line.rest], ["secret", true, "next"]);
+  assert.deepEqual([line.text, line.isComplete, line.rest], ["secret", true, "next"]);
 });
 
-test("--auth-token is read as etcd reads it", () => {
+test("--auth-token accepts etcd's syntax", () => {
   assert.equal(parseAuthToken("simple"), "simple");
   const given = parseAuthToken("jwt,sign-method=HS256,ttl=10m");
   assert.deepEqual(given, { signMethod: "HS256", ttlMs: 600_000 });

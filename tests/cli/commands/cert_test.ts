@@ -9,14 +9,14 @@ import { certificateHasName, checkCertificates } from "../../../src/tls/mod.ts";
 import { withDirectory } from "../../tls/support.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 
-interface Ran {
+interface CommandResult {
   readonly code: number;
   readonly output: string;
   readonly errors: string;
 }
 
 /** Runs `flaredb cert` with these arguments. */
-async function cert(directory: string, ...args: string[]): Promise<Ran> {
+async function cert(directory: string, ...args: string[]): Promise<CommandResult> {
   const terminal = new FakeTerminal();
   const code = await runCommandLine(["cert", ...args, "--dir", directory], terminal);
   return { code, output: terminal.output, errors: terminal.errors };
@@ -27,9 +27,9 @@ const CLIENT = ["--cluster-id", "shop"];
 const read = (directory: string, name: string): string =>
   readFileSync(join(directory, name), "utf8");
 
-test("cert makes an authority, and certificates of nodes and clients that it signed", () =>
-  withDirectory(async (folder) => {
-    const directory = join(folder, "made", "here");
+test("cert creates a CA and signs node and client certificates", () =>
+  withDirectory(async (root) => {
+    const directory = join(root, "made", "here");
     assert.deepEqual(await cert(directory, "ca", "--name", "Shop"), {
       code: 0,
       output: `${join(directory, "ca.pem")}\n${join(directory, "ca.key")}\n`,
@@ -43,60 +43,67 @@ test("cert makes an authority, and certificates of nodes and clients that it sig
     const names = ["alice.key", "alice.pem", "ca.key", "ca.pem", "node-1.key", "node-1.pem"];
     assert.deepEqual(readdirSync(directory).sort(), names);
     const ca = read(directory, "ca.pem");
-    const authority = new X509Certificate(ca);
-    assert.match(authority.subject, /CN=Shop/);
+    const caCertificate = new X509Certificate(ca);
+    assert.match(caCertificate.subject, /CN=Shop/);
     for (const name of ["node-1", "alice"]) {
       const certificate = read(directory, `${name}.pem`);
       checkCertificates({ ca, certificate, privateKey: read(directory, `${name}.key`) });
-      assert.equal(new X509Certificate(certificate).verify(authority.publicKey), true);
+      assert.equal(new X509Certificate(certificate).verify(caCertificate.publicKey), true);
     }
-    const made = new X509Certificate(read(directory, "node-1.pem"));
+    const nodeCertificate = new X509Certificate(read(directory, "node-1.pem"));
     for (const name of ["node-1.shop.flaredb", "db1.example"]) {
-      assert.equal(certificateHasName(made.raw, name), true, name);
+      assert.equal(certificateHasName(nodeCertificate.raw, name), true, name);
     }
     const alice = read(directory, "alice.pem");
     assert.equal(certificateHasName(alice, "client-alice.shop.flaredb"), true);
-    // The object identifier of what servers use a certificate for (RFC 5280 §4.2.1.12).
-    const forServers = Buffer.from("2b06010505070301", "hex");
-    assert.equal(made.raw.includes(forServers), true);
-    assert.equal(new X509Certificate(alice).raw.includes(forServers), false);
-    for (const address of ["10.0.0.1", "::1"]) assert.notEqual(made.checkIP(address), undefined);
+    // OID of the serverAuth extended key usage (RFC 5280 §4.2.1.12).
+    const serverAuth = Buffer.from("2b06010505070301", "hex");
+    assert.equal(nodeCertificate.raw.includes(serverAuth), true);
+    assert.equal(new X509Certificate(alice).raw.includes(serverAuth), false);
+    for (const address of ["10.0.0.1", "::1"]) {
+      assert.notEqual(nodeCertificate.checkIP(address), undefined);
+    }
   }));
 
-test("keys can be read by their owner alone", () =>
-  withDirectory(async (folder) => {
-    await cert(folder, "ca");
-    await cert(folder, "client", ...CLIENT);
+test("private keys are readable only by their owner", () =>
+  withDirectory(async (root) => {
+    await cert(root, "ca");
+    await cert(root, "client", ...CLIENT);
     for (const name of ["ca.key", "client.key"]) {
-      assert.equal(statSync(join(folder, name)).mode & 0o777, 0o600, name);
+      assert.equal(statSync(join(root, name)).mode & 0o777, 0o600, name);
     }
   }));
 
 test("cert never overwrites a file", () =>
-  withDirectory(async (folder) => {
-    await cert(folder, "ca");
-    const key = read(folder, "ca.key");
-    const again = await cert(folder, "ca");
+  withDirectory(async (root) => {
+    await cert(root, "ca");
+    const key = read(root, "ca.key");
+    const again = await cert(root, "ca");
     assert.equal(again.code, 1);
-    assert.match(again.errors, /ca\.key exists already: it is not overwritten/);
-    assert.equal(read(folder, "ca.key"), key);
-    writeFileSync(join(folder, "node-1.pem"), "precious");
-    const node = await cert(folder, "node", "--id", "1", "--cluster-id", "shop");
+    assert.match(again.errors, /ca\.key already exists: remove it/);
+    assert.equal(read(root, "ca.key"), key);
+    writeFileSync(join(root, "node-1.pem"), "precious");
+    const node = await cert(root, "node", "--id", "1", "--cluster-id", "shop");
     assert.equal(node.code, 1);
-    assert.match(node.errors, /node-1\.pem exists already/);
-    assert.equal(read(folder, "node-1.pem"), "precious");
-    assert.equal(existsSync(join(folder, "node-1.key")), false);
+    assert.match(node.errors, /node-1\.pem already exists/);
+    assert.equal(read(root, "node-1.pem"), "precious");
+    assert.equal(existsSync(join(root, "node-1.key")), false);
   }));
 
-test("cert says what is missing or wrong", () =>
-  withDirectory(async (folder) => {
+test("cert reports missing and invalid input", () =>
+  withDirectory(async (root) => {
     const fails = async (code: number, pattern: RegExp, ...args: string[]): Promise<void> => {
-      const ran = await cert(folder, ...args);
-      assert.equal(ran.code, code, ran.errors);
-      assert.match(ran.errors, pattern);
+      const result = await cert(root, ...args);
+      assert.equal(result.code, code, result.errors);
+      assert.match(result.errors, pattern);
     };
-    await fails(1, /cannot read the authority: .*`flaredb cert ca` makes one/, "client", ...CLIENT);
-    await cert(folder, "ca");
+    await fails(
+      1,
+      /cannot read the caCertificate: .*`flaredb cert ca` makes one/,
+      "client",
+      ...CLIENT,
+    );
+    await cert(root, "ca");
     await fails(2, /unknown command 'server'/, "server");
     await fails(2, /required option '--id/, "node", "--cluster-id", "shop");
     await fails(2, /required option '--cluster-id/, "node", "--id", "1");
@@ -117,7 +124,12 @@ test("cert says what is missing or wrong", () =>
     );
     const hosts = ["--hosts", "a b"];
     await fails(1, /must be a DNS name/, "node", "--id", "1", "--cluster-id", "a", ...hosts);
-    writeFileSync(join(folder, "ca.key"), "broken");
-    await fails(1, /authority must be a certificate and an ECDSA P-256 key/, "client", ...CLIENT);
-    assert.deepEqual(readdirSync(folder).sort(), ["ca.key", "ca.pem"]);
+    writeFileSync(join(root, "ca.key"), "broken");
+    await fails(
+      1,
+      /caCertificate must be a certificate and an ECDSA P-256 key/,
+      "client",
+      ...CLIENT,
+    );
+    assert.deepEqual(readdirSync(root).sort(), ["ca.key", "ca.pem"]);
   }));

@@ -1,9 +1,9 @@
-/** `flaredb member`: what it shows, and the sentences for the mistakes that people make with it. */
+/** Output and error messages of `flaredb member`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EXIT_CODE, runCommandLine } from "../../../src/cli/mod.ts";
-import { commandForPeople } from "../../../src/cli/common/runtime.ts";
+import { displayedCommand } from "../../../src/cli/common/runtime.ts";
 import { EtcdServer, formatMemberId, memberIdOf } from "../../../src/etcd/mod.ts";
 import type { ClusterMember, ClusterMembership, ReadableStore } from "../../../src/etcd/mod.ts";
 import { MembershipError, type MembershipErrorCode } from "../../../src/node/mod.ts";
@@ -15,7 +15,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; err:
   return { code, out: terminal.output, err: terminal.errors };
 }
 
-test("a wrong command line ends with exit code 2 and says what is wrong", async () => {
+test("invalid member arguments exit with 2 and an explanation", async () => {
   const cases: [string[], RegExp][] = [
     [[], /^Usage: flaredb member/],
     [["join"], /unknown command 'join'/],
@@ -49,7 +49,7 @@ test("a wrong command line ends with exit code 2 and says what is wrong", async 
   }
 });
 
-/** Serves members that are never changed; what a change rejects with can be set. */
+/** Serves a fixed member list. `rejectWith` sets the error for subsequent membership changes. */
 async function withMembers(
   action: (
     member: (...args: string[]) => ReturnType<typeof run>,
@@ -60,14 +60,14 @@ async function withMembers(
   const change = (): Promise<number> =>
     code === undefined
       ? Promise.resolve(4)
-      : Promise.reject(new MembershipError(code, "why not", false));
+      : Promise.reject(new MembershipError(code, "injected failure", false));
   const membership: ClusterMembership = {
     add: change,
     promote: change,
     remove: change,
     update: change,
     rejectPeer: (_scheme, address) =>
-      address.startsWith("10.") ? "it is beyond this machine" : undefined,
+      address.startsWith("10.") ? "not a loopback address" : undefined,
   };
   const member = (nodeId: number, more: Partial<ClusterMember> = {}): ClusterMember => ({
     nodeId,
@@ -112,14 +112,14 @@ async function withMembers(
   try {
     await action(
       (...args) => run("member", ...args, "--endpoints", address),
-      (refusal) => code = refusal,
+      (injected) => code = injected,
     );
   } finally {
     await server.close();
   }
 }
 
-/** The ids that members have in the API, as etcdctl writes them, by the ids of their nodes. */
+/** Hexadecimal member IDs, indexed by node ID. */
 const ids = [0, 1, 2, 3].map((nodeId) => formatMemberId(memberIdOf("shop", nodeId)));
 
 test("the members are listed as a table and as JSON", () =>
@@ -146,11 +146,11 @@ test("the members are listed as a table and as JSON", () =>
     });
   }));
 
-test("an added member's start is written out, with all that is known", () =>
+test("member add prints the command that starts the new member", () =>
   withMembers(async (member) => {
     const added = await member("add", "h4:2380");
     assert.equal(added.code, EXIT_CODE.ok, added.err);
-    assert.match(added.out, /^Member 4 is added\. It becomes a voter once it has caught up\../);
+    assert.match(added.out, /^Member 4 added\. It becomes a voter once it has caught up\../);
     assert.match(added.out, /start --join --id 4 --cluster-id NAME --data DIR/);
     assert.match(
       added.out,
@@ -159,49 +159,49 @@ test("an added member's start is written out, with all that is known", () =>
     const learner = await member("add", "h4:2380", "--learner");
     assert.match(learner.out, /It is a learner until `flaredb member promote 4`/);
     const replaced = await member("replace", "2", "h4:2380");
-    assert.match(replaced.out, /It takes the place of member 2 once it has caught up/);
+    assert.match(replaced.out, /It replaces member 2 once it has caught up/);
     assert.match(replaced.out, /--members 1=h1:2380\/h1:2379,3=h3:2380,4=h4:2380\n$/);
     assert.equal(JSON.parse((await member("replace", "2", "h4:1", "--json")).out).nodeId, 4);
   }));
 
-test("a member is named by its node, or as etcdctl and its JSON name it", () =>
+test("a member can be identified by node ID, or by hexadecimal or decimal member ID", () =>
   withMembers(async (member) => {
     const id = memberIdOf("shop", 2);
     for (
       const name of ["2", formatMemberId(id), `0x${formatMemberId(id).toUpperCase()}`, `${id}`]
     ) {
       const { out, err } = await member("remove", name);
-      assert.match(out, /^Member 2 is removed/, err);
+      assert.match(out, /^Member 2 removed/, err);
     }
   }));
 
-test("what cannot be is refused with a sentence that says what to do", () =>
+test("rejected membership changes produce actionable messages", () =>
   withMembers(async (member, rejectWith) => {
     const fails = async (expected: RegExp, ...args: string[]): Promise<void> => {
       const { code, out, err } = await member(...args);
       assert.deepEqual([code, out], [EXIT_CODE.failed, ""], `${args}: ${err}`);
       assert.match(err, expected);
     };
-    await fails(/there is no member 9: the members are 1, 2, 3/, "remove", "9");
-    await fails(/there is no member 9/, "promote", "9");
-    await fails(/there is no member 9/, "replace", "9", "h4:1");
-    await fails(/there is no member 9/, "update", "9", "h4:1");
-    await fails(/h2:2380 is the address of member 2 already.*replace/, "add", "h2:2380");
-    await fails(/h2:2380 is the address of member 2 already/, "update", "1", "h2:2380");
+    await fails(/member 9 not found: the members are 1, 2, 3/, "remove", "9");
+    await fails(/member 9 not found/, "promote", "9");
+    await fails(/member 9 not found/, "replace", "9", "h4:1");
+    await fails(/member 9 not found/, "update", "9", "h4:1");
+    await fails(/h2:2380 is already used by member 2.*replace/, "add", "h2:2380");
+    await fails(/h2:2380 is already used by member 2/, "update", "1", "h2:2380");
     await fails(/member 3 is a learner.*remove it and add another/, "replace", "3", "h4:1");
-    await fails(/10\.0\.0\.1:1 cannot be the address .*beyond this machine/, "add", "10.0.0.1:1");
+    await fails(/invalid peer address 10\.0\.0\.1:1: not a loopback address/, "add", "10.0.0.1:1");
     rejectWith("NOT_CAUGHT_UP");
     await fails(/member 3 has not caught up, as it never started: start it/, "promote", "3");
     rejectWith("NOT_A_LEARNER");
-    await fails(/member 2 is a voter already/, "promote", "2");
+    await fails(/member 2 is already a voter/, "promote", "2");
     rejectWith("QUORUM_AT_RISK");
-    await fails(/without member 2 too few .* majority/, "remove", "2");
+    await fails(/removing member 2 would leave too few .* quorum/, "remove", "2");
     rejectWith("CHANGE_UNDER_WAY");
     const { code, err } = await member("remove", "2", "--timeout-ms", "400");
     assert.ok(code === EXIT_CODE.failed || code === EXIT_CODE.unavailable, err);
   }));
 
-test("a cluster that cannot be reached is exit code 3", async () => {
+test("an unreachable cluster results in exit code 3", async () => {
   const { code, err } = await run(
     "member",
     "list",
@@ -214,7 +214,7 @@ test("a cluster that cannot be reached is exit code 3", async () => {
   assert.match(err, /cannot connect to 127\.0\.0\.1:1/);
 });
 
-test("hints name the command as people run it: from the package, or from the sources", () => {
-  assert.equal(commandForPeople("file:///npm/esm/cli/runtime.js"), "npx flaredb");
-  assert.equal(commandForPeople("file:///src/cli/runtime.ts"), "npx --yes deno@2.9.3 task flaredb");
+test("hints use the invocation for the npm package or a source checkout", () => {
+  assert.equal(displayedCommand("file:///npm/esm/cli/runtime.js"), "npx flaredb");
+  assert.equal(displayedCommand("file:///src/cli/runtime.ts"), "npx --yes deno@2.9.3 task flaredb");
 });

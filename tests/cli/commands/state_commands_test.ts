@@ -20,7 +20,7 @@ function withCommands(action: (run: Run, served: Served) => Promise<void>): Prom
   );
 }
 
-test("watch writes each change on lines, until it is ended", () =>
+test("watch prints each event until interrupted", () =>
   withServer(async ({ client, address }) => {
     await client.put("a/1", "old");
     const watch = async (lines: number, ...args: string[]) => {
@@ -50,7 +50,7 @@ test("watch writes each change on lines, until it is ended", () =>
     });
   }));
 
-test("a lease is granted, holds keys, is shown, renewed and revoked, as with etcdctl", () =>
+test("lease grant, timetolive, list, keep-alive and revoke match etcdctl", () =>
   withCommands(async (run) => {
     const [, id] = /^lease ([0-9a-f]{16}) granted with TTL\(60s\)\n$/.exec(
       (await run("lease", "grant", "60")).out,
@@ -74,7 +74,7 @@ test("a lease is granted, holds keys, is shown, renewed and revoked, as with etc
     assert.match((await run("lease", "revoke", id)).err, /requested lease not found/);
   }));
 
-test("revisions are compacted, space is given back, and alarms are cleared", () =>
+test("compact, defrag and alarm perform maintenance", () =>
   withCommands(async (run, { node }) => {
     for (const value of ["1", "2", "3"]) await run("put", "a", value);
     assert.equal((await run("compact", "3", "--physical")).out, "compacted revision 3\n");
@@ -91,7 +91,7 @@ test("revisions are compacted, space is given back, and alarms are cleared", () 
     assert.equal((await run("alarm", "list", "--json")).out, '{"alarms":[]}\n');
   }));
 
-test("a wrong command line ends with exit code 2 and says what is wrong", async () => {
+test("invalid watch, lease and maintenance arguments exit with 2 and an explanation", async () => {
   const cases: [string, RegExp][] = [
     ["watch", /missing key; use --prefix to watch all keys/],
     ["watch a b --prefix", /mutually exclusive/],

@@ -1,4 +1,4 @@
-/** Addresses and members as they are written on a command line. */
+/** Parsing of address and member list arguments. */
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import {
 } from "../../../src/cli/common/addresses.ts";
 import { UsageError } from "../../../src/cli/common/errors.ts";
 
-test("addresses are read with and without a scheme, and for IPv6", () => {
+test("parseAddress() accepts an optional scheme and IPv6 hosts", () => {
   assert.deepEqual(parseAddress("x", "127.0.0.1:2379"), { host: "127.0.0.1", port: 2379 });
   assert.deepEqual(parseAddress("x", "http://a.example:1/"), { host: "a.example", port: 1 });
   assert.deepEqual(parseAddress("x", "https://a.example:1"), { host: "a.example", port: 1 });
@@ -20,7 +20,7 @@ test("addresses are read with and without a scheme, and for IPv6", () => {
   assert.equal(formatAddress({ host: "::1", port: 80 }), "[::1]:80");
 });
 
-test("what is no address is refused by name", () => {
+test("parseAddress() rejects invalid addresses and names the option", () => {
   for (
     const text of [
       "",
@@ -44,26 +44,26 @@ test("what is no address is refused by name", () => {
   }
 });
 
-test("a list of addresses keeps its order and drops what is repeated", () => {
+test("parseEndpoints() preserves order and drops duplicates", () => {
   assert.deepEqual(parseEndpoints("x", "b:1, a:2,b:1"), ["b:1", "a:2"]);
   assert.deepEqual(parseEndpoints("x", "https://b:1/, http://a:2"), ["https://b:1", "http://a:2"]);
   assert.throws(() => parseEndpoints("x", " , "), UsageError);
 });
 
-test("members are read in ascending order, with client addresses where given", () => {
+test("parseMembers() sorts by ID and accepts optional client addresses", () => {
   assert.deepEqual(parseMembers("2=b:2/b:3,1=a:1"), [
     { nodeId: 1, peer: { host: "a", port: 1 }, client: undefined },
     { nodeId: 2, peer: { host: "b", port: 2 }, client: { host: "b", port: 3 } },
   ]);
 });
 
-test("members that cannot be told apart are refused", () => {
+test("parseMembers() rejects duplicate and malformed entries", () => {
   for (const text of ["1=a:1,1=b:1", "1=a:1,2=a:1", "", "0=a:1", "a:1", "1=a:1/", "9e9=a:1"]) {
     assert.throws(() => parseMembers(text), UsageError, text);
   }
 });
 
-test("an address where a node only listens is no member's, and the refusal names its option", () => {
+test("parseMembers() rejects wildcard addresses and suggests the listen flag", () => {
   for (const host of ["0.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]"]) {
     const text = (option: string): RegExp =>
       new RegExp(
@@ -74,7 +74,7 @@ test("an address where a node only listens is no member's, and the refusal names
   }
 });
 
-test("free ports are different, and a taken one is known as such", async () => {
+test("freePorts() returns distinct ports, and isPortFree() detects a bound port", async () => {
   const ports = await freePorts("127.0.0.1", 6);
   assert.equal(new Set(ports).size, 6);
   const server = createServer();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDuration } from "../../../src/cli/common/duration.ts";
 
-test("times are read as etcd's options have them", () => {
+test("parseDuration() accepts etcd's duration format", () => {
   const read = (text: string) => parseDuration("--for", text);
   assert.deepEqual(["0", "30s", "10m", "1h30m", "1.5h", "250ms"].map(read), [
     0,

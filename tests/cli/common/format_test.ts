@@ -1,4 +1,4 @@
-/** How keys, values, tables and log lines are written. */
+/** Formatting of keys, values, tables and log lines. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { byteSize, jsonBytes, table } from "../../../src/cli/common/format.ts";
@@ -14,7 +14,7 @@ test("the columns of a table are aligned", () => {
   assert.equal(table([["A", "LONG"], ["long", "b"]]), "A     LONG\nlong  b\n");
 });
 
-test("sizes are written for people", () => {
+test("byteSize() uses binary units", () => {
   assert.deepEqual([0, 1023, 1536, 5 * 2 ** 30].map(byteSize), [
     "0 B",
     "1023 B",
@@ -23,7 +23,7 @@ test("sizes are written for people", () => {
   ]);
 });
 
-test("a log line has the time, the level and one line of text, from the chosen level on", () => {
+test("the text logger filters by level and replaces control characters", () => {
   const lines: string[] = [];
   const at = new Date("2026-01-02T03:04:05.678Z");
   const logger = lineLogger("info", (line) => lines.push(line), textFormat, () => at);
@@ -36,7 +36,7 @@ test("a log line has the time, the level and one line of text, from the chosen l
   ]);
 });
 
-test("a log as JSON has the same fields on every line", () => {
+test("the JSON logger writes time, level, node and message", () => {
   const lines: string[] = [];
   const at = new Date("2026-01-02T03:04:05.678Z");
   const format = jsonFormat(3);

@@ -1,9 +1,9 @@
-/** What a command sees of the process around it. */
+/** Interruptible reads from standard input. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { untilAborted } from "../../../src/cli/common/terminal.ts";
 
-test("an input ends when the user asks to end, also while a read waits for more", async () => {
+test("untilAborted() ends on abort during a pending read", async () => {
   const controller = new AbortController();
   async function* silentAfterOne() {
     yield Uint8Array.of(1);
@@ -15,7 +15,7 @@ test("an input ends when the user asks to end, also while a read waits for more"
   assert.deepEqual(seen, [Uint8Array.of(1)]);
 });
 
-test("an input that ends by itself is passed on whole", async () => {
+test("untilAborted() yields all input if not aborted", async () => {
   async function* two() {
     yield await Promise.resolve(Uint8Array.of(1));
     yield Uint8Array.of(2);

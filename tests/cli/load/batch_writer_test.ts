@@ -1,11 +1,11 @@
-/** The engine of `flaredb load`: its bound, its order, its retries and its patience. */
+/** Concurrency limit, ordering, retries and stall timeout of `flaredb load`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  type BatchWriterOptions,
   initialLoadState,
-  type LoadPumpOptions,
   type LoadState,
-  pumpRecords,
+  writeRecords,
 } from "../../../src/cli/load/batch_writer.ts";
 import type { LoadRecord } from "../../../src/cli/load/records.ts";
 import { CommandFailedError } from "../../../src/cli/common/errors.ts";
@@ -19,20 +19,20 @@ async function* recordsOf(keys: string[]): AsyncGenerator<LoadRecord, void, void
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
-async function pump(
+async function load(
   records: AsyncIterable<LoadRecord>,
-  put: LoadPumpOptions["put"],
-  options: Partial<LoadPumpOptions> = {},
+  put: BatchWriterOptions["put"],
+  options: Partial<BatchWriterOptions> = {},
 ): Promise<{ state: LoadState; acknowledged: string[]; failed: string[] }> {
   const state = initialLoadState();
   const acknowledged: string[] = [];
   const failed: string[] = [];
-  await pumpRecords(records, state, {
+  await writeRecords(records, state, {
     inFlight: 4,
     patienceMs: 60_000,
     signal: new AbortController().signal,
     put,
-    mayPass: () => true,
+    isTransient: () => true,
     describe: (error) => (error as Error).message,
     acknowledged: ({ key }) => acknowledged.push(text(key)),
     failed: ({ key }) => failed.push(text(key)),
@@ -42,16 +42,16 @@ async function pump(
   return { state, acknowledged, failed };
 }
 
-const turnOfTheLoop = () => new Promise((resolve) => setTimeout(resolve, 0));
+const nextTurn = () => new Promise((resolve) => setTimeout(resolve, 0));
 
 const keys = Array.from({ length: 50 }, (_, index) => `key-${index}`);
 
-test("all records are written, and never more at once than the bound", async () => {
+test("all records are written within the concurrency limit", async () => {
   let inFlight = 0;
   let most = 0;
-  const { state, acknowledged } = await pump(recordsOf(keys), async () => {
+  const { state, acknowledged } = await load(recordsOf(keys), async () => {
     most = Math.max(most, ++inFlight);
-    await turnOfTheLoop();
+    await nextTurn();
     inFlight -= 1;
   });
   assert.equal(most, 4);
@@ -61,26 +61,26 @@ test("all records are written, and never more at once than the bound", async () 
   assert.equal(state.failed + state.retried, 0);
 });
 
-test("writes to one key keep their order, also when the first is repeated", async () => {
+test("writes to one key keep their order across retries", async () => {
   const written: string[] = [];
-  await pump(recordsOf(["a", "a", "b", "a"]), async ({ key, value }, attempt) => {
+  await load(recordsOf(["a", "a", "b", "a"]), async ({ key, value }, attempt) => {
     await Promise.resolve();
-    if (text(value) === "0" && attempt < 2) throw new Error("in passing");
+    if (text(value) === "0" && attempt < 2) throw new Error("transient");
     if (text(key) === "a") written.push(text(value));
   });
   assert.deepEqual(written, ["0", "1", "3"]);
 });
 
-test("a failure that may pass is repeated, another is final and does not stop the rest", async () => {
-  const { state, failed } = await pump(
+test("transient failures are retried, and a permanent failure does not stop other writes", async () => {
+  const { state, failed } = await load(
     recordsOf(keys),
     ({ key }, attempt) => {
-      if (text(key) === "key-7") return Promise.reject(new Error("refused"));
+      if (text(key) === "key-7") return Promise.reject(new Error("permanent"));
       return attempt === 0 && text(key) === "key-9"
-        ? Promise.reject(new Error("in passing"))
+        ? Promise.reject(new Error("transient"))
         : Promise.resolve();
     },
-    { mayPass: (error) => (error as Error).message === "in passing" },
+    { isTransient: (error) => (error as Error).message === "transient" },
   );
   assert.deepEqual(failed, ["key-7"]);
   assert.equal(state.acknowledged, 49);
@@ -88,21 +88,21 @@ test("a failure that may pass is repeated, another is final and does not stop th
   assert.equal(state.stoppedBecause, undefined);
 });
 
-test("the load ends when nothing was acknowledged for too long", async () => {
+test("the load aborts if no write is acknowledged within the timeout", async () => {
   let clock = 0;
-  const { state, failed } = await pump(
+  const { state, failed } = await load(
     recordsOf(keys),
-    () => Promise.reject(new Error("nobody answers")),
+    () => Promise.reject(new Error("no response")),
     { patienceMs: 1000, now: () => clock += 300 },
   );
   assert.equal(state.acknowledged, 0);
   assert.equal(failed.length, 4);
-  assert.match(state.stoppedBecause ?? "", /^no write was acknowledged for \d+ s: nobody answers$/);
+  assert.match(state.stoppedBecause ?? "", /^no write was acknowledged for \d+ s: no response$/);
 });
 
-test("the user's wish to end stops the load", async () => {
+test("an interrupt stops the load", async () => {
   const controller = new AbortController();
-  const { state } = await pump(
+  const { state } = await load(
     recordsOf(keys),
     ({ key }) => {
       if (text(key) === "key-5") controller.abort();
@@ -111,27 +111,27 @@ test("the user's wish to end stops the load", async () => {
     { signal: controller.signal },
   );
   assert.ok(state.acknowledged >= 6 && state.acknowledged < 50);
-  assert.equal(state.stoppedBecause, "it was interrupted");
+  assert.equal(state.stoppedBecause, "interrupted");
 });
 
-test("an input that the user's wish cut short does not pass for a whole one", async () => {
+test("input truncated by an interrupt is not reported as complete", async () => {
   const controller = new AbortController();
   async function* cut() {
     yield* recordsOf(["a"]);
     controller.abort();
   }
-  const { state } = await pump(cut(), () => Promise.resolve(), { signal: controller.signal });
-  assert.equal(state.stoppedBecause, "it was interrupted");
+  const { state } = await load(cut(), () => Promise.resolve(), { signal: controller.signal });
+  assert.equal(state.stoppedBecause, "interrupted");
 });
 
-test("an input that cannot be read ends the load after the writes under way", async () => {
+test("an input error ends the load after the writes in flight", async () => {
   async function* broken() {
     yield* recordsOf(["a", "b"]);
     throw new CommandFailedError("line 3: the key is empty");
   }
   const acknowledged: string[] = [];
   await assert.rejects(
-    pump(broken(), () => Promise.resolve(), {
+    load(broken(), () => Promise.resolve(), {
       acknowledged: ({ key }) => acknowledged.push(text(key)),
     }),
     /^CommandFailedError: line 3: the key is empty$/,
@@ -139,9 +139,9 @@ test("an input that cannot be read ends the load after the writes under way", as
   assert.deepEqual(acknowledged, ["a", "b"]);
 });
 
-test("a write that cannot be noted as acknowledged is counted as failed alone", async () => {
-  const { state, failed } = await pump(recordsOf(["a", "b"]), () => Promise.resolve(), {
-    mayPass: () => false,
+test("a write counts only as failed if its acknowledgement callback throws", async () => {
+  const { state, failed } = await load(recordsOf(["a", "b"]), () => Promise.resolve(), {
+    isTransient: () => false,
     acknowledged: ({ key }) => {
       if (text(key) === "a") throw new Error("disk full");
     },

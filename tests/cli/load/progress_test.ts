@@ -1,16 +1,16 @@
-/** The lines that say how far a load is. */
+/** Progress output of `flaredb load`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { initialLoadState } from "../../../src/cli/load/batch_writer.ts";
 import { count, duration, LoadProgress } from "../../../src/cli/load/progress.ts";
 
-test("a line shows the share, the rate and the remaining time", () => {
+test("a progress line shows the percentage, rate and remaining time", () => {
   const progress = new LoadProgress(1000, 0);
   const state = { ...initialLoadState(), acknowledged: 5000, inputBytes: 250 };
   assert.equal(progress.line(state, 2000), "25 %, 5,000 keys, 2,500 keys/s, 6.0 s left");
 });
 
-test("the rate is that of the last seconds", () => {
+test("the rate is computed over a sliding window", () => {
   const progress = new LoadProgress(undefined, 0);
   const state = initialLoadState();
   for (let second = 1; second <= 10; second++) {
@@ -30,7 +30,7 @@ test("retries and failures appear once there are any", () => {
   );
 });
 
-test("numbers and time spans are written for people", () => {
+test("count() and duration() produce human-readable text", () => {
   assert.deepEqual([0, 999, 1000, 1234567].map(count), ["0", "999", "1,000", "1,234,567"]);
   assert.deepEqual(
     [0, 9_900, 10_000, 59_000, 61_000, 7_500_000].map(duration),

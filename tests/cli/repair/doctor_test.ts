@@ -1,14 +1,14 @@
-/** `flaredb doctor`: each fault it knows is named, with what to do, and nothing else. */
+/** `flaredb doctor` reports each known fault with a fix, and without false positives. */
 import assert from "node:assert/strict";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { judgeCluster, type MemberReport } from "../../../src/cli/repair/doctor_cluster.ts";
+import { diagnoseCluster, type MemberReport } from "../../../src/cli/repair/doctor_cluster.ts";
 import {
+  diagnoseDirectory,
   type DirectoryReport,
-  judgeDirectory,
 } from "../../../src/cli/repair/doctor_data_directory.ts";
 import { runCommandLine } from "../../../src/cli/mod.ts";
 import { soleBootstrap } from "../../../src/node/mod.ts";
@@ -44,21 +44,25 @@ function member(nodeId: number, changes: Partial<MemberReport> = {}): MemberRepo
   return { member, status: STATUS, counters: COUNTERS, aheadMs: [-20, 30], ...changes };
 }
 
-/** What is found where the third of three members is like this. */
+/** Diagnoses a healthy three-member cluster with `changes` applied to the third member. */
 function third(changes: Partial<MemberReport>): string[] {
-  return judgeCluster([member(1), member(2), member(3, changes)]);
+  return diagnoseCluster([member(1), member(2), member(3, changes)]);
 }
 
 const silent = { status: undefined, error: "10.0.0.3:2379: refused" };
 
-test("a cluster that is well has no findings", () => assert.deepEqual(third({}), []));
+test("a healthy cluster has no findings", () => assert.deepEqual(third({}), []));
 
 const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
-  ["a silent member", silent, /^Member 3 does not respond: .*refused.*member replace 3 HOST:PORT/],
   [
-    "a member whose certificate has ended",
+    "an unresponsive member",
+    silent,
+    /^Member 3 does not respond: .*refused.*member replace 3 HOST:PORT/,
+  ],
+  [
+    "an expired certificate",
     { status: undefined, error: "10.0.0.3:2379: no secure connection: certificate has expired" },
-    /^Member 3 cannot be asked: .*has expired\. Look at its certificates, and at --cacert and --cert\.$/,
+    /^Member 3 has a TLS problem: .*has expired\. Check its certificates, --cacert and --cert\.$/,
   ],
   [
     "a member that never started",
@@ -68,10 +72,18 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
   [
     "a learner",
     { member: { ...member(3).member, isLearner: true } },
-    /^Member 3 is a learner and has no vote: `flaredb member promote 3`/,
+    /^Member 3 is a learner and cannot vote: run `flaredb member promote 3`/,
   ],
-  ["a lag", { status: { ...STATUS, raftAppliedIndex: 20_000 } }, /^Member 3 lags by 30000 entries/],
-  ["another version", { status: { ...STATUS, version: "3.7.0" } }, /versions: 3\.6\.0, 3\.7\.0\../],
+  [
+    "replication lag",
+    { status: { ...STATUS, raftAppliedIndex: 20_000 } },
+    /^Member 3 lags by 30000 entries/,
+  ],
+  [
+    "a version mismatch",
+    { status: { ...STATUS, version: "3.7.0" } },
+    /versions: 3\.6\.0, 3\.7\.0\../,
+  ],
   [
     "a nearly full quota",
     { status: { ...STATUS, dbSizeBytes: 801 } },
@@ -80,17 +92,17 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
   [
     "a full store",
     { status: { ...STATUS, errors: ["memberID:3 alarm:NOSPACE"] } },
-    /^The store is full.*`flaredb alarm disarm`/,
+    /^The storage quota is exceeded.*`flaredb alarm disarm`/,
   ],
   [
-    "data that differs",
+    "inconsistent data",
     { status: { ...STATUS, errors: ["memberID:3 alarm:CORRUPT"] } },
-    /^The members do not hold the same data \(memberID:3 /,
+    /^Members have inconsistent data \(memberID:3 /,
   ],
   [
-    "what a member says of itself",
+    "an error in a member's status",
     { status: { ...STATUS, errors: ["flaredb: part of its log is lost"] } },
-    /^Member 3 says: part of its log is lost\.$/,
+    /^Member 3 reports: part of its log is lost\.$/,
   ],
   [
     "a slow disk",
@@ -103,12 +115,12 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
     /^Member 3 has 9 % of its disk left/,
   ],
   [
-    "a certificate that ends",
+    "an expiring certificate",
     { counters: { ...COUNTERS, "certificates.clientDaysLeft": 4 } },
-    /^Member 3 has a client certificate or authority that ends in 4 days/,
+    /^Member 3 has a client certificate or CA that expires in 4 days/,
   ],
-  ["a clock ahead", { aheadMs: [4_000, 4_100] }, /^The clocks differ, .*member 3 \+4\.0 s/],
-  ["a clock behind", { aheadMs: [-4_100, -4_000] }, /^The clocks differ, .*member 3 -4\.1 s/],
+  ["a clock ahead", { aheadMs: [4_000, 4_100] }, /^Clock skew .*member 3 \+4\.0 s/],
+  ["a clock behind", { aheadMs: [-4_100, -4_000] }, /^Clock skew .*member 3 -4\.1 s/],
 ];
 
 for (const [name, changes, expected] of FAULTS) {
@@ -119,30 +131,30 @@ for (const [name, changes, expected] of FAULTS) {
   });
 }
 
-test("an answer that took long does not make a clock wrong", () =>
+test("a slow response is not mistaken for clock skew", () =>
   assert.deepEqual(third({ aheadMs: [-5_000, 200] }), []));
 
-test("doctor tells a lost majority first", () => {
-  const findings = judgeCluster([member(1), member(2, silent), member(3, silent)]);
+test("doctor reports a lost quorum first", () => {
+  const findings = diagnoseCluster([member(1), member(2, silent), member(3, silent)]);
   assert.equal(findings.length, 3);
   assert.match(findings[0], /^Only 1 of 3 voters respond: .*`flaredb recover`/);
-  // A member can only be replaced while a majority runs.
+  // Replacing a member requires a quorum, so doctor must not suggest it.
   assert.doesNotMatch(findings.join(), /member replace/);
 });
 
-test("doctor counts the old and the new voters while one takes the place of another", () => {
+test("doctor checks both majorities of a joint configuration", () => {
   const only = (id: number, votesOnlyAmong: string, changes: Partial<MemberReport> = {}) =>
     member(id, { member: { ...member(id).member, votesOnlyAmong }, ...changes });
-  // Two of four respond, and they are two of the three old and of the three new voters.
-  const found = judgeCluster([
+  // Only two of four members respond, but they are a majority of both the old and new voters.
+  const found = diagnoseCluster([
     member(1),
     member(2),
     only(3, "old", silent),
     only(4, "new", silent),
   ]);
   assert.equal(found.length, 2, found.join("\n"));
-  // Two of three respond, and only one of the two old voters.
-  const [first] = judgeCluster([member(1), only(2, "old", silent), only(3, "new")]);
+  // Two of three members respond, but only one of the two old voters.
+  const [first] = diagnoseCluster([member(1), only(2, "old", silent), only(3, "new")]);
   assert.match(first, /^Only 1 of 2 voters respond: /);
 });
 
@@ -168,37 +180,41 @@ const DIRECTORY: DirectoryReport = {
   },
   isOpenToOthers: false,
   syncMs: 0.4,
-  freePart: 0.5,
+  freeFraction: 0.5,
 };
 
-test("a folder that is well has no findings", () =>
-  assert.deepEqual(judgeDirectory(DIRECTORY), []));
+test("a healthy data directory has no findings", () =>
+  assert.deepEqual(diagnoseDirectory(DIRECTORY), []));
 
 const [region] = DIRECTORY.data.regions;
 const DIRECTORY_FAULTS: readonly (readonly [string, Partial<DirectoryReport>, RegExp])[] = [
-  ["an open folder", { isOpenToOthers: true }, /^Every user .*`chmod o= \/data`/],
+  ["an open folder", { isOpenToOthers: true }, /^All local users .*`a world-accessible directory`/],
   [
-    "a folder of another user",
+    "a directory owned by another user",
     { syncMs: "EACCES" },
-    /^Nothing can be written in \/data: EACCES\../,
+    /^Cannot write to \/data: EACCES\../,
   ],
   [
-    "a disk on which nothing can be written",
+    "an unwritable disk",
     { syncMs: "ENOSPC: no space left on device, write" },
-    /^Nothing can be written in \/data: ENOSPC: no space left on device, write\.$/,
+    /^Cannot write to \/data: ENOSPC: no space left on device, write\.$/,
   ],
   ["a slow disk", { syncMs: 31 }, /^The disk is slow: a synced write takes 31 ms/],
-  ["a full disk", { freePart: 0.01 }, /^The disk has 1 % left/],
-  ["a node that runs", { data: { ...DIRECTORY.data, locked: true } }, /^A node runs on this data/],
+  ["a full disk", { freeFraction: 0.01 }, /^The disk has 1 % left/],
   [
-    "a node that never began",
+    "a running node",
+    { data: { ...DIRECTORY.data, locked: true } },
+    /^The directory is in use by a node/,
+  ],
+  [
+    "a node that never bootstrapped",
     { data: { ...DIRECTORY.data, regions: [] } },
-    /taken part in no cluster/,
+    /has not bootstrapped or joined a cluster/,
   ],
   [
     "a log that lost entries",
     { data: { ...DIRECTORY.data, regions: [{ ...region, hasLostEntries: true }] } },
-    /^Part of the log of node 3 is lost/,
+    /^Node 3 has lost acknowledged log entries/,
   ],
   [
     "a removed node",
@@ -225,13 +241,13 @@ const DIRECTORY_FAULTS: readonly (readonly [string, Partial<DirectoryReport>, Re
 
 for (const [name, changes, expected] of DIRECTORY_FAULTS) {
   test(`doctor finds ${name}, and nothing else`, () => {
-    const findings = judgeDirectory({ ...DIRECTORY, ...changes });
+    const findings = diagnoseDirectory({ ...DIRECTORY, ...changes });
     assert.equal(findings.length, 1, findings.join("\n"));
     assert.match(findings[0], expected);
   });
 }
 
-test("doctor looks into a real folder, and its exit code says whether it is well", async () => {
+test("doctor inspects a real directory and exits with 1 on problems", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-doctor-"));
   const doctor = async (): Promise<[number, string]> => {
     const terminal = new FakeTerminal();
@@ -249,19 +265,19 @@ test("doctor looks into a real folder, and its exit code says whether it is well
     });
     await storage.saveBootstrapRecord(soleBootstrap(1));
     await storage.close();
-    // Whether the disk of this machine is slow or full is not for this test.
-    const isWell = (text: string) => !/damaged|Every user|written in/.test(text);
-    assert.ok(isWell((await doctor())[1]));
+    // Ignore findings about the test host's disk speed and free space.
+    const isHealthy = (text: string) => !/corrupt|All local users|Cannot write/i.test(text);
+    assert.ok(isHealthy((await doctor())[1]));
     if (process.platform !== "win32") {
       chmodSync(directory, 0o755);
       const [code, text] = await doctor();
       assert.equal(code, 1);
-      assert.match(text, /^! Every user of this machine may use /m);
+      assert.match(text, /^! All local users can access /m);
     }
     writeFileSync(join(directory, "raft.db"), "no database at all".repeat(500));
     const [code, text] = await doctor();
     assert.equal(code, 1);
-    assert.match(text, /^! What is damaged cannot be repaired/m);
+    assert.match(text, /^! Corrupted data cannot be repaired/m);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -1,4 +1,4 @@
-/** `flaredb recover`: what it keeps of a member's data, what it says of it, and when it refuses. */
+/** `flaredb recover`: preserved data, loss report and preconditions. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -16,7 +16,7 @@ import {
 } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
-import { withSoleServer } from "../../server/single_server.ts";
+import { withSingleServer } from "../../server/single_server.ts";
 
 const CLUSTER = "shop";
 const THREE = createConfState({ voters: [1, 2, 3] });
@@ -36,7 +36,7 @@ function put(index: number, term: number, key: string): RaftLogEntry {
   });
 }
 
-/** Makes the data of a node, whose log has these entries, and knows that they are committed up to an index. */
+/** Creates a data directory with the given log entries and commit index. */
 async function makeNode(
   directory: string,
   nodeId: number,
@@ -57,18 +57,18 @@ async function makeNode(
   return directory;
 }
 
-async function withDirectory(body: (folder: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-recover-"));
+async function withDirectory(body: (root: string) => Promise<void>): Promise<void> {
+  const root = mkdtempSync(join(tmpdir(), "flaredb-recover-"));
   try {
-    await body(folder);
+    await body(root);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(root, { recursive: true, force: true });
   }
 }
 
-/** Starts node 1 with data that was recovered, and returns the keys it has, once it leads by itself. */
+/** Starts node 1 from recovered data, asserts that it is the only voter, and returns its keys. */
 function serveAlone(data: string): Promise<string[]> {
-  return withSoleServer(1, data, async (client) => {
+  return withSingleServer(1, data, async (client) => {
     const { kvs } = await client.get("", { prefix: true });
     const { members } = await client.memberList();
     assert.deepEqual(members.map(({ nodeId, isLearner }) => [nodeId, isLearner]), [[1, false]]);
@@ -76,90 +76,93 @@ function serveAlone(data: string): Promise<string[]> {
   });
 }
 
-/** What a folder holds, but for the lock, which every look at it may make. */
-function contentOf(folder: string): string[] {
-  return readdirSync(folder).sort().filter((name) => name !== "lock.db").map((name) =>
-    `${name} ${createHash("sha256").update(readFileSync(join(folder, name))).digest("hex")}`
+/** Hashes each file in a directory except `lock.db`, which verification may create. */
+function contentOf(root: string): string[] {
+  return readdirSync(root).sort().filter((name) => name !== "lock.db").map((name) =>
+    `${name} ${createHash("sha256").update(readFileSync(join(root, name))).digest("hex")}`
   );
 }
 
-test("the new cluster has all entries, those in doubt too, and no old member", () =>
-  withDirectory(async (folder) => {
-    // In doubt are a write and a change that would let 2, 3 and 4 decide without this member.
+test("recovery keeps all entries, including uncommitted ones, and drops the old members", () =>
+  withDirectory(async (root) => {
+    // Uncommitted: a write, and a membership change that replaces this member with node 4.
     const change = encodeConfChangeV2({
       transition: "auto",
       changes: [{ type: "add-node", peerId: 4 }, { type: "remove-node", peerId: 1 }],
       context: new Uint8Array(0),
     });
-    const data = await makeNode(join(folder, "old"), 1, [
+    const data = await makeNode(join(root, "old"), 1, [
       put(2, 2, "committed"),
       put(3, 2, "doubtful"),
       createEntry({ index: 4, term: 2, type: "conf-change-v2", command: change }),
     ], 2);
     const before = contentOf(data);
-    const looked = await recover(data);
-    assert.equal(looked.code, 1);
-    assert.match(looked.output, /^Missing: every write after index 4\. The others \(2, 3\)/m);
-    assert.match(looked.output, /^In doubt: entries 3 to 4\./m);
-    assert.match(looked.output, /nothing was done yet/);
-    const target = join(folder, "new");
+    const dryRun = await recover(data);
+    assert.equal(dryRun.code, 1);
+    assert.match(
+      dryRun.output,
+      /^Missing: every write after index 4\. The other members \(2, 3\)/m,
+    );
+    assert.match(dryRun.output, /^In doubt: entries 3 to 4\./m);
+    assert.match(dryRun.output, /no changes were made/);
+    const target = join(root, "new");
     const { code, output } = await recover(data, "--data", target, "--yes");
     assert.equal(code, 0, output);
     assert.deepEqual(contentOf(data), before);
-    assert.match((await recover(data, "--data", target, "--yes")).output, /holds data already/);
+    assert.match((await recover(data, "--data", target, "--yes")).output, /already contains data/);
 
     assert.deepEqual(await serveAlone(target), ["committed", "doubtful"]);
-    assert.match((await recover(target)).output, /these are a majority of the voters/);
+    assert.match((await recover(target)).output, /the survivors form a quorum/);
   }));
 
-test("of several folders the one with most must come first: by term, then by index", () =>
-  withDirectory(async (folder) => {
+test("the survivor with the most up-to-date log must be listed first", () =>
+  withDirectory(async (root) => {
     const five = createConfState({ voters: [1, 2, 3, 4, 5] });
     const long = [put(2, 2, "a"), put(3, 2, "b"), put(4, 2, "c")];
     const late = [put(2, 2, "a"), put(3, 3, "d")];
-    const one = await makeNode(join(folder, "1"), 1, long, 2, five);
-    const two = await makeNode(join(folder, "2"), 2, late, 2, five);
-    const wrong = await recover(one, two, "--data", join(folder, "new"), "--yes");
+    const one = await makeNode(join(root, "1"), 1, long, 2, five);
+    const two = await makeNode(join(root, "2"), 2, late, 2, five);
+    const wrong = await recover(one, two, "--data", join(root, "new"), "--yes");
     assert.equal(wrong.code, 1);
-    assert.ok(wrong.output.includes(`${two} has more than ${one}`), wrong.output);
-    assert.match(wrong.output, /Name that folder first/);
+    assert.ok(wrong.output.includes(`${two} has a more up-to-date log than ${one}`), wrong.output);
+    assert.match(wrong.output, /Name that root first/);
     assert.match((await recover(two, one)).output, /^Missing: every write after index 3\./m);
-    const shorter = await makeNode(join(folder, "3"), 3, late.slice(0, 1), 2, five);
-    assert.match((await recover(shorter, one)).output, /has more than/);
-    const majority = await recover(one, two, shorter, "--data", join(folder, "new"), "--yes");
-    assert.match(majority.output, /a majority of the voters\. Start them as usual/);
+    const shorter = await makeNode(join(root, "3"), 3, late.slice(0, 1), 2, five);
+    assert.match((await recover(shorter, one)).output, /has a more up-to-date log than/);
+    const majority = await recover(one, two, shorter, "--data", join(root, "new"), "--yes");
+    assert.match(majority.output, /form a quorum\. Start them normally/);
     assert.equal(majority.code, 1);
   }));
 
-test("a majority of one half of a joint configuration does not decide", () =>
-  withDirectory(async (folder) => {
+test("a majority of only one half of a joint configuration is not a quorum", () =>
+  withDirectory(async (root) => {
     const joint = createConfState({ voters: [1], votersOutgoing: [1, 2, 3] });
-    const data = await makeNode(join(folder, "old"), 1, [put(2, 2, "a")], 2, joint);
-    const { code, output } = await recover(data, "--data", join(folder, "new"), "--yes");
+    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, joint);
+    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
     assert.equal(code, 0, output);
-    assert.deepEqual(await serveAlone(join(folder, "new")), ["a"]);
+    assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
   }));
 
-test("a learner that lost entries, and has no vote for either reason, leads the new cluster", () =>
-  withDirectory(async (folder) => {
+test("a learner that lost log entries can still lead the recovered cluster", () =>
+  withDirectory(async (root) => {
     const learner = createConfState({ voters: [2, 3], learners: [1] });
-    const data = await makeNode(join(folder, "old"), 1, [put(2, 2, "a")], 2, learner);
+    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, learner);
     const storage = await SqliteNodeStorage.open({
       directory: data,
       identity: { clusterId: CLUSTER, nodeId: 1 },
     });
     await storage.region(1)!.append({ lostTerm: 2 });
     await storage.close();
-    const { code, output } = await recover(data, "--data", join(folder, "new"), "--yes");
+    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
     assert.equal(code, 0, output);
-    assert.match(output, /^Part of its log is lost, which it had acknowledged/m);
-    assert.deepEqual(await serveAlone(join(folder, "new")), ["a"]);
+    assert.match(output, /^This member has lost acknowledged log entries/m);
+    assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
   }));
 
-test("data that is in use, damaged or absent is refused", () =>
-  withDirectory(async (folder) => {
-    assert.match((await recover(folder)).output, /There is no storage in /);
-    const data = await makeNode(join(folder, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
+test("recover rejects a locked, corrupted or missing data directory", () =>
+  withDirectory(async (root) => {
+    assert.match((await recover(root)).output, /There is no storage in /);
+    const data = await makeNode(join(root, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
     const identity = { clusterId: CLUSTER, nodeId: 1 };
     const storage = await SqliteNodeStorage.open({ directory: data, identity });
     assert.match((await recover(data)).output, /stop it first/);
@@ -168,7 +171,7 @@ test("data that is in use, damaged or absent is refused", () =>
     const database = new DatabaseSync(join(data, "raft.db"));
     database.prepare("UPDATE raft_log SET term = 7 WHERE key & 255 = 2").run();
     database.close();
-    const { code, output } = await recover(data, "--data", join(folder, "new"), "--yes");
+    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
     assert.equal(code, 1);
-    assert.match(output, /is not sound: .*fails its checksum/);
+    assert.match(output, /failed verification: .*fails its checksum/);
   }));

@@ -19,7 +19,7 @@ async function run(...args: string[]): Promise<{ code: number; output: string; e
   return { code, output: terminal.output, errors: terminal.errors };
 }
 
-/** Runs `work` with the folder of a node whose log has two entries and whose store applied `applied`. */
+/** Runs `work` on a data directory with two log entries and the given applied index. */
 async function withData(
   applied: number,
   work: (data: string) => Promise<void>,
@@ -44,21 +44,21 @@ async function withData(
   }
 }
 
-test("storage verify says that data is sound, for people and as JSON", () =>
+test("storage verify reports valid data as text and JSON", () =>
   withData(2, async (data) => {
     const { code, output, errors } = await run("verify", data);
     assert.equal(code, 0, output + errors);
     assert.match(output, /node 3 of cluster "tests", format 2/);
     assert.match(output, /REGION +PEER +TERM +VOTE +LOG .*APPLIED/);
     assert.match(output, /1 +3 +4 +3 +1\.\.2 +1 +2 +2 /);
-    assert.match(output, /\nsound: everything holds\n$/);
+    assert.match(output, /\nOK: no problems found\n$/);
     const report = JSON.parse((await run("verify", data, "--json")).output);
     assert.equal(report.sound, true);
     assert.deepEqual(report.problems, []);
     assert.equal(report.regions[0].appliedIndex, 2);
   }));
 
-test("storage verify lists what is wrong and ends with exit code 1", () =>
+test("storage verify lists problems and exits with 1", () =>
   withData(9, async (data) => {
     const database = new DatabaseSync(join(data, "raft.db"));
     database.prepare("UPDATE raft_log SET term = 7 WHERE key & 255 = 1").run();
@@ -67,7 +67,7 @@ test("storage verify lists what is wrong and ends with exit code 1", () =>
     assert.equal(code, 1);
     assert.match(output, /^! .*region 1, index 1 in raft_log fails its checksum$/m);
     assert.match(output, /^! .*has applied index 9, but its log ends at 2$/m);
-    assert.match(output, /not sound: 2 problems\n$/);
+    assert.match(output, /FAILED: 2 problems\n$/);
     const dumped = await run("dump", data);
     assert.equal(dumped.code, 1);
     assert.match(dumped.output, /CORRUPTED row in raft_log: 1 7 0/);
@@ -75,7 +75,7 @@ test("storage verify lists what is wrong and ends with exit code 1", () =>
     assert.match(dumped.errors, /^! .*has applied index 9, but its log ends at 2$/m);
   }));
 
-/** Lets the log of the data begin after a snapshot of this index, as an installation does first. */
+/** Records a snapshot at `index` in the Raft log only, simulating an interrupted installation. */
 async function installInLog(data: string, index: number): Promise<void> {
   const database = new DatabaseSync(join(data, "raft.db"));
   const { conf_state: confState } = database.prepare("SELECT conf_state FROM raft_state").get()!;
@@ -89,7 +89,7 @@ async function installInLog(data: string, index: number): Promise<void> {
   await storage.close();
 }
 
-/** What `flaredb start` ends with: these data are not to be started from. */
+/** Runs a `flaredb start` that is expected to fail, and returns its stderr. */
 async function startOf(data: string): Promise<string> {
   const terminal = new FakeTerminal();
   const [peer, client] = await reservePorts(2);
@@ -102,7 +102,7 @@ async function startOf(data: string): Promise<string> {
   return terminal.errors;
 }
 
-test("storage verify knows an installation that the next start finishes", () =>
+test("storage verify accepts an interrupted snapshot installation that a restart can finish", () =>
   withData(2, async (data) => {
     await installInLog(data, 9);
     const snapshots = new FileSnapshotStore(join(data, "snapshots"));
@@ -114,7 +114,7 @@ test("storage verify knows an installation that the next start finishes", () =>
     const verified = async () => (await run("verify", data)).output;
     const gone = /^! .*applied index 2, but .* begins at 10/m;
     assert.match(await verified(), gone);
-    // Of another index, and of another term.
+    // Snapshot files with a different index or term do not fill the gap.
     await sealed(8, 1);
     assert.match(await verified(), gone);
     rmSync(await sealed(9, 2));
@@ -122,34 +122,34 @@ test("storage verify knows an installation that the next start finishes", () =>
     const { code, output } = await run("verify", data);
     assert.equal(code, 0, output);
     const bytes = readFileSync(path);
-    const damages = [
+    const corruptions = [
       ["", /its footer is damaged/],
       ["garbage", /its footer is damaged/],
       [bytes.subarray(0, -1), /its footer is damaged/],
       [Buffer.from(bytes).fill(8, 4000, 4001), /its checksum does not hold/],
     ] as const;
-    for (const [content, found] of damages) {
+    for (const [content, found] of corruptions) {
       writeFileSync(path, content);
       const report = await verified();
       assert.match(report, gone);
       assert.match(report, found);
       assert.ok(report.includes(path), report);
     }
-    const refused = await startOf(data);
-    assert.ok(refused.includes(`index 9 (${path}): `), refused);
-    assert.match(refused, /if it cannot either, replace this member by a new one/);
+    const startError = await startOf(data);
+    assert.ok(startError.includes(`index 9 (${path}): `), startError);
+    assert.match(startError, /if it cannot either, replace this member by a new one/);
   }));
 
-test("storage verify objects to a log that begins after what a missing or empty store lacks", () =>
+test("storage verify detects a gap between a missing or empty store and the log", () =>
   withData(2, async (data) => {
     assert.equal((await run("verify", data)).code, 0);
     for (const suffix of ["", "-wal", "-shm"]) {
       rmSync(join(data, `kv.db${suffix}`), { force: true });
     }
-    // The log has it all.
+    // The log is not compacted, so the store can be rebuilt from it.
     const { code, output } = await run("verify", data);
     assert.equal(code, 0, output);
-    assert.match(output, /key-value store +there is none/);
+    assert.match(output, /key-value store +not found/);
     await installInLog(data, 100);
     const gone = /^! .*applied index 0, but .* begins at 101: the entries between are gone$/m;
     assert.match((await run("verify", data)).output, gone);
@@ -164,12 +164,12 @@ test("storage verify objects to a log that begins after what a missing or empty 
     assert.match(await startOf(data), /the log begins at 101: the entries between are gone/);
   }));
 
-test("storage verify objects to a store without a log of its region", async () => {
+test("storage verify detects a store without a Raft log", async () => {
   const data = mkdtempSync(join(tmpdir(), "flaredb-cli-"));
   try {
     const identity = { clusterId: "tests", nodeId: 3 };
     await (await SqliteNodeStorage.open({ directory: data, identity })).close();
-    assert.equal((await run("verify", data)).code, 0, "a start that had just begun");
+    assert.equal((await run("verify", data)).code, 0, "an interrupted first start is valid");
     const store = KvStore.open({ directory: data });
     store.apply({ commands: [], lastApplied: 7 });
     store.close();
@@ -182,7 +182,7 @@ test("storage verify objects to a store without a log of its region", async () =
   }
 });
 
-test("storage verify and dump look into the key-value store too", () =>
+test("storage verify and dump check the key-value store", () =>
   withData(2, async (data) => {
     assert.match(
       (await run("verify", data)).output,
@@ -200,7 +200,7 @@ test("storage verify and dump look into the key-value store too", () =>
     assert.equal(JSON.parse((await run("verify", data, "--json")).output).store.layout, 1);
   }));
 
-test("storage dump hides the hashes of passwords", () =>
+test("storage dump masks password hashes", () =>
   withData(2, async (data) => {
     assert.match((await run("dump", data)).output, /"user=scrypt\$\*{14} end" \(30 B\)/);
     const [line] = (await run("dump", data, "--json", "--from", "1")).output.split("\n").slice(2);
@@ -209,7 +209,7 @@ test("storage dump hides the hashes of passwords", () =>
     assert.equal(command, `user=scrypt$${"*".repeat(14)} end`);
   }, "user=scrypt$1$2$salt$hash= end"));
 
-test("storage dump of a damaged write-ahead log warns, names the frame, and ends with exit code 1", () =>
+test("storage dump reports a corrupted WAL frame and exits with 1", () =>
   withData(2, async (data) => {
     const crashed = join(data, "crashed");
     const log = join(crashed, "raft.db-wal");
@@ -234,9 +234,9 @@ test("storage dump of a damaged write-ahead log warns, names the frame, and ends
     writeFileSync(log, wal);
     const { code, output, errors } = await run("dump", crashed);
     assert.equal(code, 1);
-    assert.match(errors, /^warning: this data is not sound/);
+    assert.match(errors, /^warning: verification failed/);
     assert.match(errors, /^! Frame 1 of the write-ahead log .* is damaged .*frame \d+ after/m);
-    // What SQLite kept is shown: what was in the database before the log.
+    // SQLite discards the corrupted WAL, so the dump shows the last checkpoint.
     assert.match(output, /log 1\.\.2,/);
     const json = await run("dump", crashed, "--json");
     assert.equal(json.code, 1);
@@ -247,7 +247,7 @@ test("storage dump of a damaged write-ahead log warns, names the frame, and ends
     assert.match(json.errors, /^! Frame 1 /m);
   }));
 
-test("storage dump writes states and entries, for people and as JSON", () =>
+test("storage dump prints state and entries as text and JSON", () =>
   withData(2, async (data) => {
     const { code, output } = await run("dump", data);
     assert.equal(code, 0);
@@ -262,7 +262,7 @@ test("storage dump writes states and entries, for people and as JSON", () =>
     assert.equal((await run("dump", data, "--region", "8")).output.split("\n").length, 2);
   }));
 
-test("storage refuses a wrong action, an option of the other action, and an empty folder", () =>
+test("storage rejects invalid arguments and a directory without data", () =>
   withData(2, async (data) => {
     assert.equal((await run("repair", data)).code, 2);
     assert.equal((await run("verify", data, "--limit", "3")).code, 2);

@@ -12,14 +12,14 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { serve } from "../../../src/cli/start/serve.ts";
+import { serve } from "../../../src/server/serve.ts";
 import { Tracing } from "../../../src/etcd/mod.ts";
 import { Node } from "../../../src/node/mod.ts";
 import { TraceContexts } from "../../../src/proto/generated/raft.ts";
 import { createEntry, createMessage, type Message } from "../../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
-import { until } from "../../transport/support.ts";
+import { until } from "../../harness/wait.ts";
 
 const PARENT = { trace: "0af7651916cd43dd8448eb211c80319c", span: "b7ad6b7169203331" };
 const HEADERS = { traceparent: `00-${PARENT.trace}-${PARENT.span}-01` };
@@ -51,23 +51,18 @@ async function assertSpans(expected: readonly string[]): Promise<void> {
 test("a client's trace goes on in the member that it asks, and in the leader", async () => {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-tracing-"));
   const ports = await reservePorts(6);
-  const addressOf = (at: number) => ({ host: "127.0.0.1", port: ports[at]! });
+  const addressOf = (at: number) => `127.0.0.1:${ports[at]}`;
   const members = [1, 2, 3].map((nodeId) => ({
     nodeId,
     peer: addressOf(2 * nodeId - 2),
     client: addressOf(2 * nodeId - 1),
   }));
-  const servers = await Promise.all(members.map(({ nodeId, peer, client }) =>
+  const servers = await Promise.all(members.map(({ nodeId }) =>
     serve({
       nodeId,
       clusterId: "traced",
       data: join(folder, `${nodeId}`),
       members,
-      join: false,
-      peerListen: `${peer.host}:${peer.port}`,
-      clientListen: `${client.host}:${client.port}`,
-      tls: { peer: undefined, client: undefined, clientCertificates: false },
-      insecurePeer: false,
       storageWriter: "direct",
       requestBytesMax: 1.5 * 1024 * 1024,
       tickMs: 20,

@@ -1,0 +1,114 @@
+/**
+ * Disaster recovery after permanent loss of quorum.
+ *
+ * The source is chosen by Raft's election restriction (§5.4.1): the log with the highest last term,
+ * then the highest last index, contains every committed entry that any survivor has. Its entire log
+ * is kept, because entries beyond the known commit index may have been acknowledged.
+ *
+ * @module
+ */
+
+import { ConfigError, JointQuorum, MajorityQuorum } from "../raft/mod.ts";
+import type { NodeIdentity } from "../storage/mod.ts";
+import type { RegionReport } from "../storage/sqlite/mod.ts";
+import { ServerError } from "./errors.ts";
+import { copyAsSingleMember } from "./single_member.ts";
+import { newDataDirectory, STORE_REGION, verifyDataDirectory } from "./verify.ts";
+
+/** Verified state of a surviving member, from {@linkcode inspectSurvivor}. */
+export interface Survivor {
+  /** Data directory of the member. */
+  readonly directory: string;
+  /** Cluster ID and node ID. */
+  readonly identity: NodeIdentity;
+  /** Raft state and log bounds. */
+  readonly region: RegionReport;
+}
+
+/**
+ * Verifies the data directory of a stopped member and reads its Raft state.
+ *
+ * @param scratchDirectory Directory for temporary database copies.
+ * @throws ServerError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or has an empty log.
+ * @throws StorageError if the directory contains no node data.
+ */
+export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
+  const { sound, locked, problems, identity, regions } = verifyDataDirectory(directory, {
+    scratchDirectory,
+  });
+  if (locked) throw new ServerError("SURVIVOR_UNUSABLE", problems[0]);
+  if (!sound) {
+    throw new ServerError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} failed verification: ${problems[0]}. If it is corrupted, use the ` +
+        "directory of another member or restore a backup",
+    );
+  }
+  const region = regions.find(({ regionId }) => regionId === STORE_REGION);
+  if (identity === undefined || region === undefined || region.lastIndex === 0) {
+    throw new ServerError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} has an empty Raft log: use the directory of another member`,
+    );
+  }
+  return { directory, identity, region };
+}
+
+/**
+ * Checks that recovery is necessary and that the first survivor is the best source.
+ *
+ * @throws ServerError `QUORUM_INTACT`, `SURVIVOR_OUTDATED` or `SURVIVOR_UNUSABLE`.
+ * @throws ConfigError if `survivors` is empty.
+ */
+export function checkRecovery(survivors: readonly Survivor[]): void {
+  if (survivors.length === 0) throw new ConfigError("survivors must list at least one member");
+  requireLostQuorum(survivors);
+  requireMostUpToDate(survivors);
+}
+
+/**
+ * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
+ * directory is not modified. **Acknowledged writes that it never received are lost.** The old members
+ * must never be restarted with their old data.
+ *
+ * @throws ServerError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
+ */
+export async function recoverCluster(survivors: readonly Survivor[], data: string): Promise<void> {
+  checkRecovery(survivors);
+  const [{ directory, identity }] = survivors;
+  await copyAsSingleMember(directory, newDataDirectory(data), identity);
+}
+
+/** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */
+function requireLostQuorum(survivors: readonly Survivor[]): void {
+  const votes = new Map(survivors.map(({ region }) => [region.peerId, true]));
+  for (const { region: { confState } } of survivors) {
+    const [incoming, outgoing] = [confState.voters, confState.votersOutgoing];
+    const quorum = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
+    if (incoming.length === 0 || quorum.voteResult(votes) !== "won") continue;
+    throw new ServerError(
+      "QUORUM_INTACT",
+      "the survivors form a quorum. Start them normally: they will elect a leader without " +
+        "losing any acknowledged write",
+    );
+  }
+}
+
+/** Requires that all survivors belong to one cluster and the first has the most up-to-date log. */
+function requireMostUpToDate([chosen, ...others]: readonly Survivor[]): void {
+  for (const { directory, identity, region } of others) {
+    if (identity.clusterId !== chosen.identity.clusterId) {
+      throw new ServerError(
+        "SURVIVOR_UNUSABLE",
+        `${directory} and ${chosen.directory} belong to different clusters`,
+      );
+    }
+    const { lastTerm, lastIndex } = chosen.region;
+    if ((region.lastTerm - lastTerm || region.lastIndex - lastIndex) <= 0) continue;
+    throw new ServerError(
+      "SURVIVOR_OUTDATED",
+      `${directory} has a more up-to-date log than ${chosen.directory} (by last term, then ` +
+        "last index). List that directory first",
+    );
+  }
+}
