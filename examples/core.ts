@@ -1,6 +1,6 @@
 /**
- * Builds on the core: three replicas in one process, each a `RawNode` with a storage of its own, and
- * an array as their network. Everything that waits, sends or writes is the host's; the core decides.
+ * Three `RawNode` replicas in one process, with in-memory storage and an array as the network. The
+ * core runs the protocol, and the host performs all I/O.
  */
 import { createConfState, type Message, type RaftLogEntry, RawNode } from "@flaredb/raft/raft";
 import { MemoryStorage } from "@flaredb/raft/storage";
@@ -15,12 +15,12 @@ const replicas = ids.map((id) => {
   return { id, storage, core: new RawNode({ id, storage, random }), applied: [] as string[] };
 });
 
-/** Carries out what a replica asks for, in the order that Raft needs. */
-async function work({ core, storage, applied }: (typeof replicas)[number]): Promise<void> {
+/** Processes a replica's pending Readys in the order that Raft requires. */
+async function processReady({ core, storage, applied }: (typeof replicas)[number]): Promise<void> {
   while (core.hasReady()) {
     const ready = core.ready();
     network.push(...ready.messages);
-    await storage.append(ready); // durable before what follows
+    await storage.append(ready); // must be durable before messagesAfterAppend are sent
     network.push(...ready.messagesAfterAppend);
     for (const entry of ready.committedEntries) apply(entry, applied);
     core.advance();
@@ -32,10 +32,10 @@ function apply(entry: RaftLogEntry, applied: string[]): void {
   if (entry.command.length > 0) applied.push(new TextDecoder().decode(entry.command));
 }
 
-/** Works and delivers until nothing is left to do. */
+/** Processes Readys and delivers messages until the cluster is idle. */
 async function settle(): Promise<void> {
   do {
-    for (const replica of replicas) await work(replica);
+    for (const replica of replicas) await processReady(replica);
     for (const message of network.splice(0)) replicas[message.to - 1].core.step(message);
   } while (network.length > 0 || replicas.some(({ core }) => core.hasReady()));
 }

@@ -1,4 +1,4 @@
-/** A counter that its members keep in step: run it with 1, 2 and 3, each in a terminal of its own. */
+/** A replicated counter. Run it in three terminals with the arguments 1, 2 and 3. */
 import process from "node:process";
 import { open } from "@flaredb/raft";
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# npm antietcd 1.3.1, a small store with etcd's JSON API: a transaction that it refuses, as a lease has
-# ended, is done up to the write with that lease, and that half stays.
-# Expected, as of etcd: the stock is 5 as before. Seen: "unknown lease", no order, and a stock of 4.
-# Fails when that changes. Needs Node 22 or later and npm.
+# npm antietcd 1.3.1: a rejected transaction is partially applied. Writes that precede a put with an
+# expired lease are not rolled back.
+# Expected: the stock stays 5, as in etcd.
+# Observed: "unknown lease", no order, and a stock of 4.
+# Requires Node 22 or later and npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

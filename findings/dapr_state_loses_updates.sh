@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Dapr components-contrib 1.18.0, its state store on etcd 3.7.4: of writers that name the same ETag at the
-# same time, all are told that they have written, and only one has. The store compares the ETag first, and
-# once more in the transaction that writes. It does not look whether that one succeeded.
-# Expected: 100 confirmed increments count to 100, as with concurrency `first-write` the others are refused.
-# Seen: to about 30. Fails when that changes. Needs Go 1.26.
+# Dapr components-contrib 1.18.0 with etcd 3.7.4: concurrent writes with one ETag all report
+# success, but only one applies. The etcd state store does not check whether its conditional
+# transaction succeeded.
+# Expected: 100 acknowledged `first-write` increments total 100.
+# Observed: about 30.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Deno 2.9.3, `fdatasync` of `node:fs` with a callback: it drops every POSIX lock that the process has on
-# the file, though the file stays open. A database of `node:sqlite` that is open then has no lock any more,
-# and another process may take it for one that nobody uses.
-# Expected, as on Node 24: one lock before the sync and one after it. Seen: none after it. Fails when that
-# changes. Needs npm and Linux, for /proc/locks.
+# Deno 2.9.3: asynchronous `fdatasync` in `node:fs` releases the process's POSIX locks on the file.
+# An open `node:sqlite` database then appears unused to other processes.
+# Expected: one lock before and after the sync, as on Node 24.
+# Observed: no lock afterwards.
+# Requires npm and Linux (/proc/locks). Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Deno 2.9.3, `node:http` with an Agent that keeps connections alive: a request on a connection that was
-# used before is sent a second time when the server closes the connection without a response. This
-# includes POST, so an order may be placed twice.
-# Expected, as on Node: the server sees one request, and the client an error. Seen: two requests.
-# Fails when that changes. Needs npm.
+# Deno 2.9.3: `node:http` can send a POST twice. A keep-alive Agent resends a request if the server
+# closes a reused connection without responding.
+# Expected: one request and a client error, as on Node.
+# Observed: two requests.
+# Requires npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Deno 2.9.3, `node:sqlite`: `DatabaseSync` ignores its `timeout` option, so the busy timeout is always
-# 5 seconds. `PRAGMA busy_timeout` sets it correctly.
-# Expected for no option, 0 and 7, as on Node 24 and Bun 1.5.0: 0,0,7. Seen: 5000,5000,5000.
-# Fails when that changes. Needs npm.
+# Deno 2.9.3: `DatabaseSync` in `node:sqlite` ignores its `timeout` option. The busy timeout is
+# always 5 seconds.
+# Expected: 0,0,7 for no option, 0 and 7, as on Node 24 and Bun 1.5.0.
+# Observed: 5000,5000,5000.
+# Workaround: use `PRAGMA busy_timeout`.
+# Requires npm. Fails if the behavior changes.
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT

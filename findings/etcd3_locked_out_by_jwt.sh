@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# npm etcd3 1.1.2 with etcd 3.7.4 and JSON Web Tokens: any change of users or roles, also one that has
-# nothing to do with a client, locks that client out until its process ends. etcd then refuses its
-# token as "revision of auth store is old". The client logs in again only when it is told "invalid auth
-# token", and keeps showing the old one.
-# Expected: the next put, or one after it, succeeds. Seen: all fail.
-# Fails when that changes. Needs Node 22 or later, npm and Go 1.26.
+# npm etcd3 1.1.2 with etcd 3.7.4: with JWTs, any user or role change locks the client out. etcd
+# rejects the token with "revision of auth store is old", but the client reauthenticates only on
+# "invalid auth token".
+# Expected: a later put succeeds.
+# Observed: all puts fail.
+# Workaround: restart the client.
+# Requires Node 22 or later, npm and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

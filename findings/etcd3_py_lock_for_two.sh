@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# PyPI etcd3-py 0.1.6 with etcd 3.7.4: when a lock is released, all who wait for it get it. Each is woken, and
-# writes its name into the key of the lock on the condition that its own name is not there yet, instead of
-# that the key is free. So the second to write takes the lock from the first, and tells nobody.
-# Expected: one of the two who wait has the lock. Seen: both. Fails when that changes.
-# Needs Python 3.10 or later with venv, and Go 1.26.
+# PyPI etcd3-py 0.1.6 with etcd 3.7.4: a released lock is granted to every waiter. Each waiter
+# checks that the key does not hold its own name, instead of checking that the key is absent.
+# Expected: one of two waiters holds the lock.
+# Observed: both do.
+# Requires Python 3.10 or later with venv, and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# npm etcd3 1.1.2 with etcd 3.7.4: a watch that reconnects while it catches up loses events without a
-# word. The client resumes after `header.revision`, but etcd sets that to the newest revision of the
-# store in each response, also in the first of several with old events (1000 revisions each).
-# Expected: all 1501 events, as the client says that it replays what it missed. Seen: 1001.
-# Fails when that changes. Needs Node 22 or later, npm and Go 1.26.
+# npm etcd3 1.1.2 with etcd 3.7.4: a watch that reconnects while catching up silently loses events.
+# The client resumes after `header.revision`, which etcd sets to the current revision even in a
+# partial batch of 1000 old revisions.
+# Expected: 1501 events.
+# Observed: 1001.
+# Requires Node 22 or later, npm and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# PyPI etcd3gw 2.7.0 with etcd 3.7.4: `watch_prefix_once` does not watch the prefix. It encodes the end of
-# the range in base64 twice, so the range ends at another key: for most prefixes in small letters before
-# its beginning, and nothing is ever reported; for "Job/" behind keys that do not begin so.
-# Expected: the event of job/1, and nothing of Lamp under "Job/". Seen: a timeout, and the event of Lamp.
-# Fails when that changes. Needs Python 3.10 or later with venv, and Go 1.26.
+# PyPI etcd3gw 2.7.0 with etcd 3.7.4: `watch_prefix_once` watches the wrong range. The range end is
+# base64-encoded twice, so the range is empty for most lowercase prefixes and too wide for "Job/".
+# Expected: an event for job/1, and none for Lamp under "Job/".
+# Observed: a timeout, and an event for Lamp.
+# Requires Python 3.10 or later with venv, and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# etcd 3.7.4, the way back from a lost quorum: `--force-new-cluster` after a crash drops the last write that
-# was acknowledged, although the member has it on its disk. It drops all entries of the log that the member
-# does not know to be committed, and the index that says so is written only with the next entry. An ordinary
+# etcd 3.7.4: `--force-new-cluster` after a crash drops the last acknowledged write. It discards
+# entries beyond the stored commit index, which is persisted only with the next entry. A normal
 # start keeps the write.
-# Expected: k1 to k3 after either start. Seen: k3 is gone after the forced one. Fails when that changes.
-# Needs etcd and etcdctl.
+# Expected: k1 to k3 after either start.
+# Observed: k3 is missing after the forced start.
+# Requires etcd and etcdctl. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 member=

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# etcd 3.7.4, `grpc-proxy` with `--experimental-leasing-prefix`, which serves linearizable reads from its
-# memory: a key that was read through it, and is then put with a lease, never expires there. The proxy
-# minds the writes that it forwards, but not that a lease ends. So a service that registers, and dies,
-# stays registered. That memory is `leasing.NewKV` of Go's client.
-# Expected: no key after the end of its lease. Seen: etcd has none, the proxy still returns it.
-# Fails when that changes. Needs Go 1.26.
+# etcd 3.7.4: `grpc-proxy --experimental-leasing-prefix` returns expired keys. Its cache
+# (`leasing.NewKV`) ignores lease expiry for a key that was read through the proxy and then put with
+# a lease.
+# Expected: no key after the lease expires.
+# Observed: etcd has no key, but the proxy returns it.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

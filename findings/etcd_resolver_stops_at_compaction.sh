@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Go client of etcd 3.7.4, its package `naming/resolver`, by which clients of gRPC find their servers in
-# etcd: it hears of no server any more once it could not reach etcd for a while, and etcd compacted its
-# history meanwhile. Its watch then ends with a line in the log, and it does not begin another. So when the
-# servers have moved, all calls fail until the client's process is started again.
-# Expected: the call reaches the new server. Seen: it does after an outage alone, not after one with a
-# compaction. Fails when that changes. Needs Go 1.26.
+# etcd 3.7.4 Go client: `naming/resolver` stops updating after a compaction during an outage. The
+# cancelled watch is logged and never recreated.
+# Expected: the call reaches the new server.
+# Observed: it does after an outage alone, but not with a compaction.
+# Workaround: restart the client.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p) $(cat gateway); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Go client of etcd 3.7.4, `RWMutex` of its package `experimental/recipes`: two may write at the same time.
-# Who waits for the lock, and loses its lease meanwhile, has no key any more that others would wait for, but
-# gets the lock all the same. `Mutex` of the package `concurrency` returns "session is expired" then.
-# Expected: an error for the second, the lock for the third. Seen: the lock for both.
-# Fails when that changes. Needs Go 1.26.
+# etcd 3.7.4 Go client: `RWMutex` in `experimental/recipes` can admit two writers. A waiter whose
+# lease has expired acquires the lock, although it has no key to block others.
+# Expected: the second client gets an error and the third the lock.
+# Observed: both get the lock.
+# Workaround: use `concurrency.Mutex`.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# etcd 3.7.4: `etcdctl lock NAME COMMAND` lets its command run on when the lock is lost, says nothing, and
-# ends with 0. It watches its session only where it has no command. So where the network fails for longer
-# than the TTL, two do at the same time what the lock was to keep apart.
-# Expected: the first command is ended, or the exit code tells. Seen: both run, and 0.
-# Fails when that changes. Needs Go 1.26.
+# etcdctl 3.7.4: `lock NAME COMMAND` keeps the command running after losing the lock. It monitors
+# the session only when no command is given.
+# Expected: the first command is terminated, or the exit code is nonzero.
+# Observed: both commands run, and the exit code is 0.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

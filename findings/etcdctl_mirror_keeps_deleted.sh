@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# etcdctl 3.7.4, `make-mirror`: what is deleted while the command does not run stays in the mirror for good. When
-# it starts again it writes all keys that there are, and deletes none of those that are gone. So who goes on
-# with the mirror after a disaster gets them back.
-# Expected: the mirror has the keys of the source. Seen: it has one more. Fails when that changes.
-# Needs Go 1.26.
+# etcdctl 3.7.4: `make-mirror` keeps keys that were deleted while it was stopped. On restart, it
+# copies existing keys and deletes none.
+# Expected: the mirror matches the source.
+# Observed: the mirror has an extra key.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

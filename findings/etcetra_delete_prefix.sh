@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# PyPI etcetra 0.1.19 with etcd 3.7.4: `delete_prefix("user/")` deletes the keys below "users/" as well.
-# Where a prefix ends with a slash, the client raises the character before it, not the slash itself: it
-# deletes all from "user/" up to "uses/". `get_prefix`, `keys_prefix` and `watch_prefix` have the same end.
-# Expected: users/1 is left. Seen: nothing is. Fails when that changes.
-# Needs Python 3.10 or later with venv, and Go 1.26.
+# PyPI etcetra 0.1.19 with etcd 3.7.4: `delete_prefix("user/")` also deletes `users/1`. The client
+# increments the character before a trailing slash, so the range ends at "uses/". `get_prefix`,
+# `keys_prefix` and `watch_prefix` use the same range.
+# Expected: users/1 remains.
+# Observed: it is deleted.
+# Requires Python 3.10 or later with venv, and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Go kit 0.13.0, its package `sd/etcdv3`, with etcd 3.7.4: a service that looks for others, and then
-# registers itself with the same client, hears of no change any more. `Register` closes the watch that
-# `NewInstancer` has begun. Nothing is logged, and the addresses of that moment are used for good.
-# Expected: both instances of billing. Seen: the one that was there before. Fails when that changes.
-# Needs Go 1.26.
+# Go kit 0.13.0 with etcd 3.7.4: `sd/etcdv3` discovery stops once the same client registers a
+# service. `Register` silently closes the watch opened by `NewInstancer`.
+# Expected: both billing instances are discovered.
+# Observed: only the first.
+# Workaround: register with a separate client.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# go-zero 1.10.3, its configuration centre, with etcd 3.7.4: a service that could not reach etcd for a while
-# has no configuration at all afterwards, where somebody changed it meanwhile. On connecting again go-zero
-# reads the key anew, and tells its subscriber first of the new value, then that the old one is gone. The
-# subscriber takes that for the end of the key. So it does with the address of a server that has a fixed id.
-# Expected: the new configuration and address, as after a change without an outage. Seen: none for ten
-# seconds, and then until the next change. Fails when that changes. Needs Go 1.26.
+# go-zero 1.10.3 with etcd 3.7.4: configuration that changes during an outage disappears until the
+# next change. On reconnect, the subscriber receives the new value and then the removal of the old
+# one, which deletes the key. Addresses of servers with a fixed ID are also affected.
+# Expected: the new configuration and address.
+# Observed: neither after ten seconds.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p) $(cat gateway); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

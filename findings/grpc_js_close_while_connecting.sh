@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# @grpc/grpc-js 1.14.7: `client.close()` leaves the TCP connection open when the server has accepted it
-# and not yet sent its HTTP/2 settings, as one does that is paused. The connection stays until the server
-# ends it, so a program that gives up and tries again with a new client collects connections.
-# Expected: the server sees the connection close soon after `close()`. Seen: open three seconds later.
-# Fails when that changes. Needs Node 22 or later and npm.
+# @grpc/grpc-js 1.14.7: `client.close()` leaves a connecting socket open. If the server has not sent
+# its HTTP/2 settings yet, the socket stays open until the server closes it.
+# Expected: the connection closes promptly.
+# Observed: it is open three seconds later.
+# Requires Node 22 or later and npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

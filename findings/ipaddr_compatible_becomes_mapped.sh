@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# ipaddr.js 2.5.0 parses the IPv4-compatible address ::13.1.68.3, an example of RFC 4291 section 2.2,
-# as the IPv4-mapped address ::ffff:13.1.68.3. Its long form and the WHATWG URL parser both give
-# ::d01:4403. Workaround: normalize the address with URL first.
-# Needs node and npm. Prints "::ffff:d01:4403 ::d01:4403 [::d01:4403]"; fails on any other output.
+# ipaddr.js 2.5.0: an IPv4-compatible address is parsed as IPv4-mapped. The example ::13.1.68.3 is
+# from RFC 4291 section 2.2.
+# Expected: ::d01:4403, as from its long form and the WHATWG URL parser.
+# Observed: ::ffff:d01:4403.
+# Workaround: normalize with `URL` first.
+# Requires Node and npm. Fails if the behavior changes.
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# npm @keyv/etcd 2.1.1 with keyv 5.6.0, a cache in etcd 3.7.4: with a `ttl`, nothing can be written any more
-# once that time has passed since the start. The store asks for one lease when it is made, writes all keys
-# with it, and never renews it. So keys that were written last live shortest, and then each `set` fails.
-# Expected: a key can be written at any time. Seen: it can at first, and not after two seconds.
-# Fails when that changes. Needs Node 22 or later and Go 1.26.
+# npm @keyv/etcd 2.1.1 (keyv 5.6.0) with etcd 3.7.4: all writes fail once `ttl` has elapsed since
+# startup. The store attaches all keys to one lease and never renews it.
+# Expected: `set` always succeeds.
+# Observed: it fails after two seconds.
+# Workaround: set `ttl` only on `Keyv`.
+# Requires Node 22 or later, npm and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# npm @markwylde/liferaft 1.4.0: a leader that was cut off, and comes back, commits what nobody accepted. A
-# follower compares only the index of its last entry with the leader's, not the term. So where both have
-# written one command meanwhile, it keeps its own, and commits it as soon as the leader's is committed.
-# Expected: all commit "a" and "kept". Seen: the old leader commits "a" and "lost".
-# Fails when that changes. Needs Node 22 or later and npm.
+# npm @markwylde/liferaft 1.4.0: a deposed leader commits an unreplicated entry after rejoining.
+# Followers compare the last index but not its term, so a conflicting entry survives.
+# Expected: all nodes commit "a" and "kept".
+# Observed: the old leader commits "a" and "lost".
+# Requires Node 22 or later and npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# crate little_raft 0.2.0: of four replicas, two votes make a leader. So a network that is cut in the middle
-# gives two leaders of the same term, and they stay when it heals. Each then commits its own transition at
-# the same place of the log, as followers compare only the terms of entries: the state machines differ for
-# good. With an odd number of replicas it counts right.
-# Expected: one leader a term, and all replicas apply the same. Seen: two, and "x" here, "y" there.
-# Fails when that changes. Needs cargo.
+# little_raft 0.2.0 (Rust): two of four votes elect a leader. An even partition yields two leaders
+# in one term, and the state machines diverge permanently.
+# Expected: one leader per term and identical states.
+# Observed: two leaders, which apply "x" and "y".
+# Workaround: use an odd number of replicas.
+# Requires cargo. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Node 26.10.0, `tls.createServer`: the option `allowPartialTrustChain` has no effect. It is documented for all that
-# makes a secure context, and clients heed it. So members that trust an authority which another one has
-# signed, as companies have them, verify each other as clients, and refuse each other as servers.
-# Expected: the server takes the certificate that the client with the same options takes. Seen: it does not.
-# Fails when that changes. Needs npm and openssl.
+# Node 26.10.0: `tls.createServer` ignores `allowPartialTrustChain`. The option is documented for
+# all secure contexts, but only clients can use it to trust an intermediate CA.
+# Expected: server and client accept the same certificate.
+# Observed: the server rejects it.
+# Workaround: also trust the root CA.
+# Requires npm and openssl. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# PyPI pysyncobj 0.3.17: `ReplSet.pop` takes a different element out of the set on each node. Each node applies
-# it by Python's `set.pop`, which takes any, and which string that is depends on the hash seed of the process.
-# So the sets differ for good: a job that was given away is still in the sets of other nodes, and jobs that
-# were not given to anybody are missing there.
-# Expected: all nodes have the same set. Seen: three nodes have three. Fails when that changes.
-# Needs Python 3.10 or later with venv.
+# PyPI pysyncobj 0.3.17: `ReplSet.pop` removes a different element on each node. It uses `set.pop`,
+# whose result depends on the process's hash seed.
+# Expected: identical sets.
+# Observed: three different sets on three nodes.
+# Requires Python 3.10 or later with venv. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

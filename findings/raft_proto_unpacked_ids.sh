@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# raft-proto 0.7.0 (the messages of tikv/raft-rs, with its default codec, rust-protobuf 2) writes the
-# voters of a ConfState one field each, although its schema is proto3, where lists of numbers are packed
-# unless the schema says otherwise. It reads both. So bytes of two implementations cannot be compared,
-# and a reader that knows packed lists alone finds no voters in a snapshot of raft-rs.
-# Needs cargo. Prints the bytes; fails when they are others.
+# raft-proto 0.7.0 (raft-rs): `ConfState` voters are encoded unpacked. The default codec,
+# rust-protobuf 2, reads both forms, but its output is not byte-identical with other
+# implementations.
+# Expected: packed encoding, the proto3 default.
+# Observed: one field per voter.
+# Workaround: accept both encodings.
+# Requires cargo. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# SQLite 3.49.1 (sql.js 1.13.0) ignores NOT INDEXED where a table has no row ids: the query uses the
-# secondary index all the same, while it scans a table that has them. So a check that compares a table
-# with its index in this way compares the index with itself, and never finds a difference. A unary plus
-# before the column keeps SQLite from it.
-# Needs node and npm. Prints the query plans; fails when they are others.
+# SQLite 3.49.1 (sql.js 1.13.0): `NOT INDEXED` is ignored on `WITHOUT ROWID` tables. A check that
+# uses it to compare a table with its index compares the index with itself.
+# Expected: a table scan, as for rowid tables.
+# Observed: the plan uses the secondary index.
+# Workaround: prefix the column with unary `+`.
+# Requires Node and npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

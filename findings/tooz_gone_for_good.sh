@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# PyPI tooz 9.2.0, with which services of OpenStack share their work, with etcd 3.7.4: a service that could not
-# reach etcd for longer than `membership_timeout` is in no group any more, for good, though its heart beats
-# again. It asks for a new lease then, but does not join again. So an outage for all empties the group.
-# Its locks get lost without a word as well: it goes on to say that it has the lock when another has it.
-# Expected: the service is in its group, and one has the lock. Seen: it is in none, and both say they have it.
-# Fails when that changes. Needs Python 3.10 or later with venv, and Go 1.26.
+# PyPI tooz 9.2.0 with etcd 3.7.4: an outage longer than `membership_timeout` silently drops group
+# membership and locks. The service obtains a new lease but does not rejoin, and still reports
+# holding its locks.
+# Expected: the service is in its group, and the lock has one holder.
+# Observed: it is in no group, and two services claim the lock.
+# Workaround: restart the service.
+# Requires Python 3.10 or later with venv, and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap '{ kill -9 $(jobs -p) $(cat gateway); wait; } 2> /dev/null || true; rm -rf "$folder"' EXIT

@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
-# Node 24.18.0 (V8 13.6): a Map whose entries come and go fast, such as that of the requests under way,
-# keeps in memory what was removed from it. V8 replaces the Map's table again and again, and the old
-# table refers to the new. Once a full garbage collection has moved one of them to the old generation,
-# each later table survives the quick collections, with its entries, until the next full one. So all is
-# copied twice, and pauses are long. A new Map now and then, as a copy of the old, avoids it. V8 14.6 in
-# Node 26.15.1 does so too, and V8 14.9 in Deno 2.9.3 does not.
-# Expected: values that were removed are gone after a quick collection.
-# Seen: they are before the first full collection, and all of them stay after it.
-# Fails when that changes. Needs npm.
+# Node 24.18.0 (V8 13.6): a high-churn `Map` retains deleted values until the next major GC. Each
+# obsolete hash table points to its successor, so once one is promoted, all later ones survive minor
+# GCs and lengthen pauses. Node 26.15.1 (V8 14.6) is also affected; Deno 2.9.3 (V8 14.9) is not.
+# Expected: a minor GC frees deleted values.
+# Observed: it does so only before the first major GC.
+# Workaround: periodically copy the map.
+# Requires npm. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

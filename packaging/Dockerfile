@@ -1,5 +1,5 @@
-# A node of FlareDB on Node 24, without a shell and as nobody in particular (user 65532). Build it from the
-# folder above this one:
+# FlareDB on Node 24. The image has no shell and runs as a non-root user (65532).
+# Build it from the repository root:
 #
 #   docker build --file packaging/Dockerfile --tag flaredb:0.1.0 .
 #   docker run --volume flaredb:/data --publish 127.0.0.1:2379:2379 flaredb:0.1.0 start --id 1 \

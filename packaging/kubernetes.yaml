@@ -1,4 +1,4 @@
-# Three members of FlareDB, which speak TLS with each other and with clients. They need certificates first:
+# A three-member FlareDB cluster with peer and client TLS. Create the certificates first:
 #
 #   flaredb cert ca --dir certs
 #   for id in 1 2 3; do
@@ -8,7 +8,8 @@
 #   kubectl create secret generic flaredb --from-file certs
 #   kubectl apply --filename packaging/kubernetes.yaml
 #
-# Whoever reaches the service flaredb-client may read and write until there are users: see docs/operations/security.md.
+# Any client that can reach the flaredb-client service has full access until authentication is
+# enabled. See docs/operations/security.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +17,7 @@ metadata:
   labels: { app: flaredb }
 spec:
   clusterIP: None
-  # The members found the cluster together, before any of them is ready.
+  # Members must reach each other to bootstrap, before any of them is ready.
   publishNotReadyAddresses: true
   selector: { app: flaredb }
   ports:
@@ -50,7 +51,7 @@ metadata:
 spec:
   serviceName: flaredb
   replicas: 3
-  # Pods are flaredb-1 to flaredb-3, as ids of members begin at 1.
+  # Node IDs start at 1, so the pods are flaredb-1 to flaredb-3.
   ordinals: { start: 1 }
   podManagementPolicy: Parallel
   selector:
@@ -96,7 +97,7 @@ spec:
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
-          # It verifies its data before it serves.
+          # Allow time for the node to verify its data at startup.
           startupProbe:
             httpGet: { path: /livez, port: client, scheme: HTTPS }
             periodSeconds: 5
@@ -105,7 +106,7 @@ spec:
             httpGet: { path: /livez, port: client, scheme: HTTPS }
             timeoutSeconds: 5
             failureThreshold: 6
-          # Without a quorum no member is ready, and a restart would not help.
+          # Loss of quorum must fail only readiness, because a restart would not help.
           readinessProbe:
             httpGet: { path: /readyz, port: client, scheme: HTTPS }
             periodSeconds: 5

@@ -1,6 +1,5 @@
 /**
- * The cards beside the picture: what each replica knows, its log, and the buttons that make trouble;
- * and what has happened so far.
+ * Renders the event list and one card per replica, with its state, log and fault controls.
  *
  * @module
  */
@@ -15,7 +14,7 @@ const EVENTS_SHOWN = 5;
 
 const shown = new Map<Element, string>();
 
-/** Shows the replicas and events as they are now; what has not changed is left alone. */
+/** Updates the replica cards and the event list, skipping unchanged elements. */
 export function showCards(cluster: Cluster, replicas: readonly ReplicaView[]): void {
   const cards = document.getElementById("cards")!;
   for (const [at, replica] of replicas.entries()) {
@@ -62,8 +61,12 @@ function head(replica: ReplicaView): Element {
 
 function facts({ term, votedFor, leader, commitIndex }: ReplicaView): Element {
   const vote = votedFor === 0 ? "no vote" : `voted for ${votedFor}`;
-  const knows = leader === 0 ? "knows no leader" : `follows ${leader}`;
-  return node("p", "facts", `term ${term} · ${vote} · ${knows} · committed to ${commitIndex}`);
+  const leaderLabel = leader === 0 ? "knows no leader" : `follows ${leader}`;
+  return node(
+    "p",
+    "facts",
+    `term ${term} · ${vote} · ${leaderLabel} · committed to ${commitIndex}`,
+  );
 }
 
 function log({ log }: ReplicaView): Element {
@@ -74,21 +77,21 @@ function entry({ index, term, text, committed }: EntryView): Element {
   const classes = ["entry", committed ? "committed" : "", text === "" ? "empty" : ""].join(" ");
   const cell = node("span", classes, text === "" ? "–" : text);
   cell.append(node("small", "", `${index} · t${term}`));
-  // A colour a term, so that logs that differ are seen at a glance.
+  // Color entries by term to make divergent logs stand out.
   cell.style.setProperty("--hue", `hsl(${(term * 67 + 140) % 360} 45% 50%)`);
   return cell;
 }
 
 function button(action: string, id: number, text: string): Element {
-  const made = node("button", "", text);
-  made.dataset.action = action;
-  made.dataset.id = `${id}`;
-  return made;
+  const element = node("button", "", text);
+  element.dataset.action = action;
+  element.dataset.id = `${id}`;
+  return element;
 }
 
 function node(name: string, className: string, ...children: (Node | string)[]): HTMLElement {
-  const made = document.createElement(name);
-  if (className !== "") made.className = className;
-  made.append(...children);
-  return made;
+  const element = document.createElement(name);
+  if (className !== "") element.className = className;
+  element.append(...children);
+  return element;
 }

@@ -1,6 +1,6 @@
 /**
- * Three replicas of the consensus core in one page: each a `RawNode` over a storage in memory that
- * plays its disk, and a network whose messages take time and can be lost. Nothing here knows the page.
+ * A three-replica cluster of `RawNode`s with in-memory storage and a simulated network that delays
+ * and drops messages. Independent of the DOM.
  *
  * @module
  */
@@ -15,10 +15,10 @@ import {
 } from "../../src/raft/mod.ts";
 import { MemoryStorage } from "../../src/storage/memory.ts";
 
-/** The members. */
+/** Peer IDs of the replicas. */
 export const IDS: readonly PeerId[] = [1, 2, 3];
 
-// Slow enough to watch: an election takes one to three seconds, a message a third of one.
+// Slowed down for animation: an election takes 1 to 3 seconds and a message about 0.3 seconds.
 const TICK_MS = 60;
 const ELECTION_TICKS = 20;
 const HEARTBEAT_TICKS = 8;
@@ -27,22 +27,22 @@ const FLIGHT_MS_MAX = 420;
 
 const EVENTS_MAX = 60;
 
-/** A message on its way. */
+/** An in-flight message. */
 export interface Flight {
   readonly message: Message;
   readonly sentAtMs: number;
   readonly arrivesAtMs: number;
-  /** It will not arrive, as one of its ends was cut off or stopped. */
+  /** Whether the message is dropped because its sender or receiver is disconnected or stopped. */
   lost: boolean;
 }
 
-/** Something worth telling. */
+/** An item in the displayed event list. */
 export interface ClusterEvent {
   readonly atMs: number;
   readonly text: string;
 }
 
-/** An entry of a log. */
+/** A log entry prepared for display. */
 export interface EntryView {
   readonly index: number;
   readonly term: number;
@@ -51,12 +51,12 @@ export interface EntryView {
   readonly committed: boolean;
 }
 
-/** What can be seen of a replica. */
+/** A replica's state prepared for display. */
 export interface ReplicaView {
   readonly id: PeerId;
   readonly running: boolean;
   readonly cutOff: boolean;
-  /** What it was last, when it is stopped. */
+  /** Current role, or the last role of a stopped replica. */
   readonly role: Role;
   readonly term: number;
   readonly votedFor: PeerId;
@@ -66,29 +66,29 @@ export interface ReplicaView {
   readonly applied: readonly string[];
 }
 
-/** One replica: a core that can be stopped, and a disk that survives it. */
+/** A replica's core and storage. The storage survives restarts. */
 interface Replica {
   readonly id: PeerId;
   readonly storage: MemoryStorage;
   core: RawNode | undefined;
   cutOff: boolean;
   applied: string[];
-  told: string;
+  lastRole: string;
 }
 
-/** The replicas and the network between them, in a time of their own. */
+/** The replicas and their network, running on a virtual clock. */
 export class Cluster {
-  /** The time, which only `advance` moves. */
+  /** Virtual time, updated only by `advance`. */
   nowMs = 0;
-  /** The messages under way, in the order they were sent. */
+  /** In-flight messages in send order. */
   readonly flights: Flight[] = [];
-  /** What has happened, oldest first. */
+  /** Recent events, oldest first. */
   readonly events: ClusterEvent[] = [];
   readonly #replicas: readonly Replica[];
   readonly #random: (bound: number) => number;
   #nextTickMs = TICK_MS;
 
-  /** `random` gives an integer from 0 to one less than its argument. */
+  /** @param random Returns a random integer in `[0, bound)`. */
   constructor(random: (bound: number) => number) {
     this.#random = random;
     const initial = { index: 1, term: 1, confState: createConfState({ voters: IDS }) };
@@ -98,12 +98,12 @@ export class Cluster {
       core: undefined,
       cutOff: false,
       applied: [],
-      told: "",
+      lastRole: "",
     }));
     for (const replica of this.#replicas) this.#start(replica);
   }
 
-  /** Lets time pass: clocks tick and messages arrive, each at its moment. */
+  /** Advances the clock, running ticks and message deliveries in time order. */
   advance(ms: number): void {
     const endMs = this.nowMs + ms;
     for (;;) {
@@ -118,70 +118,71 @@ export class Cluster {
   }
 
   /**
-   * Writes through the newest leader, or through a replica that knows one; returns whether there was
-   * any. A leader that is cut off takes the command too: it cannot know yet that nobody hears it.
+   * Proposes a command on the leader with the highest term, or else on a replica that knows a
+   * leader. Returns false if there is neither. A partitioned leader accepts proposals until it
+   * steps down.
    */
   propose(text: string): boolean {
     const stateOf = ({ core }: Replica) => core!.basicStatus();
-    const able = this.#replicas.filter((replica) =>
+    const available = this.#replicas.filter((replica) =>
       replica.core !== undefined && stateOf(replica).softState.leader !== 0
     );
-    const leaders = able.filter((replica) => stateOf(replica).softState.role === "leader");
+    const leaders = available.filter((replica) => stateOf(replica).softState.role === "leader");
     const termOf = (replica: Replica) => stateOf(replica).hardState.currentTerm;
-    const replica = leaders.sort((a, b) => termOf(b) - termOf(a))[0] ?? able[0];
+    const replica = leaders.sort((a, b) => termOf(b) - termOf(a))[0] ?? available[0];
     if (replica === undefined) {
-      this.#tell(`“${text}” is refused: nobody knows a leader`);
+      this.#record(`“${text}” is rejected: no leader`);
       return false;
     }
     replica.core!.propose(new TextEncoder().encode(text));
-    this.#work(replica);
+    this.#processReady(replica);
     return true;
   }
 
-  /** Ends a replica as a power cut does; what it wrote to its disk stays. */
+  /** Crashes a replica, keeping its storage. */
   stop(id: PeerId): void {
     const replica = this.#replica(id);
     if (replica.core === undefined) return;
     replica.core = undefined;
     this.#lose(id);
-    this.#tell(`${id} is stopped`);
+    this.#record(`${id} is stopped`);
   }
 
-  /** Starts a stopped replica again, from its disk. */
+  /** Restarts a stopped replica from its storage. */
   restart(id: PeerId): void {
     const replica = this.#replica(id);
     if (replica.core !== undefined) return;
-    this.#tell(`${id} starts again from its disk`);
+    this.#record(`${id} restarts from its storage`);
     this.#start(replica);
   }
 
-  /** Takes a replica off the network, while it runs on. */
+  /** Disconnects a replica from the network without stopping it. */
   cutOff(id: PeerId): void {
     this.#replica(id).cutOff = true;
     this.#lose(id);
-    this.#tell(`${id} is cut off from the others`);
+    this.#record(`${id} is cut off from the others`);
   }
 
   /** Puts a replica back on the network. */
   reconnect(id: PeerId): void {
     this.#replica(id).cutOff = false;
-    this.#tell(`${id} is connected again`);
+    this.#record(`${id} is connected again`);
   }
 
-  /** What can be seen of every replica. */
+  /** Returns the display state of every replica. */
   view(): ReplicaView[] {
     return this.#replicas.map((replica) => viewOf(replica));
   }
 
   #replica(id: PeerId): Replica {
-    const found = this.#replicas.find((one) => one.id === id);
+    const found = this.#replicas.find((replica) => replica.id === id);
     if (found === undefined) throw new Error(`no such replica: ${id}`);
     return found;
   }
 
   #start(replica: Replica): void {
     replica.applied = [];
-    replica.told = "follower";
+    replica.lastRole = "follower";
     replica.core = new RawNode({
       id: replica.id,
       storage: replica.storage,
@@ -191,14 +192,14 @@ export class Cluster {
       checkQuorum: true,
       preVote: true,
     });
-    this.#work(replica);
+    this.#processReady(replica);
   }
 
   #tick(): void {
     this.#nextTickMs += TICK_MS;
     for (const replica of this.#replicas) {
       replica.core?.tick();
-      this.#work(replica);
+      this.#processReady(replica);
     }
   }
 
@@ -208,23 +209,23 @@ export class Cluster {
     const to = this.#replica(message.to);
     if (lost || to.core === undefined) return;
     to.core.step(message);
-    this.#work(to);
+    this.#processReady(to);
   }
 
-  /** Carries out what a core asks for, in the order that Raft needs. */
-  #work(replica: Replica): void {
+  /** Processes a replica's pending Readys in the order that Raft requires. */
+  #processReady(replica: Replica): void {
     const { core, storage, applied } = replica;
     while (core?.hasReady()) {
       const ready = core.ready();
       this.#send(replica, ready.messages);
-      void storage.append(ready); // in memory, so it is written when this returns
+      void storage.append(ready); // MemoryStorage writes synchronously
       this.#send(replica, ready.messagesAfterAppend);
       for (const entry of ready.committedEntries) {
         if (entry.command.length > 0) applied.push(textOf(entry));
       }
       core.advance();
     }
-    this.#tellRole(replica);
+    this.#recordRoleChange(replica);
   }
 
   #send(from: Replica, messages: readonly Message[]): void {
@@ -246,28 +247,28 @@ export class Cluster {
     }
   }
 
-  #tellRole(replica: Replica): void {
+  #recordRoleChange(replica: Replica): void {
     if (replica.core === undefined) return;
     const { softState, hardState } = replica.core.basicStatus();
-    if (softState.role === replica.told) return;
-    const was = replica.told;
-    replica.told = softState.role;
+    if (softState.role === replica.lastRole) return;
+    const previousRole = replica.lastRole;
+    replica.lastRole = softState.role;
     if (softState.role === "leader") {
-      this.#tell(`${replica.id} leads in term ${hardState.currentTerm}`);
+      this.#record(`${replica.id} becomes leader in term ${hardState.currentTerm}`);
     } else if (softState.role === "candidate") {
-      this.#tell(`${replica.id} asks for votes in term ${hardState.currentTerm}`);
-    } else if (was === "leader") {
-      this.#tell(`${replica.id} no longer leads`);
+      this.#record(`${replica.id} starts an election in term ${hardState.currentTerm}`);
+    } else if (previousRole === "leader") {
+      this.#record(`${replica.id} steps down`);
     }
   }
 
-  #tell(text: string): void {
+  #record(text: string): void {
     this.events.push({ atMs: this.nowMs, text });
     if (this.events.length > EVENTS_MAX) this.events.shift();
   }
 }
 
-function viewOf({ id, storage, core, cutOff, applied, told }: Replica): ReplicaView {
+function viewOf({ id, storage, core, cutOff, applied, lastRole }: Replica): ReplicaView {
   const { hardState } = storage.initialState();
   const status = core?.basicStatus();
   const { commitIndex, currentTerm, votedFor } = status?.hardState ?? hardState;
@@ -277,7 +278,7 @@ function viewOf({ id, storage, core, cutOff, applied, told }: Replica): ReplicaV
     id,
     running: core !== undefined,
     cutOff,
-    role: status?.softState.role ?? (told as Role),
+    role: status?.softState.role ?? (lastRole as Role),
     term: currentTerm,
     votedFor,
     leader: status?.softState.leader ?? 0,

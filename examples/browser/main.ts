@@ -1,7 +1,6 @@
 /**
- * The page: lets the cluster's time pass with the clock on the wall, shows it, and carries out what
- * the buttons ask for. With `#story` in its address it plays a story by itself at once, through the
- * same buttons, and leaves what came of it in the page, for the test.
+ * Entry point of the browser demo: animates the cluster and handles the controls. With `#story` in
+ * the URL, runs a scripted scenario and stores the result in the DOM for the browser test.
  *
  * @module
  */
@@ -48,7 +47,7 @@ document.getElementById("write")!.addEventListener("submit", (event) => {
 function animate(): void {
   let lastMs = performance.now();
   const frame = (nowMs: number): void => {
-    // A page in the background gets no frames: time stands still for it.
+    // Background tabs get no frames. Cap the step so that the cluster resumes where it paused.
     cluster.advance(Math.min(nowMs - lastMs, FRAME_MS_MAX) * Number(speed.value));
     lastMs = nowMs;
     render();

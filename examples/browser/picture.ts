@@ -1,5 +1,5 @@
 /**
- * The live picture: replicas as circles, messages as dots that travel between them.
+ * Draws the cluster as SVG, with circles for replicas and moving dots for messages.
  *
  * @module
  */
@@ -11,17 +11,17 @@ import { IDS } from "./cluster.ts";
 
 const SVG = "http://www.w3.org/2000/svg";
 const RADIUS = 62;
-const PLACES: readonly (readonly [x: number, y: number])[] = [[320, 84], [540, 406], [100, 406]];
+const POSITIONS: readonly (readonly [x: number, y: number])[] = [[320, 84], [540, 406], [100, 406]];
 
-/** What a role is called in the picture. */
+/** Display labels for Raft roles. */
 export const ROLE_NAMES: Readonly<Record<ReplicaView["role"], string>> = {
   follower: "follower",
   candidate: "candidate",
-  precandidate: "asks around",
+  precandidate: "pre-candidate",
   leader: "leader",
 };
 
-/** Draws the cluster as it is now. */
+/** Redraws the links, replicas and in-flight messages. */
 export function draw(cluster: Cluster, replicas: readonly ReplicaView[]): void {
   replace("links", links(replicas));
   replace("nodes", replicas.map(node));
@@ -34,14 +34,16 @@ function replace(id: string, children: readonly Element[]): void {
 
 function links(replicas: readonly ReplicaView[]): Element[] {
   return [[0, 1], [1, 2], [2, 0]].map(([from, to]) => {
-    const whole = [replicas[from], replicas[to]].every(({ running, cutOff }) => running && !cutOff);
-    const [[x1, y1], [x2, y2]] = [PLACES[from], PLACES[to]];
-    return element("line", { class: whole ? "link" : "link broken", x1, y1, x2, y2 });
+    const connected = [replicas[from], replicas[to]].every(({ running, cutOff }) =>
+      running && !cutOff
+    );
+    const [[x1, y1], [x2, y2]] = [POSITIONS[from], POSITIONS[to]];
+    return element("line", { class: connected ? "link" : "link broken", x1, y1, x2, y2 });
   });
 }
 
 function node(replica: ReplicaView): Element {
-  const [x, y] = PLACES[IDS.indexOf(replica.id)];
+  const [x, y] = POSITIONS[IDS.indexOf(replica.id)];
   const { running, cutOff, role } = replica;
   const classes = ["node", running ? role : "stopped", cutOff ? "cut" : ""].join(" ");
   const group = element("g", { class: classes, transform: `translate(${x} ${y})` });
@@ -55,24 +57,24 @@ function node(replica: ReplicaView): Element {
   return group;
 }
 
-/** A message where it is now. One that is lost gets half of the way. */
+/** Draws a message at its current position. A dropped message disappears halfway. */
 function dot({ message, sentAtMs, arrivesAtMs, lost }: Flight, nowMs: number): Element[] {
   const done = Math.min(1, (nowMs - sentAtMs) / (arrivesAtMs - sentAtMs));
   if (lost && done > 0.5) return [];
-  const [x1, y1] = PLACES[IDS.indexOf(message.from)];
-  const [x2, y2] = PLACES[IDS.indexOf(message.to)];
-  // From rim to rim, on the right-hand side of the line, so that two directions do not meet.
+  const [x1, y1] = POSITIONS[IDS.indexOf(message.from)];
+  const [x2, y2] = POSITIONS[IDS.indexOf(message.to)];
+  // Offset dots to the right of the link so that opposite directions do not overlap.
   const length = Math.hypot(x2 - x1, y2 - y1);
   const [ux, uy] = [(x2 - x1) / length, (y2 - y1) / length];
-  const way = RADIUS + 8 + done * (length - 2 * (RADIUS + 8));
+  const distance = RADIUS + 8 + done * (length - 2 * (RADIUS + 8));
   const kind = kindOf(message.type);
-  const answer = message.type.endsWith("-response");
-  const carries = message.entries.length > 0;
+  const response = message.type.endsWith("-response");
+  const hasEntries = message.entries.length > 0;
   return [element("circle", {
-    class: ["flight", kind, answer ? "answer" : "", lost ? "lost" : ""].join(" "),
-    cx: x1 + ux * way - uy * 9,
-    cy: y1 + uy * way + ux * 9,
-    r: carries ? 8 : 5.5,
+    class: ["flight", kind, response ? "response" : "", lost ? "lost" : ""].join(" "),
+    cx: x1 + ux * distance - uy * 9,
+    cy: y1 + uy * distance + ux * 9,
+    r: hasEntries ? 8 : 5.5,
   })];
 }
 
@@ -88,8 +90,8 @@ function element(
   attributes: Readonly<Record<string, string | number>>,
   text?: string,
 ): SVGElement {
-  const made = document.createElementNS(SVG, name);
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, `${value}`);
-  if (text !== undefined) made.textContent = text;
-  return made;
+  const created = document.createElementNS(SVG, name);
+  for (const [key, value] of Object.entries(attributes)) created.setAttribute(key, `${value}`);
+  if (text !== undefined) created.textContent = text;
+  return created;
 }

@@ -1,6 +1,5 @@
 /**
- * Builds the page and serves it on this machine only: `deno task example:browser [PORT]`, then open
- * the address that it prints.
+ * Builds the browser demo and serves it on loopback: `deno task example:browser [PORT]`.
  *
  * @module
  */
@@ -22,14 +21,14 @@ const TYPES: Readonly<Record<string, string>> = {
   ".js": "text/javascript; charset=utf-8",
 };
 
-/** A page that is being served. */
+/** A running demo server. */
 export interface ServedPage {
-  /** Where it is found. */
+  /** URL of the demo. */
   readonly url: string;
   close(): Promise<void>;
 }
 
-/** Builds and serves; port 0 takes a free one. */
+/** Builds and serves the demo. Port 0 selects a free port. */
 export async function servePage(port: number): Promise<ServedPage> {
   const folder = mkdtempSync(join(tmpdir(), "flaredb-browser-"));
   const scripts = compile({ entries: ["examples/browser/main.ts"], folder, declarations: false });
@@ -69,6 +68,6 @@ function listen(files: ReadonlyMap<string, string>, port: number): Promise<Serve
 
 if (import.meta.main) {
   const page = await servePage(Number(process.argv[2] ?? PORT_DEFAULT));
-  console.log(`open ${page.url} (Ctrl-C ends it)`);
+  console.log(`Open ${page.url} (Ctrl-C to stop)`);
   process.once("SIGINT", () => void page.close().then(() => process.exit(0)));
 }

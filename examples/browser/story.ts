@@ -1,6 +1,6 @@
 /**
- * A story that the page plays by itself, by clicking its own buttons: a leader is stopped, another is
- * cut off, and in the end all agree.
+ * Scripted scenario for the browser test. Uses the demo's controls to stop one leader and partition
+ * another, then waits for the replicas to converge.
  *
  * @module
  */
@@ -12,35 +12,35 @@ import type { Cluster, ReplicaView } from "./cluster.ts";
 const STEP_MS = 20;
 const DEADLINE_MS = 120_000;
 
-/** What came of the story. */
+/** Outcome of the scripted scenario. */
 export interface StoryResult {
-  /** The leaders in turn, with their terms. */
+  /** Elected leaders and their terms, in order. */
   readonly leaders: readonly { readonly id: number; readonly term: number }[];
-  /** How many commands were refused, as nobody knew a leader. */
-  readonly refused: number;
-  /** What the leader that was cut off had in its log then, but could not commit. */
+  /** Number of commands rejected for lack of a leader. */
+  readonly rejected: number;
+  /** Commands that the partitioned leader appended but could not commit. */
   readonly uncommitted: readonly string[];
-  /** What each replica has applied, in the order of their ids. */
+  /** Commands applied by each replica, in ID order. */
   readonly applied: readonly (readonly string[])[];
 }
 
-/** Plays the story to its end, in the cluster's time. */
+/** Runs the scenario to completion in virtual time. */
 export function play(cluster: Cluster, render: () => void): StoryResult {
   const leaders: { id: number; term: number }[] = [];
   const until = (what: string, condition: (replicas: ReplicaView[]) => boolean): void => {
     const endMs = cluster.nowMs + DEADLINE_MS;
     while (!condition(cluster.view())) {
-      if (cluster.nowMs > endMs) throw new Error(`in vain: ${what}`);
+      if (cluster.nowMs > endMs) throw new Error(`Timed out waiting for ${what}`);
       cluster.advance(STEP_MS);
     }
     render();
   };
   const elect = (): number => {
     let leader: ReplicaView | undefined;
-    until("a leader that all follow who can", (replicas) => {
-      const able = replicas.filter(({ running, cutOff }) => running && !cutOff);
-      leader = able.find(({ role }) => role === "leader");
-      return leader !== undefined && able.every((one) => one.leader === leader!.id);
+    until("all connected replicas to agree on a leader", (replicas) => {
+      const connected = replicas.filter(({ running, cutOff }) => running && !cutOff);
+      leader = connected.find(({ role }) => role === "leader");
+      return leader !== undefined && connected.every((replica) => replica.leader === leader!.id);
     });
     const { id, term } = leader!;
     leaders.push({ id, term });
@@ -50,7 +50,9 @@ export function play(cluster: Cluster, render: () => void): StoryResult {
     until(
       `${count} commands on ${ids}`,
       (replicas) =>
-        replicas.filter(({ id }) => ids.includes(id)).every((one) => one.applied.length === count),
+        replicas.filter(({ id }) => ids.includes(id)).every((replica) =>
+          replica.applied.length === count
+        ),
     );
 
   const first = elect();
@@ -71,18 +73,21 @@ export function play(cluster: Cluster, render: () => void): StoryResult {
   click("reconnect", second);
   applied(3);
   for (const id of [1, 2, 3]) click("cut-off", id);
-  until("nobody knows a leader", (replicas) => replicas.every(({ leader }) => leader === 0));
+  until(
+    "all replicas to lose the leader",
+    (replicas) => replicas.every(({ leader }) => leader === 0),
+  );
   write("date");
-  const refused = cluster.events.filter(({ text }) => text.includes("is refused")).length;
+  const rejected = cluster.events.filter(({ text }) => text.includes("is rejected")).length;
   for (const id of [1, 2, 3]) click("reconnect", id);
   elect();
   write("egg");
   applied(4);
   return {
     leaders,
-    refused,
+    rejected,
     uncommitted: lost.log.filter(({ committed }) => !committed).map(({ text }) => text),
-    applied: cluster.view().map((one) => one.applied),
+    applied: cluster.view().map((replica) => replica.applied),
   };
 }
 

@@ -1,6 +1,5 @@
 /**
- * A replicated counter: three nodes in one process, in memory. Each member answers with the value
- * that its own state machine came to. Run it with any of
+ * A replicated counter on three in-memory nodes in one process. Run it with any of:
  *
  *     deno run -A examples/counter/main.ts
  *     node examples/counter/main.ts
@@ -28,8 +27,8 @@ export class Counter implements StateMachine<Uint8Array, number> {
   }
 }
 
-/** Opens three nodes, counts on each of them, and tells what they answer. */
-export async function main(say: (line: string) => void = console.log): Promise<void> {
+/** Opens three nodes, proposes an increment on each, and prints the results. */
+export async function main(print: (line: string) => void = console.log): Promise<void> {
   const network = new MemoryNetwork();
   const members = [1, 2, 3].map((peerId) => ({ peerId, address: "memory:1" }));
   const nodes = await Promise.all(members.map(({ peerId: nodeId }) =>
@@ -42,7 +41,7 @@ export async function main(say: (line: string) => void = console.log): Promise<v
   ));
   for (const node of nodes) {
     const { index, result } = await node.propose<number>(Uint8Array.of(node.nodeId));
-    say(`node ${node.nodeId} added ${node.nodeId}: ${result} (log index ${index})`);
+    print(`node ${node.nodeId} added ${node.nodeId}: ${result} (log index ${index})`);
   }
   await Promise.all(nodes.map((node) => node.stop()));
 }

@@ -1,7 +1,7 @@
 /**
- * A storage of one's own: a journal. Every write becomes a line of JSON with a checksum, synced before
- * it is acknowledged; reads come from memory, which also holds the rules of the log. Opening replays
- * the journal. (It is never shortened: a real one would begin a new file at times.)
+ * A custom storage backed by an append-only journal. Each write is synced as a checksummed JSON
+ * line before it is acknowledged. `MemoryStorage` validates writes and serves reads, and is rebuilt
+ * from the journal on open. A production implementation would also compact the journal.
  *
  * @module
  */
@@ -12,16 +12,16 @@ import { crc32 } from "node:zlib";
 import { createEntry, type RaftLogEntry } from "../../src/raft/mod.ts";
 import * as storage from "../../src/storage/mod.ts";
 
-/** One write: a region (0 for the node), what was called, and with which parameters. */
+/** A journaled method call. Region ID 0 denotes the node itself. */
 type JournalRecord = [regionId: number, method: string, ...parameters: unknown[]];
 
-/** The database of one node in one file. */
+/** Node storage in a single journal file. */
 export class JournalStorage implements storage.NodeStorage {
   readonly identity: storage.NodeIdentity;
   readonly #path: string;
   readonly #file: number;
   readonly #sync: (file: number) => void;
-  /** Says to all regions whether this is closed. */
+  /** Node-level state, including the closed flag that all regions share. */
   readonly #memory: storage.MemoryNodeStorage;
   readonly #regions = new Map<number, storage.MemoryStorage>();
   #replaying = true;
@@ -47,7 +47,7 @@ export class JournalStorage implements storage.NodeStorage {
       throw new storage.StorageError("STORAGE_LOCKED", `${path} is open already`, { cause });
     }
     this.#file = fs.openSync(path, "a");
-    // What follows is a line that a crash tore: it was never acknowledged.
+    // Drop a torn final line, which was never acknowledged.
     fs.ftruncateSync(this.#file, bytes);
     for (const [regionId, method, ...parameters] of records.slice(1)) {
       const subject = regionId === 0 || method === "createRegion"
@@ -59,19 +59,19 @@ export class JournalStorage implements storage.NodeStorage {
     if (records.length === 0) this.#append(lineOf([0, "identity", identity]));
   }
 
-  bootstrap(): string | undefined {
-    return this.#memory.bootstrap();
+  bootstrapRecord(): string | undefined {
+    return this.#memory.bootstrapRecord();
   }
 
-  saveBootstrap(bootstrap: string): Promise<void> {
+  saveBootstrapRecord(bootstrap: string): Promise<void> {
     return this.#write(
-      [0, "saveBootstrap", bootstrap],
-      () => this.#memory.saveBootstrap(bootstrap),
+      [0, "saveBootstrapRecord", bootstrap],
+      () => this.#memory.saveBootstrapRecord(bootstrap),
     );
   }
 
   regionIds(): number[] {
-    this.#memory.regionIds(); // Throws once it is closed.
+    this.#memory.regionIds(); // Throws if the storage is closed.
     return [...this.#regions.keys()].sort((a, b) => a - b);
   }
 
@@ -80,7 +80,7 @@ export class JournalStorage implements storage.NodeStorage {
     return this.#regions.get(regionId);
   }
 
-  createRegion(bootstrap: storage.RegionBootstrap): Promise<storage.RaftStorage> {
+  createRegion(bootstrap: storage.RegionInit): Promise<storage.RaftStorage> {
     const { regionId } = bootstrap;
     // deno-lint-ignore require-await -- rejects instead of throwing.
     return this.#write([regionId, "createRegion", bootstrap], async () => {
@@ -107,7 +107,7 @@ export class JournalStorage implements storage.NodeStorage {
     fs.rmSync(`${this.#path}.lock`);
   }
 
-  /** Has memory take or refuse a write at once; then it is journaled, in the order of the calls. */
+  /** Validates and applies a write in memory, then journals it in call order. */
   #write<T>(record: JournalRecord, change: () => Promise<T>): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#replaying) return change();
@@ -123,7 +123,7 @@ export class JournalStorage implements storage.NodeStorage {
   #append(line: string): void {
     if (this.#failure !== undefined) throw this.#failure;
     try {
-      // Unlike `writeSync`, it writes all of it or throws.
+      // Unlike `writeSync`, `writeFileSync` writes the whole line or throws.
       fs.writeFileSync(this.#file, line);
       this.#sync(this.#file);
     } catch (cause) {
@@ -132,17 +132,17 @@ export class JournalStorage implements storage.NodeStorage {
   }
 }
 
-/** A line: a checksum and JSON, in which bytes are `{"base64": …}`. */
+/** Encodes a record as a checksum followed by JSON, with bytes as `{"base64": …}`. */
 function lineOf(record: JournalRecord): string {
   const text = JSON.stringify(record, function (this: Record<string, unknown>, key, value) {
-    // As it was before `toJSON`, which a Buffer has.
+    // Read the original value, because `Buffer.toJSON` has already converted `value`.
     const found = this[key];
     return found instanceof Uint8Array ? { base64: Buffer.from(found).toString("base64") } : value;
   });
   return `${crc32(text)} ${text}\n`;
 }
 
-/** The records in a journal, and how many bytes of it are whole lines. */
+/** Returns a journal's records and the byte length of its complete lines. */
 function readJournal(path: string): { records: JournalRecord[]; bytes: number } {
   const content = fs.existsSync(path) ? fs.readFileSync(path) : Buffer.alloc(0);
   const records: JournalRecord[] = [];
@@ -150,7 +150,7 @@ function readJournal(path: string): { records: JournalRecord[]; bytes: number } 
   for (let end; (end = content.indexOf("\n", bytes)) >= 0; bytes = end + 1) {
     const [checksum, text] = content.toString("utf8", bytes, end).split(/ (.*)/);
     if (checksum !== String(crc32(text))) {
-      throw new storage.StorageError("STORAGE_CORRUPT", `${path} is damaged at byte ${bytes}`);
+      throw new storage.StorageError("STORAGE_CORRUPT", `${path} is corrupt at byte ${bytes}`);
     }
     records.push(JSON.parse(text, revive));
   }

@@ -1,19 +1,19 @@
 /**
- * A client of the queue. It asks one member after another until one answers, and each of its calls takes
- * effect once, as the members know it again by its session and number.
+ * Job queue client. Retries on each member in turn, using a session so that every call takes effect
+ * exactly once.
  *
  * @module
  */
 
 import type { Job } from "./queue.ts";
 
-/** Adds jobs, or takes and finishes them; one call at a time. */
+/** Client for adding, claiming and finishing jobs. Calls must not overlap. */
 export class JobClient {
   readonly #members: string[];
   #session: string | undefined;
   #sequence = 0;
 
-  /** @param members the URLs of the members; a few are enough. */
+  /** @param members URLs of some or all members. */
   constructor(members: readonly string[]) {
     this.#members = [...members];
   }
@@ -23,12 +23,12 @@ export class JobClient {
     return await this.#once("add", { task }) as Job;
   }
 
-  /** Takes the oldest job that is free, for so long; null when there is none. */
+  /** Claims the oldest available job for `limitMs`. Returns null if there is none. */
   take(limitMs: number): Promise<Job | null> {
     return this.#once("take", { limitMs });
   }
 
-  /** Tells that a job is done; null when it took too long, and is another worker's now. */
+  /** Completes a job. Returns null if the claim expired and another worker took the job. */
   finish({ id, attempt }: Job): Promise<Job | null> {
     return this.#once("finish", { id, attempt });
   }
@@ -43,21 +43,21 @@ export class JobClient {
       const { code, attempts } = error as { code?: string; attempts?: number };
       if (code !== "SESSION_EXPIRED") throw error;
       this.#session = undefined;
-      // An earlier attempt may have taken effect, and nobody knows any more.
+      // Retrying in a new session is unsafe if an earlier attempt may have taken effect.
       if (attempts !== 1) throw error;
       return await this.#once(call, args);
     }
   }
 
-  async #post<Answer>(call: string, args: object): Promise<Answer> {
+  async #post<Result>(call: string, args: object): Promise<Result> {
     const body = JSON.stringify(args);
     for (let attempts = 1;; attempts++) {
       const response = await fetch(`${this.#members[0]}/${call}`, { method: "POST", body })
         .catch(() => undefined);
-      const answer: unknown = await response?.json().catch(() => undefined);
-      if (response?.ok && answer !== undefined) return answer as Answer;
+      const result: unknown = await response?.json().catch(() => undefined);
+      if (response?.ok && result !== undefined) return result as Result;
       if (response !== undefined && !response.ok && response.status !== 503) {
-        const { message, code } = (answer ?? {}) as { message?: string; code?: string };
+        const { message, code } = (result ?? {}) as { message?: string; code?: string };
         throw Object.assign(new Error(message), { code, attempts });
       }
       this.#members.push(this.#members.shift()!);

@@ -1,5 +1,5 @@
 /**
- * The queue over HTTP, the same on every member: calls are `POST`ed with their arguments as JSON.
+ * HTTP API of the job queue, served by every member. Arguments are sent as JSON.
  *
  * @module
  */
@@ -10,17 +10,17 @@ import type { Command, JobQueue, Result } from "./queue.ts";
 
 const BODY_LENGTH_MAX = 100_000;
 
-/** What may succeed later, or at another member. */
-const PASSING_ERRORS = ["TIMED_OUT", "OVERLOADED", "STOPPED"];
+/** Error codes for which a retry may succeed, later or on another member. */
+const RETRYABLE_ERRORS = ["TIMED_OUT", "OVERLOADED", "STOPPED"];
 
-/** Answers the requests of clients. */
+/** Creates the HTTP request handler. */
 export function listener(node: Node<Command, Result>, queue: JobQueue): RequestListener {
-  /** With its place in a client session, a command takes effect once, however often it is proposed. */
+  /** Proposes a command. With a session, duplicates are not applied again. */
   async function propose(command: Command, session: ProposalOptions["session"]): Promise<Result> {
     return (await node.propose(command, { session })).result;
   }
 
-  // deno-lint-ignore no-explicit-any -- what clients send; it is checked before it is proposed
+  // deno-lint-ignore no-explicit-any -- client input, validated before it is proposed
   const calls: Record<string, (args: any) => unknown> = {
     "POST /session": () => node.openSessionId(),
     "POST /add": ({ task, session }) => propose({ type: "add", task: text(task) }, session),
@@ -29,7 +29,7 @@ export function listener(node: Node<Command, Result>, queue: JobQueue): RequestL
     "POST /finish": ({ id, attempt, session }) =>
       propose({ type: "finish", id: positive(id), attempt: positive(attempt) }, session),
     "GET /jobs": async () => {
-      await node.read(); // the queue now holds all that was acknowledged before, by any member
+      await node.read(); // linearizable read: wait for all previously acknowledged writes
       return [...queue.jobs.values()];
     },
     "GET /members": () => node.members(),
@@ -54,24 +54,26 @@ export function listener(node: Node<Command, Result>, queue: JobQueue): RequestL
 
 function statusOf(error: unknown): number {
   if (!(error instanceof RequestError)) return 400;
-  return PASSING_ERRORS.includes(error.code) ? 503 : 409;
+  return RETRYABLE_ERRORS.includes(error.code) ? 503 : 409;
 }
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
   let body = "";
   for await (const chunk of request.setEncoding("utf8")) {
     body += chunk;
-    if (body.length > BODY_LENGTH_MAX) throw new RangeError("the request is too long");
+    if (body.length > BODY_LENGTH_MAX) {
+      throw new RangeError(`request body exceeds ${BODY_LENGTH_MAX} characters`);
+    }
   }
   return body === "" ? {} : JSON.parse(body);
 }
 
 function text(value: unknown): string {
   if (typeof value === "string") return value;
-  throw new TypeError(`expected a text: found ${value}`);
+  throw new TypeError(`expected a string, got ${value}`);
 }
 
 function positive(value: unknown): number {
   if (Number.isSafeInteger(value) && Number(value) > 0) return Number(value);
-  throw new TypeError(`expected an integer above 0: found ${value}`);
+  throw new TypeError(`expected a positive integer, got ${value}`);
 }

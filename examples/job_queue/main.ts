@@ -1,11 +1,11 @@
 /**
- * One member of a replicated queue of jobs, with HTTP in front. Run it with 1, 2 and 3, each in a
- * terminal of its own:
+ * One member of a replicated job queue with an HTTP API. Run it in three terminals with the
+ * arguments 1, 2 and 3:
  *
  *     node examples/job_queue/main.ts 1
  *     curl 127.0.0.1:7011/add -d '{"task":"send the mail"}'
  *
- * `docs/guides/embedding.md` goes through it.
+ * See `docs/guides/embedding.md` for a walkthrough.
  *
  * @module
  */
@@ -25,7 +25,7 @@ const node = await open<Command, Result>({
   cluster: "jobs",
   data: String(data),
   members: { 1: address(1), 2: address(2), 3: address(3) },
-  address: address(Number(id)), // also of a member that is added later
+  address: address(Number(id)), // required for members that join later
   commands: json(),
   results: json(),
   machine: queue,
@@ -37,7 +37,7 @@ if (waitsFor !== undefined) console.error(`member ${id}: ${waitsFor}`);
 const server = createServer(listener(node, queue));
 server.listen(Number(port) + 10 + Number(id), "127.0.0.1");
 
-/** Lets the requests end that are under way, and then the node. */
+/** Drains in-flight requests, then stops the node. */
 const stop = (): void => void server.close(() => node.stop());
 process.once("SIGTERM", stop);
 process.once("SIGINT", stop);

@@ -1,31 +1,31 @@
 /**
- * The state that all members keep in step: jobs that wait for a worker, or are with one until a time.
+ * Replicated state machine of the job queue. Workers claim jobs for a limited time.
  *
  * @module
  */
 
 import type { LogCommand, StateMachine } from "@flaredb/raft";
 
-/** What changes the queue. */
+/** A replicated queue operation. */
 export type Command =
   | { readonly type: "add"; readonly task: string }
-  /** `nowMs` is the time of whoever proposes: `apply` must not read a clock. */
+  /** `nowMs` comes from the proposer, because `apply` must not read a clock. */
   | { readonly type: "take"; readonly nowMs: number; readonly limitMs: number }
   | { readonly type: "finish"; readonly id: number; readonly attempt: number };
 
 /** A job that is not finished. */
 export interface Job {
-  /** The place of its command in the log: no other job has it. */
+  /** Unique ID: the log index of the command that added the job. */
   readonly id: number;
-  /** What is to be done. */
+  /** Description of the work. */
   readonly task: string;
-  /** How often it was taken; a worker that finishes it names this number. */
+  /** Number of times the job was claimed. `finish` must supply the current value. */
   readonly attempt: number;
-  /** When another worker may take it. */
+  /** Unix time in milliseconds at which the current claim expires. */
   readonly freeAtMs: number;
 }
 
-/** What a command gives: the job it was about, or null when there was none. */
+/** The job that a command affected, or null if there was none. */
 export type Result = Job | null;
 
 /** A queue of jobs. */
@@ -33,7 +33,7 @@ export class JobQueue implements StateMachine<Command, Result> {
   /** The jobs by id, oldest first. */
   readonly jobs = new Map<number, Job>();
 
-  /** Carries a command out. */
+  /** Applies a committed command. */
   apply(command: Command, { index }: LogCommand): Result {
     switch (command.type) {
       case "add":
@@ -46,7 +46,7 @@ export class JobQueue implements StateMachine<Command, Result> {
       }
       case "finish": {
         const job = this.jobs.get(command.id);
-        // A worker that was too slow does not finish the job of the one after it.
+        // Reject a worker whose job has since been claimed by another.
         if (job === undefined || job.attempt !== command.attempt) return null;
         this.jobs.delete(job.id);
         return job;
@@ -54,12 +54,12 @@ export class JobQueue implements StateMachine<Command, Result> {
     }
   }
 
-  /** The whole state. */
+  /** Serializes all jobs. */
   snapshot(): Uint8Array {
     return new TextEncoder().encode(JSON.stringify([...this.jobs.values()]));
   }
 
-  /** Replaces the whole state. */
+  /** Replaces all jobs with those in a snapshot. */
   restore(state: Uint8Array): void {
     this.jobs.clear();
     for (const job of JSON.parse(new TextDecoder().decode(state))) this.#keep(job);

@@ -1,5 +1,5 @@
 /**
- * What a lock protects: it remembers the highest token it has seen and refuses lower ones.
+ * A lock-protected resource that rejects writes with a stale fencing token.
  *
  * @module
  */
@@ -9,7 +9,9 @@ export class FencedResource<Value> {
   value: Value | undefined;
   #highestToken = 0;
 
-  /** Writes, unless a later holder has written already. Returns whether it did. */
+  /**
+   * Writes the value unless a higher token has been seen. Returns whether the write was accepted.
+   */
   write(token: number, value: Value): boolean {
     if (token < this.#highestToken) return false;
     this.#highestToken = token;

@@ -1,41 +1,40 @@
 /**
- * Locks with fencing tokens, on an embedded `Node`. A lock's token is the log index of the command
- * that took it, so tokens grow from holder to holder, whichever node leads. Whoever protects a
- * resource with a lock sends the token along, and the resource refuses tokens lower than one it has
- * seen: a holder that slept through the loss of its lock can do no harm.
+ * Locks with fencing tokens on an embedded `Node`. A token is the log index of the acquiring
+ * command, so tokens increase across holders and leaders. A resource that rejects stale tokens is
+ * safe from a holder that lost its lock while paused.
  *
- * No clock decides within the state machine. The leader watches how long a lock was not kept alive,
- * and proposes that it expires; that takes effect only if nothing was heard from the holder since. A
- * new leader begins to watch anew: a lock may live longer than asked for, but never shorter.
+ * The state machine reads no clock. The leader tracks TTLs and proposes an expiry, which applies
+ * only if the lock has not been renewed since. A new leader restarts the timers, so a lock may
+ * outlive its TTL but never expires early.
  *
  * @module
  */
 
 import type { Node, StateMachine } from "../../src/node/mod.ts";
 
-/** What is replicated. */
+/** A replicated lock operation. */
 export type LockCommand =
   & { readonly name: string }
   & (
     | { readonly kind: "acquire"; readonly owner: string; readonly ttlMs: number }
     | { readonly kind: "keepAlive"; readonly token: number }
     | { readonly kind: "release"; readonly token: number }
-    | { readonly kind: "expire"; readonly token: number; readonly heardAt: number }
+    | { readonly kind: "expire"; readonly token: number; readonly renewedAt: number }
   );
 
 /** A lock that is held. */
-interface Holding {
+interface HeldLock {
   readonly owner: string;
-  /** The log index at which it was taken. */
+  /** Log index at which the lock was acquired. */
   readonly token: number;
-  /** The log index at which its holder was last heard of. */
-  readonly heardAt: number;
+  /** Log index at which the lock was last acquired or renewed. */
+  readonly renewedAt: number;
   readonly ttlMs: number;
 }
 
-/** Who holds which lock. Every command yields the token of the holding it concerned, or 0. */
+/** State machine of held locks. Each command returns the lock's token, or 0 on failure. */
 export class LockMachine implements StateMachine<LockCommand, number> {
-  locks = new Map<string, Holding>();
+  locks = new Map<string, HeldLock>();
 
   apply(command: LockCommand, { index }: { readonly index: number }): number {
     const { name } = command;
@@ -43,15 +42,15 @@ export class LockMachine implements StateMachine<LockCommand, number> {
     if (command.kind === "acquire") {
       const { owner, ttlMs } = command;
       if (held !== undefined && held.owner !== owner) return 0;
-      const token = held?.token ?? index; // who asks again, after a lost response, gets the same
-      this.locks.set(name, { owner, token, heardAt: index, ttlMs });
+      const token = held?.token ?? index; // a retry by the owner gets the same token
+      this.locks.set(name, { owner, token, renewedAt: index, ttlMs });
       return token;
     }
     if (held?.token !== command.token) return 0;
-    if (command.kind === "keepAlive") this.locks.set(name, { ...held, heardAt: index });
-    else if (command.kind === "release" || held.heardAt === command.heardAt) {
+    if (command.kind === "keepAlive") this.locks.set(name, { ...held, renewedAt: index });
+    else if (command.kind === "release" || held.renewedAt === command.renewedAt) {
       this.locks.delete(name);
-    } else return 0; // its holder was heard of in the meantime
+    } else return 0; // renewed after the expiry was proposed
     return held.token;
   }
 
@@ -64,15 +63,15 @@ export class LockMachine implements StateMachine<LockCommand, number> {
   }
 }
 
-/** The locks as one node offers them. Calls reject with the errors of `Node.propose`. */
+/** Lock API of one node. Calls reject with the errors of `Node.propose`. */
 export class LockService {
   readonly #node: Node<LockCommand, number>;
   readonly #machine: LockMachine;
   readonly #timer: ReturnType<typeof setInterval>;
-  /** Since when, on this machine's clock, a holder has not been heard of. */
-  #watched = new Map<string, { readonly heardAt: number; readonly sinceMs: number }>();
+  /** Local time at which the leader first observed each lock's latest renewal. */
+  #watched = new Map<string, { readonly renewedAt: number; readonly sinceMs: number }>();
 
-  /** @param watchMs how often the leader looks for locks that were not kept alive */
+  /** @param watchMs Interval between the leader's checks for expired locks. */
   constructor(node: Node<LockCommand, number>, machine: LockMachine, watchMs = 50) {
     this.#node = node;
     this.#machine = machine;
@@ -84,17 +83,17 @@ export class LockService {
     return this.#propose({ kind: "acquire", name, owner, ttlMs });
   }
 
-  /** Tells that the holder lives. Resolves with 0 when it no longer holds the lock. */
+  /** Renews a lock. Resolves with 0 if the token no longer holds it. */
   keepAlive(name: string, token: number): Promise<number> {
     return this.#propose({ kind: "keepAlive", name, token });
   }
 
-  /** Gives a lock back. Resolves with 0 when it was not held any more. */
+  /** Releases a lock. Resolves with 0 if the token no longer holds it. */
   release(name: string, token: number): Promise<number> {
     return this.#propose({ kind: "release", name, token });
   }
 
-  /** Stops watching; the node goes on. */
+  /** Stops the expiry timer without stopping the node. */
   close(): void {
     clearInterval(this.#timer);
   }
@@ -107,13 +106,13 @@ export class LockService {
     const before = this.#watched;
     this.#watched = new Map();
     if (this.#node.status().role !== "leader") return;
-    for (const [name, { token, heardAt, ttlMs }] of this.#machine.locks) {
+    for (const [name, { token, renewedAt, ttlMs }] of this.#machine.locks) {
       const known = before.get(name);
-      const watched = known?.heardAt === heardAt ? known : { heardAt, sinceMs: nowMs };
+      const watched = known?.renewedAt === renewedAt ? known : { renewedAt, sinceMs: nowMs };
       this.#watched.set(name, watched);
       if (nowMs - watched.sinceMs < ttlMs) continue;
-      // Should it be lost, with its leader or else, the next look proposes it again.
-      this.#propose({ kind: "expire", name, token, heardAt }).catch(() => {});
+      // If the proposal is lost, the next check repeats it.
+      this.#propose({ kind: "expire", name, token, renewedAt }).catch(() => {});
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Shows the locks: three nodes in one process, the loss of the leader, and a holder that wakes too
- * late. Run it with any of
+ * Lock service demo on three in-process nodes: the leader stops, a lock expires, and the former
+ * holder's write is fenced off. Run it with any of:
  *
  *     deno run -A examples/lock_service/main.ts
  *     node examples/lock_service/main.ts
@@ -22,7 +22,7 @@ export interface Replica {
   readonly locks: LockService;
 }
 
-/** Opens three nodes on a network in memory. */
+/** Opens three nodes on an in-memory network. */
 export function openReplicas(network: MemoryNetwork, tickMs = 20): Promise<Replica[]> {
   const members = [1, 2, 3].map((peerId) => ({ peerId, address: "memory:1" }));
   return Promise.all(members.map(async ({ peerId: nodeId }) => {
@@ -38,28 +38,28 @@ export function openReplicas(network: MemoryNetwork, tickMs = 20): Promise<Repli
   }));
 }
 
-/** Stops a node; what it had not replicated is lost. */
+/** Stops a replica's lock service and node. */
 export async function stopReplica({ node, locks }: Replica): Promise<void> {
   locks.close();
   await node.stop();
 }
 
-/** Tells the story, one line a step. */
-export async function main(say: (line: string) => void = console.log): Promise<void> {
+/** Runs the demo and prints one line per step. */
+export async function main(print: (line: string) => void = console.log): Promise<void> {
   const replicas = await openReplicas(new MemoryNetwork());
   const ledger = new FencedResource<string>();
   const slow = await replicas[0].locks.acquire("ledger", "slow", 300);
-  say(`slow holds the lock: ${slow > 0}`);
-  say(`fast gets it too: ${await replicas[1].locks.acquire("ledger", "fast", 300) > 0}`);
+  print(`slow holds the lock: ${slow > 0}`);
+  print(`fast gets it too: ${await replicas[1].locks.acquire("ledger", "fast", 300) > 0}`);
   const leaderId = replicas[0].node.status().leaderNodeId;
   const survivors = replicas.filter(({ node }) => node.nodeId !== leaderId);
   await stopReplica(replicas[leaderId - 1]);
-  say("the leader is gone");
+  print("the leader is gone");
   let fast = 0;
   while (fast === 0) fast = await survivors[0].locks.acquire("ledger", "fast", 300);
-  say(`fast holds the lock, with a higher token: ${fast > slow}`);
-  say(`the ledger takes what fast writes: ${ledger.write(fast, "by fast")}`);
-  say(`the ledger takes what slow writes late: ${ledger.write(slow, "by slow")}`);
+  print(`fast holds the lock, with a higher token: ${fast > slow}`);
+  print(`the ledger accepts fast's write: ${ledger.write(fast, "by fast")}`);
+  print(`the ledger accepts slow's stale write: ${ledger.write(slow, "by slow")}`);
   await Promise.all(survivors.map(stopReplica));
 }
 

@@ -1,4 +1,4 @@
-/** What `deno task bench:cluster` makes of its rounds: medians, ratios to etcd, tables, and the picture. */
+/** Tests the cluster benchmark's medians, ratios, tables and chart. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -42,7 +42,7 @@ const ROUNDS = [
   round("etcd 3", 2000, 2000),
 ];
 
-test("a figure is the median of its rounds, and the ratio that of the medians", () => {
+test("figures are medians across rounds, and ratios compare the medians", () => {
   const figures = figuresOf(ROUNDS);
   assert.deepEqual(figures.map(({ system }) => system), ["FlareDB on Bun", "etcd 3"]);
   const [puts, gets] = figures[0].measurements;
@@ -52,18 +52,18 @@ test("a figure is the median of its rounds, and the ratio that of the medians", 
     .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
   assert.deepEqual(cells.filter((_, at) => at !== 1), [
     ["", "puts, 64", "gets, 64"],
-    ["FlareDB on Bun: calls a second, × etcd's", "0.45", "1.50"],
-    ["etcd 3: calls a second", "2,000", "2,000"],
-    ["FlareDB on Bun: 99 % ms, × etcd's", "1.33", "1.33"],
-    ["etcd 3: 99 % ms", "9.0", "9.0"],
+    ["FlareDB on Bun: requests/s, ratio to etcd", "0.45", "1.50"],
+    ["etcd 3: requests/s", "2,000", "2,000"],
+    ["FlareDB on Bun: p99 ms, ratio to etcd", "1.33", "1.33"],
+    ["etcd 3: p99 ms", "9.0", "9.0"],
   ]);
-  assert.match(ratioTable(figures), /takes 90 MiB of FlareDB on Bun, 200 MiB of etcd 3\.$/);
+  assert.match(ratioTable(figures), /member: 90 MiB for FlareDB on Bun, 200 MiB for etcd 3\.$/);
   const disturbed = figuresOf([...ROUNDS, round("FlareDB on Node", 1, 1, { otherCores: 0.8 })]);
   assert.match(ratioTable(disturbed), /Other processes kept up to 0\.8 cores busy/);
   assert.match(ratioTable(figures.slice(0, 1)), /no etcd/);
 });
 
-test("batching is that of all rounds together, not of one", () => {
+test("batching ratios are computed across all rounds", () => {
   const batched = (entries: number, transactions: number): SystemResult =>
     round("FlareDB", 1, 1, {
       batching: {
@@ -78,7 +78,7 @@ test("batching is that of all rounds together, not of one", () => {
   assert.equal(measurements[0].batching?.entriesPerTransaction, 5);
 });
 
-test("a line has a cell for every column, and says what failed", () => {
+test("a report line fills every column and includes failures", () => {
   const measurement = measured("put", 12345.6);
   assert.equal(headingLine().length, measurementLine(measurement).length);
   const failed = { ...measurement, failed: 2, firstFailure: "no leader" };
@@ -87,8 +87,15 @@ test("a line has a cell for every column, and says what failed", () => {
   assert.deepEqual(rows.map((row) => row.split("|").length - 2), [14, 14, 14, 14]);
 });
 
-test("the bars of the picture are as long as the rates say", () => {
-  const picture = chart(figuresOf(ROUNDS));
+test("chart bars are proportional to Go-client throughput and ignore the built-in load generator", () => {
+  const picture = chart(figuresOf(ROUNDS.map((result) => ({
+    ...result,
+    measurements: [
+      measured("put", 7),
+      measured("get", 7),
+      ...result.measurements.map((item) => ({ ...item, loader: "clientv3" as const })),
+    ],
+  }))));
   const bars = [...picture.matchAll(/<rect class="(\w+)".*? width="(\d+)"/g)];
   assert.deepEqual(bars.map(([, style, width]) => `${style} ${width}`), [
     "own 95", // 900 of 2000 puts
@@ -101,12 +108,12 @@ test("the bars of the picture are as long as the rates say", () => {
   }
 });
 
-test("figures replace those that a page has, and nothing else", () => {
+test("withFigures() replaces only the generated section", () => {
   const page = withFigures(
-    "before\n<!-- figures of deno task bench:cluster --docs -->\n\nold\n\n<!-- end of figures -->\nafter\n",
+    "before\n<!-- figures of deno task bench cluster --docs -->\n\nold\n\n<!-- end of figures -->\nafter\n",
     "new",
   );
   assert.match(page, /^before\n<!--.*-->\n\nnew\n\n<!-- end of figures -->\nafter\n$/);
   assert.equal(withFigures(page, "new"), page);
-  assert.throws(() => withFigures("nothing", "new"), /no place/);
+  assert.throws(() => withFigures("nothing", "new"), /markers are missing/);
 });

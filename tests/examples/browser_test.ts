@@ -1,12 +1,12 @@
 /**
- * The example of the browser, in headless Chromium: it plays a story through its own buttons. A leader
- * is stopped and restarted, another is cut off with a command that is lost, and all agree in the end.
+ * Runs the browser demo's scripted scenario in headless Chromium: one leader is restarted, another
+ * is partitioned with an uncommitted command, and the replicas converge.
  */
 import assert from "node:assert/strict";
 import { servePage } from "../../examples/browser/serve.ts";
 import { documentAt, IN_CHROMIUM } from "../harness/chromium.ts";
-import { until } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
+import { until } from "../harness/wait.ts";
 
 function resultIn(html: string) {
   const [, attribute] = /data-result="([^"]*)"/.exec(html)!;
@@ -14,26 +14,26 @@ function resultIn(html: string) {
 }
 
 fullTest(
-  "three cores in a page elect, replicate, lose members and agree again",
+  "the browser demo converges after a leader crash and a partition",
   IN_CHROMIUM,
   async () => {
     const page = await servePage(0);
     try {
       const { html, log } = await documentAt(`${page.url}#story`);
       assert.match(html, /data-result=/, log);
-      const { leaders, refused, uncommitted, applied } = resultIn(html);
+      const { leaders, rejected, uncommitted, applied } = resultIn(html);
       assert.equal(leaders.length, 4);
       for (const [at, { id, term }] of leaders.slice(1, 3).entries()) {
-        assert.notEqual(id, leaders[at].id, "whoever is stopped or cut off leads no longer");
+        assert.notEqual(id, leaders[at].id, "a stopped or partitioned leader must be replaced");
         assert.ok(term > leaders[at].term);
       }
-      assert.equal(refused, 1);
+      assert.equal(rejected, 1);
       assert.deepEqual(uncommitted, ["lost"]);
       assert.deepEqual(applied, Array(3).fill(["apple", "bread", "cherry", "egg"]));
       for (const id of [1, 2, 3]) assert.match(html, new RegExp(`Replica ${id}</h2>`));
     } finally {
       await page.close();
     }
-    await until("a page that is gone", () => fetch(page.url).then(() => false, () => true));
+    await until("the server to close", () => fetch(page.url).then(() => false, () => true));
   },
 );

@@ -1,4 +1,4 @@
-/** The example in `examples/counter` does what its text says. */
+/** Tests the output of `examples/counter`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-/** The examples run, on the runtime of the tests, and print what they should. */
+/** Runs the core and embedding examples on the current runtime and checks their output. */
 import assert from "node:assert/strict";
 import process from "node:process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -7,7 +7,9 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { type TestProcess, until, withSandbox } from "../process/support.ts";
+import { withSandbox } from "../process/support.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 async function outputOf(example: string, args: readonly string[] = []): Promise<string[]> {
   let output = "";
@@ -21,7 +23,7 @@ async function outputOf(example: string, args: readonly string[] = []): Promise<
   return output.trim().split("\n");
 }
 
-test("the example of the core replicates two commands to three replicas", async () => {
+test("the core example replicates two commands to three replicas", async () => {
   assert.deepEqual(await outputOf("core.ts"), [
     "replica 1 is leader: hello, world",
     "replica 2 is follower: hello, world",
@@ -29,7 +31,7 @@ test("the example of the core replicates two commands to three replicas", async 
   ]);
 });
 
-/** Replaces each text that must be there. */
+/** Applies replacements, asserting that each search string is present. */
 function edited(text: string, edits: readonly (readonly [string, string])[]): string {
   for (const [from, to] of edits) {
     assert.ok(text.includes(from), from);
@@ -38,16 +40,16 @@ function edited(text: string, edits: readonly (readonly [string, string])[]): st
   return text;
 }
 
-test("the first example of the README survives kills, and takes a member more, which survives them too", () =>
+test("the README example recovers from SIGKILL, including on an added member", () =>
   withSandbox(async (sandbox) => {
     const ports = await reservePorts(4);
     const source = readFileSync(join(PROJECT_ROOT, "examples/embed.ts"), "utf8");
-    const program = join(sandbox.folder, "embed.ts");
-    const newcomer = join(sandbox.folder, "newcomer.ts");
-    // The example itself, on ports and in a folder of this test.
+    const program = join(sandbox.directory, "embed.ts");
+    const newcomer = join(sandbox.directory, "newcomer.ts");
+    // Point the example at this test's ports and directory.
     const text = edited(source, [
       ["@flaredb/raft", pathToFileURL(join(PROJECT_ROOT, "mod.ts")).href],
-      ["./data-", `${sandbox.folder}/data-`],
+      ["./data-", `${sandbox.directory}/data-`],
       ["127.0.0.1:7001", `127.0.0.1:${ports[0]}`],
       ["127.0.0.1:7002", `127.0.0.1:${ports[1]}`],
       ["127.0.0.1:7003", `127.0.0.1:${ports[2]}`],
@@ -64,17 +66,17 @@ test("the first example of the README survives kills, and takes a member more, w
       : ["run", "-A", "--no-check", "--config", join(PROJECT_ROOT, "deno.json")];
     const start = (file: string, ...args: string[]): TestProcess =>
       sandbox.spawn(process.execPath, [...flags, file, ...args]);
-    const line = (one: TestProcess, at = 0): Promise<string> =>
-      until(`line ${at} of ${one.name}`, () => {
-        if (!one.isRunning) throw new Error(one.transcript());
-        return one.lines[at];
+    const line = (child: TestProcess, at = 0): Promise<string> =>
+      until(`line ${at} of ${child.name}`, () => {
+        if (!child.isRunning) throw new Error(child.transcript());
+        return child.lines[at];
       });
     const kill = async (...all: TestProcess[]): Promise<void> => {
-      for (const one of all) one.kill("SIGKILL");
+      for (const child of all) child.kill("SIGKILL");
       await Promise.all(all.map(({ ended }) => ended));
     };
     const sums = async (...all: TestProcess[]): Promise<number[]> =>
-      (await Promise.all(all.map((one) => line(one)))).map(Number).sort((a, b) => a - b);
+      (await Promise.all(all.map((child) => line(child)))).map(Number).sort((a, b) => a - b);
 
     const first = ["1", "2", "3"].map((id) => start(program, id));
     assert.deepEqual(await sums(...first), [5, 10, 15]);

@@ -1,4 +1,4 @@
-/** The queue of `examples/job_queue`: three processes that lose members, workers and answers. */
+/** Tests `examples/job_queue` under member failures, expired claims and retries. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
@@ -9,21 +9,23 @@ import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { json, type LogCommand } from "../../mod.ts";
 import { type Chance, simulate, simulated } from "../../src/sim/mod.ts";
 import { type Command, JobQueue, type Result } from "../../examples/job_queue/queue.ts";
-import { type TestProcess, until, withSandbox } from "../process/support.ts";
+import { withSandbox } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
-/** Long enough for a call on a machine that does much else. */
+/** Claim duration that cannot expire during the test. */
 const LIMIT_MS = 3_600_000;
 
 fullTest(
-  "jobs are done once while workers and members die, and one member takes another's place",
+  "jobs complete exactly once despite worker failure, leader failure and member replacement",
   () =>
     withSandbox(async (sandbox) => {
       const port = (await reservePorts(20))[0] - 1;
       const main = join(PROJECT_ROOT, "examples/job_queue/main.ts");
       const flags = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
       const start = (id: number): TestProcess => {
-        const args = [id, port, join(sandbox.folder, `${id}`)].map(String);
+        const args = [id, port, join(sandbox.directory, `${id}`)].map(String);
         return sandbox.spawn(process.execPath, [...flags, main, ...args]);
       };
       const url = (id: number): string => `http://127.0.0.1:${port + 10 + id}`;
@@ -34,11 +36,11 @@ fullTest(
       const bill = await client.add("bill");
       const abandoned = await client.take(1);
       assert.equal(abandoned?.id, mail.id);
-      await until("its time is over", () => Date.now() >= abandoned!.freeAtMs);
+      await until("the claim to expire", () => Date.now() >= abandoned!.freeAtMs);
       const worker = new JobClient([2, 3, 1].map(url));
       const retried = await worker.take(LIMIT_MS);
       assert.deepEqual([retried?.id, retried?.attempt], [mail.id, 2]);
-      assert.equal(await client.finish(abandoned!), null, "its worker was too slow");
+      assert.equal(await client.finish(abandoned!), null, "a superseded claim must be rejected");
 
       const known = await (await fetch(`${url(1)}/members`)).json() as {
         nodeId: number;
@@ -52,14 +54,14 @@ fullTest(
       const post = async (id: number, call: string, args: object): Promise<unknown> => {
         const body = JSON.stringify(args);
         const response = await fetch(`${url(id)}/${call}`, { method: "POST", body });
-        const answer = await response.json();
-        assert.equal(response.status, 200, JSON.stringify(answer));
-        return answer;
+        const result = await response.json();
+        assert.equal(response.status, 200, JSON.stringify(result));
+        return result;
       };
       const session = { id: await post(rest[0], "session", {}), sequence: 1, acknowledged: 0 };
       const rent = await post(rest[0], "add", { task: "rent", session });
       const again = await post(rest[1], "add", { task: "rent", session });
-      assert.deepEqual(again, rent, "a call that is repeated at another member adds nothing");
+      assert.deepEqual(again, rent, "a retry on another member must not add a second job");
 
       const newcomer = { peerId: 4, address: `127.0.0.1:${port + 4}`, replaces: leader };
       await post(rest[0], "members", newcomer);
@@ -73,18 +75,18 @@ fullTest(
     }),
 );
 
-/** Adds, takes and finishes a few jobs; the simulator's clients draw these. */
+/** Codec and random command generator for the simulator. */
 const QUEUE = {
   commands: json<Command>(),
-  next: (chance: Chance): Command =>
-    chance.pick<() => Command>([
-      () => ({ type: "add", task: `task ${chance.below(10)}` }),
-      () => ({ type: "take", nowMs: chance.below(1_000), limitMs: chance.between(1, 100) }),
-      () => ({ type: "finish", id: chance.below(50), attempt: chance.below(3) }),
+  next: (random: Chance): Command =>
+    random.pick<() => Command>([
+      () => ({ type: "add", task: `task ${random.below(10)}` }),
+      () => ({ type: "take", nowMs: random.below(1_000), limitMs: random.between(1, 100) }),
+      () => ({ type: "finish", id: random.below(50), attempt: random.below(3) }),
     ])(),
 };
 
-fullTest("the members keep the queue in step whatever the simulator does to them", async () => {
+fullTest("queue replicas stay consistent under simulated faults", async () => {
   const queue = simulated({ ...QUEUE, machine: () => new JobQueue() });
   for (let seed = 0; seed < 10; seed++) {
     const { violation } = await simulate({ seed, steps: 1_000, ...queue });
@@ -92,7 +94,7 @@ fullTest("the members keep the queue in step whatever the simulator does to them
   }
 });
 
-/** Leaves out of its snapshots how often jobs were taken. */
+/** Faulty queue whose snapshots omit the attempt counts. */
 class ForgetfulQueue extends JobQueue {
   override snapshot(): Uint8Array {
     const jobs = [...this.jobs.values()].map((job) => ({ ...job, attempt: 0 }));
@@ -100,7 +102,7 @@ class ForgetfulQueue extends JobQueue {
   }
 }
 
-/** Reads a clock, as `apply` must not. */
+/** Faulty queue whose `apply` reads the clock. */
 class ClockQueue extends JobQueue {
   override apply(command: Command, entry: LogCommand): Result {
     const now = performance.now();
@@ -108,7 +110,7 @@ class ClockQueue extends JobQueue {
   }
 }
 
-test("the simulator finds a queue that reads a clock, and one whose snapshots lack something", async () => {
+test("the simulator detects a nondeterministic apply and an incomplete snapshot", async () => {
   for (const Queue of [ClockQueue, ForgetfulQueue]) {
     const queue = simulated({ ...QUEUE, machine: () => new Queue() });
     let isFound = false;

@@ -1,4 +1,4 @@
-/** The locks of `examples/lock_service` are safe whatever happens to their leader. */
+/** Tests the safety of `examples/lock_service` across leader changes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FencedResource } from "../../examples/lock_service/fenced_resource.ts";
@@ -6,9 +6,9 @@ import { type LockCommand, LockMachine } from "../../examples/lock_service/locks
 import { main, openReplicas, type Replica, stopReplica } from "../../examples/lock_service/main.ts";
 import { RequestError, StoppedError } from "../../src/node/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { until } from "../process/support.ts";
+import { until } from "../harness/wait.ts";
 
-test("the story of the lock service ends well", async () => {
+test("the lock service demo fences off the former holder", async () => {
   const lines: string[] = [];
   await main((line) => lines.push(line));
   assert.deepEqual(lines, [
@@ -16,8 +16,8 @@ test("the story of the lock service ends well", async () => {
     "fast gets it too: false",
     "the leader is gone",
     "fast holds the lock, with a higher token: true",
-    "the ledger takes what fast writes: true",
-    "the ledger takes what slow writes late: false",
+    "the ledger accepts fast's write: true",
+    "the ledger accepts slow's stale write: false",
   ]);
 });
 
@@ -26,7 +26,7 @@ function apply(machine: LockMachine, index: number, command: object): number {
   return machine.apply({ name: "a", ...command } as LockCommand, { index });
 }
 
-test("a token is the index at which the lock was taken, and asking again gives the same", () => {
+test("a token is the acquiring log index, and a retry returns the same token", () => {
   const machine = new LockMachine();
   assert.equal(apply(machine, 5, { kind: "acquire", owner: "x", ttlMs: 1 }), 5);
   assert.equal(apply(machine, 6, { kind: "acquire", owner: "y", ttlMs: 1 }), 0);
@@ -38,13 +38,13 @@ test("a token is the index at which the lock was taken, and asking again gives t
   assert.equal(apply(machine, 12, { kind: "keepAlive", token: 5 }), 0);
 });
 
-test("a lock does not expire when its holder was heard of since that was proposed", () => {
+test("an expiry is ignored if the lock was renewed after it was proposed", () => {
   const machine = new LockMachine();
   apply(machine, 5, { kind: "acquire", owner: "x", ttlMs: 1 });
   assert.equal(apply(machine, 6, { kind: "keepAlive", token: 5 }), 5);
-  assert.equal(apply(machine, 7, { kind: "expire", token: 5, heardAt: 5 }), 0);
+  assert.equal(apply(machine, 7, { kind: "expire", token: 5, renewedAt: 5 }), 0);
   assert.equal(apply(machine, 8, { kind: "acquire", owner: "y", ttlMs: 1 }), 0);
-  assert.equal(apply(machine, 9, { kind: "expire", token: 5, heardAt: 6 }), 5);
+  assert.equal(apply(machine, 9, { kind: "expire", token: 5, renewedAt: 6 }), 5);
   assert.equal(apply(machine, 10, { kind: "acquire", owner: "y", ttlMs: 1 }), 10);
 });
 
@@ -56,36 +56,36 @@ test("a snapshot of the locks restores them", () => {
   assert.deepEqual(restored.locks, machine.locks);
 });
 
-/** A write that a resource has taken. */
-interface TakenWrite {
+/** A write accepted by the fenced resource. */
+interface AcceptedWrite {
   readonly token: number;
   readonly owner: string;
 }
 
 /**
- * Takes the lock again and again, writes, and now and then forgets to give it back or writes late,
- * after others; until `signal` is aborted.
+ * Repeatedly acquires the lock and writes until `signal` aborts. Some iterations delay the write or
+ * skip the release.
  */
 async function work(
   owner: string,
   replica: Replica,
   resource: FencedResource<string>,
-  taken: TakenWrite[],
+  accepted: AcceptedWrite[],
   signal: AbortSignal,
 ): Promise<void> {
   for (let turn = 1; !signal.aborted; turn++) {
     try {
-      // Each turn is a new owner: one that has forgotten its lock does not get it back.
+      // Use a new owner each time so that an abandoned lock is not simply reacquired.
       const self = `${owner}/${turn}`;
       const token = await replica.locks.acquire("lock", self, 100);
       if (token === 0) continue;
       if (turn % 3 === 0) await replica.node.read();
-      if (resource.write(token, self)) taken.push({ token, owner: self });
+      if (resource.write(token, self)) accepted.push({ token, owner: self });
       if (turn % 4 !== 0) await replica.locks.release("lock", token);
     } catch (error) {
       if (error instanceof StoppedError) return;
       if (!(error instanceof RequestError)) throw error;
-      // No leader for too long: whether the lock was taken does not matter to safety.
+      // The request failed for lack of a leader. Safety must hold whatever its outcome.
     }
   }
 }
@@ -94,16 +94,16 @@ test("no two holders write with the same or a lower token while leaders are cut 
   const network = new MemoryNetwork();
   const replicas = await openReplicas(network);
   const resource = new FencedResource<string>();
-  const taken: TakenWrite[] = [];
+  const accepted: AcceptedWrite[] = [];
   const ended = new AbortController();
   const workers = replicas.map((replica, index) =>
-    work(`owner ${index + 1}`, replica, resource, taken, ended.signal)
+    work(`owner ${index + 1}`, replica, resource, accepted, ended.signal)
   );
   const leader = (among: readonly Replica[]): Promise<Replica> =>
     until("a leader", () => among.find(({ node }) => node.status().role === "leader"));
   const progress = async (): Promise<void> => {
-    const before = taken.length;
-    await until("more writes", () => taken.length >= before + 10);
+    const before = accepted.length;
+    await until("more writes", () => accepted.length >= before + 10);
   };
   try {
     await progress();
@@ -115,7 +115,7 @@ test("no two holders write with the same or a lower token while leaders are cut 
     );
     network.partition([first.node.nodeId], others.map(({ node }) => node.nodeId));
     await progress();
-    assert.equal(resource.write(stale, "late"), false, "a holder from before is refused");
+    assert.equal(resource.write(stale, "late"), false, "a stale token must be rejected");
     network.heal();
     await progress();
     const second = await leader(others.concat(first));
@@ -127,8 +127,11 @@ test("no two holders write with the same or a lower token while leaders are cut 
     await Promise.all(workers);
   }
   const ownerOf = new Map<number, string>();
-  for (const [index, { token, owner }] of taken.entries()) {
-    assert.ok(index === 0 || token > taken[index - 1]!.token, `token ${token} after a higher one`);
+  for (const [index, { token, owner }] of accepted.entries()) {
+    assert.ok(
+      index === 0 || token > accepted[index - 1]!.token,
+      `token ${token} after a higher one`,
+    );
     assert.equal(ownerOf.get(token) ?? owner, owner, `two owners of token ${token}`);
     ownerOf.set(token, owner);
   }

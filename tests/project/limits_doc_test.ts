@@ -1,4 +1,4 @@
-/** `docs/limits.md` lists every limit of the sources, and the tests it names exist. */
+/** Checks that `docs/limits.md` lists every limit in the sources and cites existing tests. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -8,10 +8,10 @@ import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
 import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
 
-/** Limits of the simulator, which nothing but tests runs. */
-const LEFT_OUT = /^src\/sim\//;
+/** The simulator's limits do not affect production and are not documented. */
+const EXCLUDED = /^src\/sim\//;
 
-/** Options and exported constants whose names say that they are limits, by file. */
+/** Returns the options and exported constants in a file that are named like limits. */
 function limitsOf(path: string): string[] {
   const text = readSource(path);
   const options = text.matchAll(/^ {2}readonly ((?:\w+Max|max[A-Z]\w+|windowBytes))\?:/gm);
@@ -27,14 +27,14 @@ test("every limit has a row", () => {
   const named = new Set(
     ROWS.flatMap(([name]) => [...name!.matchAll(/`([^`]+)`/g)].map((m) => m[1])),
   );
-  for (const path of sourceFiles("src").filter((path) => !LEFT_OUT.test(path))) {
+  for (const path of sourceFiles("src").filter((path) => !EXCLUDED.test(path))) {
     for (const name of limitsOf(path)) {
       assert.ok(named.has(name), `${path}: ${name} is missing in docs/limits.md`);
     }
   }
 });
 
-/** The table that adds up what clients may take: how many, MiB each, and MiB together. */
+/** Rows of the client memory table: count, MiB each and total MiB. */
 const SUMS = DOCUMENT.split("\n").filter((line) => /MiB(\*\*)? +\|$/.test(line))
   .map((line) => line.split("|").slice(2, -1).map(mebibytes));
 
@@ -43,7 +43,7 @@ function mebibytes(cell: string): number {
   return cell.includes("KiB") ? number / 1024 : number;
 }
 
-test("what clients may take adds up to what the documents promise", () => {
+test("the documented client memory total matches the default limits", () => {
   const limits = GRPC_SERVER_LIMITS;
   const { responseBytesMax } = checkServerOptions({ listen: "localhost:0" } as EtcdServerOptions);
   assert.equal(SUMS.length, 6);
@@ -58,17 +58,17 @@ test("what clients may take adds up to what the documents promise", () => {
     assert.equal(sum, count! * each!);
   }
   assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));
-  assert.ok(readSource("docs/operations/maintenance.md").includes(`${all} MiB for clients`));
+  assert.ok(readSource("docs/operations/tuning.md").includes(`${all} MiB for clients`));
 });
 
-test("every row says what happens beyond its limit and which test holds it", () => {
+test("every row describes the behavior beyond its limit and cites a test", () => {
   assert.ok(ROWS.length > 50);
   for (const row of ROWS) {
-    const [name, meaning, value, beyond, held] = row;
+    const [name, meaning, value, beyond, testCell] = row;
     assert.equal(row.length, 5, name);
-    for (const cell of [meaning, value, beyond, held]) assert.notEqual(cell, "", name);
-    const tests = [...held!.matchAll(/`(tests\/[^`]+)`/g)].map((match) => match[1]!);
-    assert.ok(tests.length > 0, `${name}: ${held}`);
+    for (const cell of [meaning, value, beyond, testCell]) assert.notEqual(cell, "", name);
+    const tests = [...testCell!.matchAll(/`(tests\/[^`]+)`/g)].map((match) => match[1]!);
+    assert.ok(tests.length > 0, `${name}: ${testCell}`);
     for (const path of tests) assert.ok(existsSync(join(PROJECT_ROOT, path)), `${name}: ${path}`);
   }
 });

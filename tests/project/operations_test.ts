@@ -1,4 +1,4 @@
-/** The page for operators explains every error code and every line of the log. */
+/** Checks that the reference pages cover every error code and log message. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -12,12 +12,16 @@ import { readSource } from "../../scripts/project_files.ts";
 
 const page = readSource(PAGE);
 
-/** Tables are padded, and texts broken, by the formatter. */
+/** Normalizes the padding and line wrapping that the formatter adds. */
 const flat = (text: string) =>
   text.replace(/\s+/g, " ").replace(/ ?\| ?/g, "|").replace(/-+/g, "-");
 
-test("the page holds the table of error codes that the sources make", () => {
-  assert.equal(flat(tableInPage(page)), flat(errorCodeTable()), "run `deno task error-codes`");
+test("the error code table is up to date", () => {
+  assert.equal(
+    flat(tableInPage(page)),
+    flat(errorCodeTable()),
+    "run `deno task generate error-codes`",
+  );
 });
 
 test("every error code has a meaning", () => {
@@ -26,8 +30,8 @@ test("every error code has a meaning", () => {
   assert.deepEqual(codes.filter(({ meaning }) => meaning === ""), []);
 });
 
-test("every line of the log is explained", () => {
-  const [, section] = page.split("## Log lines");
+test("every log message is documented", () => {
+  const section = readSource("docs/reference/log-messages.md");
   const lines = logLines();
   assert.ok(lines.length > 30);
   const unexplained = lines

@@ -1,6 +1,6 @@
 /**
- * The README and the pages of `docs/` say what is: their snippets are the examples, and the commands,
- * options, tasks, files and headings that they name exist.
+ * Checks that documentation snippets match the examples, and that referenced commands, options,
+ * tasks, files and headings exist.
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -12,13 +12,17 @@ import { helpOf, subcommandsIn } from "../cli/help.ts";
 const PAGES = new Map(
   [
     "README.md",
-    ...readdirSync(join(PROJECT_ROOT, "docs")).filter((name) => name.endsWith(".md"))
-      .map((name) => `docs/${name}`),
+    "CONTRIBUTING.md",
+    "findings/README.md",
+    "npm/README.md",
+    ...readdirSync(join(PROJECT_ROOT, "docs"), { recursive: true, encoding: "utf8" }).filter((
+      name,
+    ) => name.endsWith(".md")).map((name) => `docs/${name}`),
   ]
     .map((path) => [path, readSource(path)]),
 );
 
-test("the snippets that name an example are that example, to the letter", () => {
+test("full example snippets match their source files", () => {
   const marked = [...PAGES.values()].flatMap((text) => [
     ...text.matchAll(/<!-- (examples\/\S+) -->\n\n```ts\n([^]*?)```\n/g),
   ]);
@@ -29,7 +33,7 @@ test("the snippets that name an example are that example, to the letter", () => 
   for (const [, path, snippet] of marked) assert.equal(snippet, readSource(path), path);
 });
 
-test("the snippets that are part of an example are in it to the letter", () => {
+test("partial example snippets appear verbatim in their source files", () => {
   const marked = [...PAGES.values()].flatMap((text) => [
     ...text.matchAll(/<!-- part of (examples\/\S+) -->\n\n```ts ignore\n([^]*?)```\n/g),
   ]);
@@ -41,7 +45,7 @@ test("the snippets that are part of an example are in it to the letter", () => {
 
 test("every flaredb command line names a command and options that exist", async () => {
   for (const [path, text] of PAGES) {
-    // In code only, and not the first line that `flaredb dev` prints: "flaredb on Deno …".
+    // Match only code spans and blocks, excluding output such as "flaredb on Deno …".
     const lines = text.matchAll(/(?:task |`|^ *)flaredb (?!on )([a-z]+)((?:\\\n|[^`\n|])*)/gm);
     for (const [line, name, rest] of lines) {
       let help = await helpOf(name);
@@ -66,16 +70,16 @@ test("every task that a page names exists", () => {
   }
 });
 
-/** The anchors that GitHub gives to the headings of a page. */
+/** Returns GitHub's anchors for a page's headings. */
 function anchors(text: string): string[] {
   return [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading]) =>
     heading.toLowerCase().replaceAll(/[^\p{L}\p{N}\- _]/gu, "").replaceAll(" ", "-")
   );
 }
 
-test("every link within the project leads to a file, and to a heading where it names one", () => {
+test("every relative link and image resolves to an existing file and heading", () => {
   for (const [path, text] of PAGES) {
-    for (const [, link] of text.matchAll(/\]\((?!https?:)([^)\s]+)\)/g)) {
+    for (const [, link] of text.matchAll(/(?:\]\(| src(?:set)?=")(?!https?:)([^)"\s]+)[)"]/g)) {
       const [file, anchor] = link.split("#");
       const target = file === "" ? path : join(dirname(path), file);
       assert.ok(existsSync(join(PROJECT_ROOT, target)), `${path}: ${link}`);
@@ -86,7 +90,14 @@ test("every link within the project leads to a file, and to a heading where it n
   }
 });
 
-test("the list of the documentation has every page", () => {
+test("the findings index lists every script", () => {
+  const index = PAGES.get("findings/README.md")!;
+  for (const name of readdirSync(join(PROJECT_ROOT, "findings"))) {
+    if (name.endsWith(".sh")) assert.ok(index.includes(`(${name})`), name);
+  }
+});
+
+test("the documentation index lists every page", () => {
   const list = PAGES.get("docs/README.md")!;
   for (const path of PAGES.keys()) {
     const name = path.replace(/^docs\//, "");

@@ -1,13 +1,12 @@
 /**
- * The picture of the README: bars of puts and gets a second. Its colours can be read on white as on
- * black, as a page does not tell a picture which of them it has.
+ * Renders the README's throughput chart as SVG, in colors legible on light and dark backgrounds.
  *
  * @module
  */
 
 import { count } from "../../markdown_table.ts";
 import type { Measurement } from "./benchmark.ts";
-import { isEtcd, type SystemFigures } from "./statistics.ts";
+import { goClientFigures, isEtcd, type SystemFigures } from "./statistics.ts";
 
 const CLIENTS = 64;
 const NAME_WIDTH = 170;
@@ -16,9 +15,12 @@ const PANEL_WIDTH = BAR_WIDTH + 70;
 const ROW_HEIGHT = 26;
 const TOP = 34;
 
-/** Draws what 64 clients reached, or as many as were measured first. */
-export function chart(systems: readonly SystemFigures[]): string {
-  const clients = systems[0].measurements.some((one) => one.clients === CLIENTS)
+/**
+ * Returns an SVG of the throughput with 64 clients, or else with the first measured client count.
+ */
+export function chart(figures: readonly SystemFigures[]): string {
+  const systems = goClientFigures(figures);
+  const clients = systems[0].measurements.some((result) => result.clients === CLIENTS)
     ? CLIENTS
     : systems[0].measurements[0].clients;
   const width = NAME_WIDTH + 2 * PANEL_WIDTH;
@@ -29,14 +31,16 @@ export function chart(systems: readonly SystemFigures[]): string {
   const panels = (["put", "get"] as const).flatMap((operation, at) => {
     const left = NAME_WIDTH + at * PANEL_WIDTH;
     const rates = systems.map(({ measurements }) => rateOf(measurements, operation, clients));
-    const most = Math.max(...rates);
-    const title = `<text class="title" x="${left}" y="18">${operation}s a second</text>`;
+    const maxRate = Math.max(...rates);
+    const title = `<text class="title" x="${left}" y="18">${operation}s per second</text>`;
     return [
       title,
-      ...systems.map((one, row) => bar(left, row, rates[row] / most, isEtcd(one), rates[row])),
+      ...systems.map((result, row) =>
+        bar(left, row, rates[row] / maxRate, isEtcd(result), rates[row])
+      ),
     ];
   });
-  const label = `Puts and gets a second, ${clients} clients`;
+  const label = `Puts and gets per second, ${clients} Go clients`;
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${label}">
 <title>${label}</title>
 <style>text{font:13px system-ui,sans-serif;fill:#768390}.title{font-weight:600}.own{fill:#3b82f6}.etcd{fill:#8b949e}</style>
@@ -61,7 +65,6 @@ function rateOf(
   operation: Measurement["operation"],
   clients: number,
 ): number {
-  return measurements.find((one) =>
-    one.loader === "own" && one.operation === operation && one.clients === clients
-  )?.callsPerSecond ?? 0;
+  return measurements.find((result) => item.operation === operation && item.clients === clients)
+    ?.callsPerSecond ?? 0;
 }

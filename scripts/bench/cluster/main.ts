@@ -1,9 +1,7 @@
 /**
- * Measures whole clusters under load: three processes on loopback, every write synced, FlareDB on
- * each runtime and etcd beside it, all driven by the same load generator, in turn. Every answer is
- * checked. What the figures mean is in `docs/performance.md`. On an idle machine:
- *
- *     deno task bench:cluster
+ * `deno task bench cluster`: benchmarks three-process clusters of FlareDB, on each runtime, and of
+ * etcd with the same load generator. Every write is synced and every response is verified. Run it
+ * on an idle machine; `docs/performance.md` explains the results.
  *
  * @module
  */
@@ -15,7 +13,7 @@ import process from "node:process";
 import { type BenchArguments, parseArguments } from "./arguments.ts";
 import { benchmark, type SystemResult } from "./benchmark.ts";
 import { chart } from "./chart.ts";
-import { figuresOf, ratioTable, withFigures } from "./statistics.ts";
+import { figuresOf, goClientFigures, ratioTable, withFigures } from "./statistics.ts";
 import { syncMs } from "./measurements.ts";
 import { headingLine, measurementLine, systemTable } from "./report.ts";
 import { findSystems } from "./systems.ts";
@@ -34,11 +32,14 @@ function describeRun({ directory, valueBytes, rounds, seconds }: BenchArguments)
 
 async function main(): Promise<void> {
   const options = parseArguments(process.argv.slice(2));
+  if (options.output === "docs" && options.goClients.length === 0) {
+    throw new Error("--docs reports results from etcd's Go client: add --go-clients 1,64");
+  }
   const run = describeRun(options);
   console.error(run);
   const results: SystemResult[] = [];
   const systems = findSystems(options);
-  // Each runs alone: when they took turns after every load, Node made a third fewer gets than without rests.
+  // Run each system without pauses: alternating after every load cut Node's get rate by a third.
   for (let round = 1; round <= options.rounds; round++) {
     for (const system of systems) {
       console.error(`\n${system.name}, round ${round} of ${options.rounds}\n${headingLine()}`);
@@ -52,11 +53,12 @@ async function main(): Promise<void> {
   const summary = `${run}\n\n${ratioTable(figures)}`;
   console.log([...figures.map(systemTable), summary].join("\n\n"));
   if (options.output !== "docs") return;
-  writeFileSync(PAGE, withFigures(readFileSync(PAGE, "utf8"), summary));
+  const published = `${run}\n\n${ratioTable(goClientFigures(figures))}`;
+  writeFileSync(PAGE, withFigures(readFileSync(PAGE, "utf8"), published));
   writeFileSync(PICTURE, chart(figures));
 }
 
-// So that the members end as well.
+// Run the exit handlers, which kill the members.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 try {
   await main();

@@ -1,5 +1,5 @@
 /**
- * What comes of several rounds: medians and their spread, and how they stand to etcd's.
+ * Aggregates benchmark rounds into medians, spreads and ratios to etcd.
  *
  * @module
  */
@@ -8,25 +8,25 @@ import { count, fixed, markdownTable } from "../../markdown_table.ts";
 import type { Measurement, SystemResult } from "./benchmark.ts";
 import { batching, median, sum } from "./measurements.ts";
 
-/** What the system itself takes for disks and connections; more is somebody else. */
+/** Expected kernel CPU usage for I/O, in cores. More indicates interference by other processes. */
 const OTHER_CORES_MAX = 0.3;
 
-/** One load, as the median of its rounds. */
+/** The median of a measurement across rounds. */
 export interface Figure extends Measurement {
-  /** How far the rates of the rounds lie apart, as a part of their median. */
+  /** Throughput range across rounds, as a fraction of the median. */
   readonly spread: number;
 }
 
-/** One system over all rounds. */
+/** Aggregated results of one system. */
 export interface SystemFigures extends SystemResult {
   readonly measurements: readonly Figure[];
 }
 
-/** Makes one of all rounds, system by system, in the order in which they came first. */
+/** Aggregates rounds by system, in order of first appearance. */
 export function figuresOf(results: readonly SystemResult[]): SystemFigures[] {
   const systems = new Set(results.map(({ system }) => system));
   return [...systems].map((system) => {
-    const rounds = results.filter((one) => one.system === system);
+    const rounds = results.filter((result) => result.system === system);
     return {
       system,
       idleMib: median(rounds.map(({ idleMib }) => idleMib)),
@@ -39,9 +39,9 @@ export function figuresOf(results: readonly SystemResult[]): SystemFigures[] {
 }
 
 function figureOf(rounds: readonly Measurement[]): Figure {
-  const middle = (of: (one: Measurement) => number): number => median(rounds.map(of));
+  const middle = (of: (result: Measurement) => number): number => median(rounds.map(of));
   const rates = rounds.map(({ callsPerSecond }) => callsPerSecond);
-  const counted = sum(rounds.map((one) => one.counted));
+  const counted = sum(rounds.map((result) => result.counted));
   const { operation, loader, clients } = rounds[0];
   return {
     ...{ operation, loader, clients, counted },
@@ -60,47 +60,53 @@ function figureOf(rounds: readonly Measurement[]): Figure {
   };
 }
 
-/** Whether this is the system that others are compared with. */
+/** Returns whether the result belongs to etcd, the baseline. */
 export function isEtcd({ system }: SystemResult): boolean {
   return system.startsWith("etcd");
 }
 
-/** The rates and the 99th percentiles as multiples of etcd's, and etcd's own, in one table. */
+/** Formats throughput and p99 latency relative to etcd, along with etcd's absolute values. */
 export function ratioTable(systems: readonly SystemFigures[]): string {
   const etcd = systems.find(isEtcd);
   if (etcd === undefined) return "There is no etcd to compare with.";
   const rows = [["", ...etcd.measurements.map(title)]];
-  const add = (what: string, digits: number, of: (one: Measurement) => number): void => {
-    for (const { system, measurements } of systems.filter((one) => !isEtcd(one))) {
-      const cells = measurements.map((one, at) => fixed(of(one) / of(etcd.measurements[at]), 2));
-      rows.push([`${system}: ${what}, × etcd's`, ...cells]);
+  const add = (metric: string, digits: number, of: (result: Measurement) => number): void => {
+    for (const { system, measurements } of systems.filter((result) => !isEtcd(result))) {
+      const cells = measurements.map((result, at) =>
+        fixed(of(result) / of(etcd.measurements[at]), 2)
+      );
+      rows.push([`${system}: ${metric}, ratio to etcd`, ...cells]);
     }
-    const own = etcd.measurements.map((one) =>
-      digits === 0 ? count(of(one)) : fixed(of(one), digits)
+    const own = etcd.measurements.map((result) =>
+      digits === 0 ? count(of(result)) : fixed(of(result), digits)
     );
-    rows.push([`${etcd.system}: ${what}`, ...own]);
+    rows.push([`${etcd.system}: ${metric}`, ...own]);
   };
-  add("calls a second", 0, ({ callsPerSecond }) => callsPerSecond);
-  add("99 % ms", 1, ({ percentile99Ms }) => percentile99Ms);
-  const idle = systems.map(({ system, idleMib }) => `${count(idleMib)} MiB of ${system}`);
-  const others = Math.max(...systems.flatMap((one) => one.measurements.map((it) => it.otherCores)));
+  add("requests/s", 0, ({ callsPerSecond }) => callsPerSecond);
+  add("p99 ms", 1, ({ percentile99Ms }) => percentile99Ms);
+  const idle = systems.map(({ system, idleMib }) => `${count(idleMib)} MiB for ${system}`);
+  const others = Math.max(
+    ...systems.flatMap((result) => result.measurements.map((it) => it.otherCores)),
+  );
   const warning = others > OTHER_CORES_MAX
-    ? ` Other processes kept up to ${fixed(others, 1)} cores busy: measure again when they do not.`
+    ? ` Other processes kept up to ${fixed(others, 1)} cores busy: rerun on an idle machine.`
     : "";
-  return `${markdownTable(rows)}\n\nA member without load takes ${idle.join(", ")}.${warning}`;
+  return `${markdownTable(rows)}\n\nIdle memory per member: ${idle.join(", ")}.${warning}`;
 }
 
 function title({ operation, clients, loader }: Measurement): string {
-  const calls = operation === "mix" ? "9 gets to a put" : `${operation}s`;
+  const calls = operation === "mix" ? "90% gets" : `${operation}s`;
   return `${calls}, ${clients}${loader === "own" ? "" : " clientv3"}`;
 }
 
-const BEGIN = "<!-- figures of deno task bench:cluster --docs -->\n";
+const BEGIN = "<!-- figures of deno task bench cluster --docs -->\n";
 const END = "\n<!-- end of figures -->";
 
-/** The page with other figures in their place. @throws Error when it has none. */
+/** Replaces the results between the markers of a Markdown page. Throws if a marker is missing. */
 export function withFigures(page: string, figures: string): string {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (begin < 0 || end < begin) throw new Error("the page has no place for figures");
+  if (begin < 0 || end < begin) {
+    throw new Error("Cannot update the performance page: the figure markers are missing");
+  }
   return `${page.slice(0, begin)}${BEGIN}\n${figures}\n${page.slice(end)}`;
 }
