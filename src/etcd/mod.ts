@@ -1,12 +1,12 @@
 /**
- * The etcd v3 API over a replicated key-value store, and a small client of it.
+ * An etcd v3 server over a replicated key-value store, and a small etcd client.
  *
  * @module
  */
 
 export type { AutoCompactionOptions } from "./member/options.ts";
 export * from "./client/mod.ts";
-export { CallTimes } from "./member/request_latency.ts";
+export { RequestLatency } from "./member/request_latency.ts";
 export type { Histogram } from "../base/histogram.ts";
 export { clusterIdNumber } from "./services/kv.ts";
 export {

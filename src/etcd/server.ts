@@ -1,6 +1,6 @@
 /**
- * `EtcdServer`: the etcd v3 API over gRPC, on every member alike. Writes are proposed through the
- * node, which forwards them to the leader; reads wait for a barrier and then read the local store.
+ * `EtcdServer`: the etcd v3 API over gRPC, served by every member. The node forwards writes to the
+ * leader. Reads wait for a linearizable read barrier and then use the local store.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { GrpcServer, type Method, type Methods, type ServerTls } from "../grpc/m
 import { clientCheck } from "../tls/mod.ts";
 import { AutoCompaction } from "./member/auto_compaction.ts";
 import { addClusterMethods } from "./services/cluster.ts";
-import { DataCheck } from "./member/corruption_check.ts";
+import { CorruptionCheck } from "./member/corruption_check.ts";
 import { ListenError } from "./api/errors.ts";
 import {
   type AddMethod,
@@ -22,7 +22,7 @@ import { HEALTH_METHODS } from "./services/health.ts";
 import { httpHandler, isHostName } from "./http/routes.ts";
 import { Lessor } from "./member/lease_expiry.ts";
 import { METHODS } from "./api/methods.ts";
-import { RareMethods } from "./member/async_methods.ts";
+import { AsyncMethods } from "./member/async_methods.ts";
 import {
   type CheckedServerOptions,
   checkServerOptions,
@@ -33,26 +33,31 @@ import { withTxnLimit } from "./services/validation.ts";
 import { snapshotMethod } from "./services/snapshot_stream.ts";
 import { addSessionMethods } from "./services/sessions.ts";
 import { API_METHODS } from "./api/services.ts";
-import { addStateMethods } from "./services/register.ts";
+import { registerServices } from "./services/register.ts";
 
 /** Serves the etcd v3 API of one member. */
 export class EtcdServer {
   readonly #options: CheckedServerOptions;
   readonly #server: GrpcServer;
-  /** What goes on by itself while it serves. */
+  /** Background tasks: lease expiry, automatic compaction and corruption checks. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
   /**
-   * Checks the options; `start` listens.
+   * Creates the server. Call `start()` to listen.
    *
-   * @throws ConfigError when an option is invalid; CertificateError when a certificate is.
+   * @throws ConfigError if an option is invalid.
+   * @throws CertificateError if a certificate is invalid.
    */
   constructor(options: EtcdServerOptions) {
     this.#options = checkServerOptions(options);
     const { limits, requestBytesMax, logger } = this.#options;
     const handlers = new EtcdHandlers(this.#options);
     const lessor = new Lessor(this.#options.node, this.#options.store);
-    this.#background = [lessor, new AutoCompaction(this.#options), new DataCheck(this.#options)];
+    this.#background = [
+      lessor,
+      new AutoCompaction(this.#options),
+      new CorruptionCheck(this.#options),
+    ];
     const methods = allMethods(handlers, this.#options, lessor);
     this.#server = new GrpcServer({
       tls: serverTls(this.#options),
@@ -65,7 +70,11 @@ export class EtcdServer {
     });
   }
 
-  /** Listens. Returns the address with the port that was bound. @throws ListenError */
+  /**
+   * Starts listening and returns the address with the bound port.
+   *
+   * @throws ListenError if the address cannot be bound.
+   */
   async start(): Promise<string> {
     const { listen } = this.#options;
     try {
@@ -78,8 +87,8 @@ export class EtcdServer {
   }
 
   /**
-   * Stops listening and lets calls under way end, for at most `closeGraceMs`; connections that are
-   * still open then are cut. Idempotent.
+   * Stops listening, waits up to `closeGraceMs` for calls in flight, and then closes the remaining
+   * connections. Idempotent.
    */
   close(): Promise<void> {
     for (const work of this.#background) work.stop();
@@ -87,7 +96,7 @@ export class EtcdServer {
   }
 }
 
-/** How to serve over TLS: clients that must show a certificate must be those of the cluster. */
+/** Builds the TLS settings, including the name check for client certificates. */
 function serverTls({ tls, clusterId }: CheckedServerOptions): ServerTls | "insecure" {
   if (tls === "insecure") return tls;
   const { clientNames, ...common } = tls;
@@ -95,7 +104,7 @@ function serverTls({ tls, clusterId }: CheckedServerOptions): ServerTls | "insec
   return { ...common, checkClient: clientCheck(clusterId, clientNames) };
 }
 
-/** The methods of all services: those that are not served yet say so. */
+/** Builds the method table of all services. Methods without a handler return `UNIMPLEMENTED`. */
 function allMethods(
   handlers: EtcdHandlers,
   options: CheckedServerOptions,
@@ -107,10 +116,10 @@ function allMethods(
   }
   for (const [path, method] of HEALTH_METHODS) methods.set(path, method);
   for (const [path, method] of methods) {
-    const guarded = handlers.callers.guard(path, method);
+    const guarded = handlers.authenticator.guard(path, method);
     methods.set(path, options.tracing?.method(path, guarded) ?? guarded);
   }
-  options.callTimes?.observe(methods);
+  options.requestLatency?.observe(methods);
   return methods;
 }
 
@@ -126,15 +135,15 @@ function servedMethods(
   add(METHODS.put, handlers.put.bind(handlers));
   add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
   add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
-  const methods = new RareMethods(served, handlers, options);
+  const methods = new AsyncMethods(served, handlers, options);
   methods.add(METHODS.status, () => handlers.status());
   methods.add(METHODS.counters, () => {
     const counters = Object.entries(options.counters());
     return { counters: counters.map(([name, value]) => ({ name, value })) };
   });
-  served.set(METHODS.snapshot.path, snapshotMethod(options, handlers.callers));
+  served.set(METHODS.snapshot.path, snapshotMethod(options, handlers.authenticator));
   addSessionMethods(add, methods, options);
-  addStateMethods(served, methods, options, lessor);
+  registerServices(served, methods, options, lessor);
   addClusterMethods(methods, options);
   return served;
 }

@@ -48,7 +48,7 @@ test("etcdctl puts, gets and deletes a key", { skip }, () =>
     assert.equal(await succeed(served, "del", "greeting"), "0\n");
   }));
 
-test("etcdctl reads by prefix, limit, order, keys only and from a key on", {
+test("etcdctl get supports --prefix, --limit, --order, --keys-only and --from-key", {
   skip,
 }, () =>
   withServer(async (served) => {
@@ -79,7 +79,7 @@ test("etcdctl reads by prefix, limit, order, keys only and from a key on", {
   }));
 
 test(
-  "etcdctl reads at a past revision, and is told of one to come",
+  "etcdctl reads a past revision and gets an error for a future revision",
   { skip },
   () =>
     withServer(async (served) => {
@@ -136,7 +136,7 @@ test("etcdctl lists the members", { skip }, () =>
   }));
 
 test(
-  "etcdctl asks for the status and health of an endpoint",
+  "etcdctl reports endpoint status and health",
   { skip },
   () =>
     withServer(async (served) => {
@@ -147,19 +147,23 @@ test(
       assert.equal(status.Status.raftTerm, 3);
       assert.equal(status.Status.raftAppliedIndex, 1);
       assert.ok(status.Status.dbSize > 0);
-      // Version 3.4 writes this to standard error.
+      // etcdctl 3.4 prints the health to standard error.
       const health = await etcdctl(served, "endpoint", "health");
       assert.equal(health.code, 0);
       assert.match(health.out + health.err, /is healthy/);
     }),
 );
 
-test("etcdctl is told what is not served yet", { skip }, () =>
-  withServer(async (served) => {
-    // The server of this test cannot change its members.
-    const removal = await etcdctl(served, "member", "remove", "1234");
-    assert.notEqual(removal.code, 0);
-    assert.match(removal.err, /Unimplemented.*flaredb does not serve/);
-    const put = await etcdctl(served, "put", "key", "value", "--lease=1234abcd");
-    assert.match(put.err, /etcdserver: requested lease not found/);
-  }));
+test(
+  "etcdctl reports unimplemented methods and unknown leases",
+  { skip },
+  () =>
+    withServer(async (served) => {
+      // The server of this test cannot change its members.
+      const removal = await etcdctl(served, "member", "remove", "1234");
+      assert.notEqual(removal.code, 0);
+      assert.match(removal.err, /Unimplemented.*flaredb does not implement/);
+      const put = await etcdctl(served, "put", "key", "value", "--lease=1234abcd");
+      assert.match(put.err, /etcdserver: requested lease not found/);
+    }),
+);

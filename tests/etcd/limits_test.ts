@@ -9,10 +9,10 @@ import {
   type EtcdServerOptions,
 } from "../../src/etcd/mod.ts";
 import { encodeCommand, putRequest, rangeRequest } from "../../src/kv/mod.ts";
-import { until } from "../process/support.ts";
 import { withServer } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
-/** Reads with a client; `"OK"`, or the code of the error. */
+/** Reads a key and returns `"OK"` or the error code. */
 async function read(client: EtcdClient, deadlineMs = 20_000): Promise<string> {
   try {
     await client.get("a", { serializable: true, deadlineMs });
@@ -22,7 +22,7 @@ async function read(client: EtcdClient, deadlineMs = 20_000): Promise<string> {
   }
 }
 
-test("a server takes as many connections as it is told, and again when one has ended", () =>
+test("the server enforces connectionsMax and frees the slot of a closed connection", () =>
   withServer(async ({ address }) => {
     const clients = [1, 2, 3].map(() => new EtcdClient({ endpoints: [address] }));
     try {
@@ -32,13 +32,16 @@ test("a server takes as many connections as it is told, and again when one has e
       assert.equal(await read(clients[0]!), "OK");
       assert.equal(await read(clients[1]!), "OK");
       clients[0]!.close();
-      await until("room for the third", async () => await read(clients[2]!, 1_000) === "OK");
+      await until(
+        "a slot for the third client",
+        async () => await read(clients[2]!, 1_000) === "OK",
+      );
     } finally {
       for (const client of clients) client.close();
     }
   }, { limits: { connectionsMax: 2 } }));
 
-test("a connection carries as many calls at a time as the server announces; others wait", () =>
+test("calls beyond the announced stream limit of a connection wait", () =>
   withServer(async ({ address, node }) => {
     const waiting: (() => void)[] = [];
     node.read = () => new Promise((resolve) => waiting.push(() => resolve()));
@@ -52,14 +55,14 @@ test("a connection carries as many calls at a time as the server announces; othe
       waiting.shift()!();
       await first;
       await until("the third call", () => waiting.length === 2);
-      for (const answer of waiting) answer();
+      for (const release of waiting) release();
       await Promise.all(others);
     } finally {
       client.close();
     }
   }, { limits: { streamsPerConnectionMax: 2 } }));
 
-/** Sends raw bytes as a put; resolves with the status of the answer. */
+/** Sends raw bytes as a put and resolves with the gRPC status. */
 function putRaw(address: string, bytes: Buffer): Promise<grpc.status> {
   const client = new grpc.Client(address, grpc.credentials.createInsecure(), {
     "grpc.use_local_subchannel_pool": 1,
@@ -73,16 +76,16 @@ function putRaw(address: string, bytes: Buffer): Promise<grpc.status> {
   });
 }
 
-test("a frame of a client may be half a mebibyte longer than the longest request, and no more", () =>
+test("a gRPC message may exceed requestBytesMax by at most 512 KiB", () =>
   withServer(async ({ address }) => {
     const frameBytesMax = 1000 + 512 * 1024;
-    // Neither is a request; the shorter one gets as far as being read.
+    // Both messages are malformed, but only the shorter one reaches the decoder.
     assert.equal(await putRaw(address, Buffer.alloc(frameBytesMax, 0xff)), grpc.status.INTERNAL);
     const longer = await putRaw(address, Buffer.alloc(frameBytesMax + 1, 0xff));
     assert.equal(longer, grpc.status.RESOURCE_EXHAUSTED);
   }, { requestBytesMax: 1000 }));
 
-test("a request may be as long as the limit, and no longer", () => {
+test("requestBytesMax is an inclusive limit", () => {
   const put = putRequest({ key: new TextEncoder().encode("a"), value: new Uint8Array(1000) });
   const requestBytesMax = encodeCommand("put", put).length;
   return withServer(async ({ client }) => {
@@ -103,7 +106,7 @@ test("limits of a server must be positive integers", () => {
   }
 });
 
-test("a request without a deadline, or a later one, takes no longer than the limit", () =>
+test("requestTimeoutMs caps the client's deadline", () =>
   withServer(async ({ client, node }) => {
     for (const deadlineMs of [600_000, 60_000]) {
       await client.get("a", { deadlineMs });
@@ -112,7 +115,7 @@ test("a request without a deadline, or a later one, takes no longer than the lim
     }
   }, { requestTimeoutMs: 1234 }));
 
-test("an answer beyond the limit is refused, and a write that asked for it says that it is done", () =>
+test("an oversized response is rejected, and a write then reports that it was applied", () =>
   withServer(async ({ client, store }) => {
     await client.put("a", new Uint8Array(1000));
     await client.get("a", { keysOnly: true });
@@ -124,7 +127,7 @@ test("an answer beyond the limit is refused, and a write that asked for it says 
     assert.equal(store.revision, 3);
   }, { responseBytesMax: 1000 }));
 
-test("a transaction that only reads waits for a barrier, and does not go through the log", () =>
+test("a read-only transaction uses a read barrier instead of the log", () =>
   withServer(async ({ client, node, store }) => {
     await client.put("a", "1");
     const [applied, barriers] = [store.lastApplied(), node.reads];
@@ -137,7 +140,7 @@ test("a transaction that only reads waits for a barrier, and does not go through
     assert.deepEqual([store.lastApplied(), node.reads], [applied, barriers + 1]);
   }));
 
-test("an answer of several buffers arrives whole, and others are answered while it is made", () =>
+test("a multi-chunk response arrives intact beside a concurrent write", () =>
   withServer(async ({ client, store }) => {
     const value = (i: number) => new Uint8Array(1_000_000).fill(i);
     for (let i = 0; i < 5; i++) await client.put(`key-${i}`, value(i));

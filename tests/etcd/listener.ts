@@ -1,10 +1,10 @@
-/** Listens where a member should, and does not do what one does. */
+/** A TCP listener that simulates an unhealthy member. */
 
 import { createServer, type Socket } from "node:net";
 
 /**
- * Runs `action` while somebody listens on loopback: `onConnection` gets each connection, and leaves it
- * alone as a process does that hangs, or closes it.
+ * Runs `action` with a loopback listener. `onConnection` can ignore a connection, to simulate a
+ * hung process, or close it.
  */
 export async function withListener(
   onConnection: (socket: Socket) => void,

@@ -1,6 +1,6 @@
 /**
- * What the tests share that hold this server to measured answers of etcd 3.7.4: revisions are written
- * relative to `B`, that of the store at first, and fields that say who answered are left out.
+ * Helpers for tests that compare this server with responses recorded from etcd 3.7.4. Revisions are
+ * written relative to `B`, the store's initial revision, and member identity is omitted.
  */
 
 import type { EtcdServerOptions } from "../../src/etcd/mod.ts";
@@ -22,13 +22,13 @@ export function withReference(
   }, options);
 }
 
-/** A revision of a new store relative to its first. */
+/** Formats a revision relative to the store's initial revision: `B`, `B+1` and so on. */
 export function relative(revision: string | undefined): string {
   const above = Number(revision ?? 0) - 1;
   return above < 0 ? "0" : above === 0 ? "B" : `B+${above}`;
 }
 
-/** A key with its value, revisions, version and lease: `a=1 c1 m2 v2 L77`; revisions above `B`. */
+/** Formats a pair as `a=1 c1 m2 v2 L77`: relative create and mod revisions, version, lease. */
 export function pairOf(kv: Plain): string {
   const { key, value = "", createRevision = 1, modRevision = 1, version = 0, lease } = kv;
   const above = (revision: string) => Number(revision) - 1;
@@ -36,7 +36,7 @@ export function pairOf(kv: Plain): string {
     (lease === undefined ? "" : ` L${lease}`);
 }
 
-/** A response of a watch in one line. */
+/** Formats a watch response as one line. */
 export function watchLine(response: Plain): string {
   const { watchId = "0", header, created, canceled, compactRevision, cancelReason, events } =
     response;

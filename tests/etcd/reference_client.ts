@@ -1,6 +1,6 @@
 /**
- * A client of the etcd API that shares no code with ours: grpc-js, and messages by reflection from the
- * .proto files. Tests speak with it to this server, and people to a real etcd beside it.
+ * An etcd client that shares no code with `EtcdClient`: plain grpc-js with reflection over the
+ * .proto files. It works against both FlareDB and etcd.
  */
 
 import * as grpc from "@grpc/grpc-js";
@@ -13,36 +13,35 @@ for (const name of ["rpc", "lock", "election"]) {
 }
 root.resolveAll();
 
-/** A message as plain values: 64-bit integers are text, bytes are text too, what is unset is absent. */
+/** A message as plain values: 64-bit integers and bytes are strings; unset fields are absent. */
 // deno-lint-ignore no-explicit-any
 export type Plain = any;
 
 const PLAIN = { longs: String, enums: String, bytes: String } as const;
 
-/** What a call failed with. */
+/** The status of a failed call. */
 export interface Rejection {
-  /** The number of the gRPC status. */
+  /** Numeric gRPC status code. */
   readonly code: number;
   readonly text: string;
 }
 
-/** A stream in both directions. */
+/** A bidirectional stream. */
 export interface Stream {
   send(request: Plain): void;
   /** Half-closes the stream. */
   end(): void;
-  /** Gives the call up. */
   cancel(): void;
-  /** The next response; rejects with the status that ends the stream, or when `ms` have passed. */
+  /** Returns the next response. Rejects with the stream's final status, or after `ms`. */
   next(ms?: number): Promise<Plain>;
-  /** What arrives until nothing has for `quietMs`. */
+  /** Collects responses until the stream has been idle for `quietMs`. */
   rest(quietMs?: number): Promise<Plain[]>;
 }
 
-/** A connection. */
+/** A reflection-based etcd client for one endpoint. */
 export class ReferenceClient {
   readonly #client: grpc.Client;
-  /** Sent with every call and stream, the token of a user for one. */
+  /** Metadata for every call, such as the auth token. */
   readonly #metadata = new grpc.Metadata();
 
   constructor(address: string, token?: string) {
@@ -56,7 +55,7 @@ export class ReferenceClient {
     this.#client.close();
   }
 
-  /** Calls a method, `KV/Put` for one; rejects with a {@linkcode Rejection}. */
+  /** Calls a method such as `KV/Put`. Rejects with a {@linkcode Rejection} on failure. */
   call(method: string, request: Plain = {}): Promise<Plain> {
     const { path, encode, decode } = describe(method);
     return new Promise((resolve, reject) => {
@@ -77,15 +76,16 @@ export class ReferenceClient {
     });
   }
 
-  /** What a call is refused with. */
-  refusal(method: string, request: Plain = {}): Promise<Rejection> {
+  /** Makes a call that must fail and returns its status. */
+  rejection(method: string, request: Plain = {}): Promise<Rejection> {
     return this.call(method, request).then(
-      (response) => Promise.reject(new Error(`it is answered: ${JSON.stringify(response)}`)),
-      (refusal) => refusal,
+      (response) =>
+        Promise.reject(new Error(`the call unexpectedly succeeded: ${JSON.stringify(response)}`)),
+      (rejection) => rejection,
     );
   }
 
-  /** Collects what a method streams. */
+  /** Collects all responses of a server-streaming method. */
   async collect(method: string, request: Plain = {}): Promise<Plain[]> {
     const { path, encode, decode } = describe(method);
     const call = this.#client.makeServerStreamRequest(
@@ -107,11 +107,7 @@ export class ReferenceClient {
     return responses;
   }
 
-  /**
-   * Opens a stream in both directions.
-   *
-   * @param timeoutMs after how many milliseconds the call ends; default: never.
-   */
+  /** Opens a bidirectional stream, by default without a timeout. */
   stream(method: string, metadata: Record<string, string> = {}, timeoutMs = Infinity): Stream {
     const { path, encode, decode } = describe(method);
     const headers = this.#metadata.clone();
@@ -158,7 +154,7 @@ class BidiStream implements Stream {
     while (this.#arrived.length === 0) {
       if (this.#end !== undefined) throw this.#end;
       const left = deadline - Date.now();
-      if (left <= 0) throw new Error("nothing arrives");
+      if (left <= 0) throw new Error("timed out waiting for a stream response");
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, left);
         this.#wake = () => {
@@ -197,7 +193,7 @@ function describe(method: string) {
   };
 }
 
-/** Keys, values and names are bytes that tests write as text, where protobufjs has base64. */
+/** Converts the strings in `bytes` fields to buffers; protobufjs would parse them as base64. */
 function withBytes(type: protobuf.Type, value: Plain): Plain {
   return mapFields(type, value, (text) => Buffer.from(text));
 }
@@ -210,10 +206,12 @@ function mapFields(type: protobuf.Type, value: Plain, ofBytes: (text: string) =>
   return Object.fromEntries(
     Object.entries(value).map(([name, field]) => {
       const { type: kind, resolvedType } = type.fields[name] ?? {};
-      const map = (one: Plain): Plain => {
-        if (typeof one === "bigint") return String(one);
-        if (kind === "bytes" && typeof one === "string") return ofBytes(one);
-        return resolvedType instanceof protobuf.Type ? mapFields(resolvedType, one, ofBytes) : one;
+      const map = (element: Plain): Plain => {
+        if (typeof element === "bigint") return String(element);
+        if (kind === "bytes" && typeof element === "string") return ofBytes(element);
+        return resolvedType instanceof protobuf.Type
+          ? mapFields(resolvedType, element, ofBytes)
+          : element;
       };
       return [name, Array.isArray(field) ? field.map(map) : map(field)];
     }),

@@ -46,7 +46,7 @@ async function statusOf(call: Promise<unknown>): Promise<[string, string, boolea
   return [error.code, error.reason, error.mayHaveTakenEffect];
 }
 
-test("a put is read back by a linearizable get, with the header of who answered", () =>
+test("a linearizable get returns a put's value and the responding member's header", () =>
   withServer(async ({ client, node }) => {
     const { header } = await client.put("a", "1");
     const read = await client.get("a");
@@ -58,14 +58,14 @@ test("a put is read back by a linearizable get, with the header of who answered"
     assert.equal(node.reads, 1);
   }));
 
-test("a serializable get waits for no barrier", () =>
+test("a serializable get skips the read barrier", () =>
   withServer(async ({ client, node }) => {
     node.failure = new TimedOutError("read", false);
     assert.equal((await client.get("a", { serializable: true })).count, 0);
     assert.equal(node.reads, 0);
   }));
 
-test("after a serializable get the member wants to hear of commits at once", () =>
+test("a serializable get makes the member request immediate commit notifications", () =>
   withServer(async ({ client, store }) => {
     await client.get("a");
     assert.equal(store.isWatched(), false);
@@ -73,7 +73,7 @@ test("after a serializable get the member wants to hear of commits at once", () 
     assert.equal(store.isWatched(), true);
   }));
 
-test("a serializable get at a revision that another member has answered with waits for it", () =>
+test("a serializable get at a revision that is not yet applied uses a read barrier", () =>
   withServer(async ({ client, node }) => {
     const read = node.read.bind(node);
     node.read = async (options) => {
@@ -93,9 +93,9 @@ test("a serializable get at a revision that another member has answered with wai
     ]);
   }));
 
-test("requests that make no sense are refused with etcd's texts", () =>
+test("invalid requests are rejected with etcd's errors", () =>
   withServer(async ({ client, store }) => {
-    const refused: [() => Promise<unknown>, string, string][] = [
+    const cases: [() => Promise<unknown>, string, string][] = [
       [() => client.put("", "1"), "INVALID_ARGUMENT", "etcdserver: key is not provided"],
       [() => client.get(""), "INVALID_ARGUMENT", "etcdserver: key is not provided"],
       [() => client.delete(""), "INVALID_ARGUMENT", "etcdserver: key is not provided"],
@@ -135,13 +135,13 @@ test("requests that make no sense are refused with etcd's texts", () =>
         "etcdserver: mvcc: required revision is a future revision",
       ],
     ];
-    for (const [call, code, reason] of refused) {
+    for (const [call, code, reason] of cases) {
       assert.deepEqual(await statusOf(call()), [code, reason, false]);
     }
     assert.equal(store.revision, 1);
   }));
 
-test("a request beyond the limit is refused as too large, whether it fits a frame or not", () =>
+test("an oversized request is rejected, whether or not it fits in a gRPC message", () =>
   withServer(async ({ client }) => {
     const within = new Uint8Array(1000);
     await client.put("a", within);
@@ -154,14 +154,14 @@ test("a request beyond the limit is refused as too large, whether it fits a fram
     assert.equal(code, "RESOURCE_EXHAUSTED");
   }, { requestBytesMax: 1100 }));
 
-test("a value of a million bytes comes back whole", () =>
+test("a 1 MB value round-trips", () =>
   withServer(async ({ client }) => {
     const value = Uint8Array.from({ length: 1_000_000 }, (_, i) => i % 251);
     await client.put("big", value);
     assert.deepEqual((await client.get("big")).kvs[0]!.value, value);
   }));
 
-test("errors of the node become etcd's, and say whether a write may have happened", () =>
+test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
   withServer(async ({ client, node }) => {
     const outcomes: [Error, string, string, boolean][] = [
       [new OverloadedError("proposals", 1, 1), "RESOURCE_EXHAUSTED", "too many requests", false],
@@ -195,7 +195,7 @@ test("the client's deadline reaches the node", () =>
     assert.equal(node.lastCall!.deadlineMs, 7_000);
   }));
 
-test("a store that was closed first is answered as a server that stops", () => {
+test("calls on a closed store fail with etcd's server stopped error", () => {
   const errors: string[] = [];
   const logger = { ...SILENT_LOGGER, error: (text: string) => void errors.push(text) };
   return withReference(async (client, { store }) => {
@@ -207,31 +207,31 @@ test("a store that was closed first is answered as a server that stops", () => {
         ["KV/Put", { key: "a" }],
         ["Maintenance/Status", {}],
       ] as const
-    ) assert.deepEqual(await client.refusal(method, request), stopped, method);
+    ) assert.deepEqual(await client.rejection(method, request), stopped, method);
     assert.deepEqual(errors, []);
   }, { logger });
 });
 
-test("an error that no client may know of is an answer; why is in the log alone", () => {
+test("an internal error is redacted for the client and logged in full", () => {
   const errors: string[] = [];
   const logger = { ...SILENT_LOGGER, error: (text: string) => void errors.push(text) };
   return withServer(async ({ client, node }) => {
     node.failure = new RangeError("cannot read /secret");
-    const details = "etcdserver: internal error 1; the log of this member says more";
+    const details = "etcdserver: internal error 1; see this member's log for details";
     assert.deepEqual(await statusOf(client.put("a", "1")), ["UNKNOWN", details, true]);
     assert.equal(errors.length, 1);
     assert.match(errors[0]!, /^internal error 1: RangeError: cannot read \/secret/);
   }, { logger });
 });
 
-test("every method that is not served answers UNIMPLEMENTED with its name", () =>
+test("a method without a handler returns UNIMPLEMENTED with its path", () =>
   withServer(async ({ address }) => {
     const client = new grpc.Client(address, grpc.credentials.createInsecure());
     for (const name of ["MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"]) {
       const path = `/etcdserverpb.Cluster/${name}`;
       const status = await statusOfStream(client, path);
       assert.equal(status.code, grpc.status.UNIMPLEMENTED, path);
-      assert.equal(status.details, `flaredb does not serve ${path} yet`);
+      assert.equal(status.details, `flaredb does not implement ${path}`);
     }
     client.close();
   }));
@@ -254,7 +254,7 @@ function statusOfStream(
   });
 }
 
-test("bytes that are no message are an error of the call alone", () =>
+test("a malformed message fails only its own call", () =>
   withServer(async ({ address, client }) => {
     const raw = new grpc.Client(address, grpc.credentials.createInsecure());
     const identity = (value: Buffer) => value;
@@ -297,7 +297,7 @@ test("a transaction compares, then puts, reads and deletes as one revision", () 
     close();
   }));
 
-test("a transaction that writes a key twice is refused", () =>
+test("a transaction that writes a key twice is rejected", () =>
   withServer(async ({ address }) => {
     const { txn, close } = txnClient(address);
     const request = {
@@ -317,7 +317,7 @@ test("a transaction that writes a key twice is refused", () =>
     close();
   }));
 
-test("closing does not wait for idle connections, and refuses new calls", () =>
+test("close() does not wait for idle connections and rejects new calls", () =>
   withServer(async ({ server, client, address }) => {
     await client.put("a", "1");
     const idle = connect(`http://${address}`);
@@ -331,7 +331,7 @@ test("closing does not wait for idle connections, and refuses new calls", () =>
     idle.destroy();
   }, { closeGraceMs: 100 }));
 
-test("an address in use is refused by name", () =>
+test("start() fails with LISTEN if the address is in use", () =>
   withServer(async (served: Served) => {
     await assert.rejects(
       withServer(() => Promise.resolve(), { listen: served.address }),

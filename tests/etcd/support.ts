@@ -1,6 +1,5 @@
 /**
- * What the tests of the etcd API share: a node that is a whole cluster by itself, and a server over
- * it and a real store.
+ * Shared fixtures of the etcd API tests: a fake single-member node, and a server with a real store.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,11 +15,11 @@ import {
 } from "../../src/etcd/mod.ts";
 import { type KvOutcome, KvStore } from "../../src/kv/mod.ts";
 
-/** Applies what is proposed at once, in the order of the calls, as a cluster of one would. */
+/** A fake node that applies proposals immediately, in call order. */
 export class SingleNode implements ReplicatedNode {
   /** When set, proposals and reads reject with it. */
   failure: Error | undefined;
-  /** How often `read()` was called. */
+  /** Number of `read()` calls. */
   reads = 0;
   /** The options of the last call. */
   lastCall: ReplicatedNodeCall | undefined;
@@ -62,7 +61,7 @@ export class SingleNode implements ReplicatedNode {
   }
 }
 
-/** What a test of the server works with. */
+/** A running test server with its client, node and store. */
 export interface Served {
   readonly client: EtcdClient;
   readonly node: SingleNode;
@@ -71,7 +70,7 @@ export interface Served {
   readonly address: string;
 }
 
-/** Runs `action` with a server on loopback and a client of it; all is closed afterwards. */
+/** Runs `action` with a loopback server and a client, and closes both afterwards. */
 export async function withServer<T>(
   action: (served: Served) => Promise<T>,
   options: Partial<EtcdServerOptions> = {},

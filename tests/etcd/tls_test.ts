@@ -16,10 +16,10 @@ import {
   withDirectory,
   yesterday,
 } from "../tls/support.ts";
-import { until } from "../transport/support.ts";
 import { withServer } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
-/** An authority, and the certificates of a server on this machine and of a client. */
+/** Creates a CA, a server certificate for localhost, and a client certificate. */
 async function makeCertificates() {
   const authority = await newAuthority();
   const server = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
@@ -27,7 +27,7 @@ async function makeCertificates() {
   return { authority, ca: authority.keyPair.certificate, server, client };
 }
 
-/** Writes a key with a client of its own: `"OK"`, or the code of the error. */
+/** Writes a key with a new client and returns `"OK"` or the error code. */
 async function put(
   endpoint: string,
   tls: EtcdClientTls | undefined,
@@ -44,34 +44,34 @@ async function put(
   }
 }
 
-/** Fails unless a client with these certificates is served. */
-async function served(endpoint: string, tls: EtcdClientTls | undefined): Promise<void> {
+/** Asserts that a client with these TLS settings can write. */
+async function assertAccepted(endpoint: string, tls: EtcdClientTls | undefined): Promise<void> {
   assert.equal(await put(endpoint, tls, 20_000), "OK");
 }
 
-/** Fails unless a client with these certificates gets no connection. */
-async function refused(endpoint: string, tls: EtcdClientTls | undefined): Promise<void> {
+/** Asserts that a client with these TLS settings cannot connect. */
+async function assertRejected(endpoint: string, tls: EtcdClientTls | undefined): Promise<void> {
   assert.match(await put(endpoint, tls, 1_000), /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/);
 }
 
-test("over TLS a client that trusts the authority is served, by address and by name", async () => {
+test("a TLS client that trusts the CA connects by IP address and by host name", async () => {
   const { ca, server } = await makeCertificates();
   await withServer(async ({ address }) => {
     const port = address.slice(address.lastIndexOf(":"));
-    await served(address, { ca });
-    await served(`https://${address}`, { ca });
-    await served(`localhost${port}`, { ca });
-    await served(address, { ca, serverName: "localhost" });
-    await served(address, { ca, serverName: "127.0.0.1" });
-    await refused(address, { ca, serverName: "127.0.0.2" });
-    await refused(address, { ca, serverName: "elsewhere" });
-    await refused(`https://${address}`, undefined);
-    await refused(address, undefined);
-    await refused(`http://${address}`, { ca });
+    await assertAccepted(address, { ca });
+    await assertAccepted(`https://${address}`, { ca });
+    await assertAccepted(`localhost${port}`, { ca });
+    await assertAccepted(address, { ca, serverName: "localhost" });
+    await assertAccepted(address, { ca, serverName: "127.0.0.1" });
+    await assertRejected(address, { ca, serverName: "127.0.0.2" });
+    await assertRejected(address, { ca, serverName: "elsewhere" });
+    await assertRejected(`https://${address}`, undefined);
+    await assertRejected(address, undefined);
+    await assertRejected(`http://${address}`, { ca });
   }, { tls: { certificates: server, clientCertificates: "none" } });
 });
 
-test("a client refuses a server of another authority, of another address, or with an expired certificate", async () => {
+test("a client rejects a server certificate with the wrong CA, the wrong address or past expiry", async () => {
   const { authority, ca, server } = await makeCertificates();
   const other = await newAuthority();
   const local = { ipAddresses: ["127.0.0.1"] };
@@ -82,54 +82,54 @@ test("a client refuses a server of another authority, of another address, or wit
   ];
   for (const certificates of wrong) {
     await withServer(async ({ address }) => {
-      await refused(address, { ca });
+      await assertRejected(address, { ca });
     }, { tls: { certificates, clientCertificates: "none" } });
   }
   await withServer(async ({ address }) => {
-    await served(address, { ca });
+    await assertAccepted(address, { ca });
   }, { tls: { certificates: server, clientCertificates: "none" } });
 });
 
-test("a server serves only clients with a valid certificate of its authority unless it is told otherwise", async () => {
+test("by default a server requires a valid client certificate from its CA", async () => {
   const { authority, ca, server, client } = await makeCertificates();
   const other = await newAuthority();
   const certificates = trusting(authority, server);
   await withServer(async ({ address }) => {
-    await served(address, { ca, ...client });
-    await refused(address, { ca });
+    await assertAccepted(address, { ca, ...client });
+    await assertRejected(address, { ca });
     const wrong = [
       await issue(other, ["client-alice.test.flaredb"]),
       await issue(authority, ["client-alice.test.flaredb"], yesterday()),
     ];
-    for (const pair of wrong) await refused(address, { ca, ...pair });
-    await served(address, { ca, ...client });
+    for (const pair of wrong) await assertRejected(address, { ca, ...pair });
+    await assertAccepted(address, { ca, ...client });
   }, { tls: { certificates } });
 });
 
-test("an authority is trusted by itself, on both sides, though another one has signed it", async () => {
+test("client and server trust an intermediate CA without its root", async () => {
   const { authority, server, client } = await makeCertificates();
   const ca = await signedBy(await newAuthority("root"), authority);
   await withServer(async ({ address }) => {
-    await served(address, { ca, ...client });
-    await refused(address, { ca });
-    await refused(address, {
+    await assertAccepted(address, { ca, ...client });
+    await assertRejected(address, { ca });
+    await assertRejected(address, {
       ca,
       ...await issue(await newAuthority(), ["client-alice.test.flaredb"]),
     });
   }, { tls: { certificates: { ca, ...server } } });
 });
 
-test("a client without a certificate is told that it needs one", async () => {
+test("the error for a missing client certificate says that one is required", async () => {
   const { authority, ca, server } = await makeCertificates();
   await withServer(async ({ address }) => {
     const client = new EtcdClient({ endpoints: [address], tls: { ca } });
-    const refusal = client.put("a", "1", { deadlineMs: 1_000 });
-    await assert.rejects(refusal, /it serves only clients that show a certificate/);
+    const rejection = client.put("a", "1", { deadlineMs: 1_000 });
+    await assert.rejects(rejection, /it serves only clients that show a certificate/);
     client.close();
   }, { tls: { certificates: trusting(authority, server) } });
 });
 
-test("a server serves the clients of its own cluster, or those with names that it is told", async () => {
+test("a server accepts only its cluster's client names, or those in clientNames", async () => {
   const { authority, ca, server, client } = await makeCertificates();
   const certificates = trusting(authority, server);
   const names = [
@@ -143,20 +143,20 @@ test("a server serves the clients of its own cluster, or those with names that i
   );
   const named = await issue(authority, [], { commonName: "client-alice.test.flaredb" });
   await withServer(async ({ address }) => {
-    await served(address, { ca, ...client });
+    await assertAccepted(address, { ca, ...client });
     for (const pair of [stranger, node, ops, named]) {
       assert.equal(await put(address, { ca, ...pair }, 20_000), "UNAUTHENTICATED");
     }
   }, { tls: { certificates } });
   await withServer(async ({ address }) => {
-    await served(address, { ca, ...ops });
+    await assertAccepted(address, { ca, ...ops });
     for (const pair of [client, deep]) {
       assert.equal(await put(address, { ca, ...pair }, 20_000), "UNAUTHENTICATED");
     }
   }, { tls: { certificates, clientNames: ["*.example"] } });
 });
 
-test("a client's certificate never passes for a server's, whatever its common name", async () => {
+test("a client certificate is never accepted as a server certificate", async () => {
   const { authority, ca, client } = await makeCertificates();
   const commonName = "localhost";
   const named = await issue(authority, [], { commonName });
@@ -169,15 +169,15 @@ test("a client's certificate never passes for a server's, whatever its common na
     ]
   ) {
     await withServer(async ({ address }) => {
-      await refused(address, { ca, serverName: "localhost" });
+      await assertRejected(address, { ca, serverName: "localhost" });
     }, { tls: { certificates, clientCertificates: "none" } });
   }
 });
 
-test("a server uses certificates that replace its files", () =>
-  withDirectory(async (folder) => {
+test("a server reloads changed certificate files", () =>
+  withDirectory(async (directory) => {
     const { authority, ca, server } = await makeCertificates();
-    const paths = { certificate: join(folder, "c.pem"), privateKey: join(folder, "k.pem") };
+    const paths = { certificate: join(directory, "c.pem"), privateKey: join(directory, "k.pem") };
     const write = (pair: typeof server) => {
       writeFileSync(paths.certificate, pair.certificate);
       writeFileSync(paths.privateKey, pair.privateKey);
@@ -188,12 +188,12 @@ test("a server uses certificates that replace its files", () =>
     certificates.subscribe(() => changes++);
     try {
       await withServer(async ({ address }) => {
-        await served(address, { ca });
-        await refused(address, { ca, serverName: "renewed" });
+        await assertAccepted(address, { ca });
+        await assertRejected(address, { ca, serverName: "renewed" });
         write(await issue(authority, ["renewed"]));
         await until("the change", () => changes === 1);
-        await served(address, { ca, serverName: "renewed" });
-        await refused(address, { ca });
+        await assertAccepted(address, { ca, serverName: "renewed" });
+        await assertRejected(address, { ca });
       }, { tls: { certificates, clientCertificates: "none" } });
     } finally {
       certificates.close();

@@ -1,4 +1,4 @@
-/** What tests with users share: users are added and logged in without the cost of hashing passwords. */
+/** Auth test fixtures that add and log in users without the cost of password hashing. */
 
 import { createHash } from "node:crypto";
 import {
@@ -12,7 +12,7 @@ import {
 import { ReferenceClient } from "./reference_client.ts";
 import { type Served, withServer } from "./support.ts";
 
-/** Permits something with a key, or with a range of keys. */
+/** Builds a permission for a key or a key range. */
 export function permit(
   use: keyof typeof PermissionType,
   key: string,
@@ -22,19 +22,19 @@ export function permit(
   return { type: PermissionType[use], key: first!, rangeEnd: end! };
 }
 
-/** What a test with users works with. */
+/** A test server with authentication enabled. */
 export interface ServedUsers extends Served {
   /** Changes users or roles. */
   readonly change: (change: AuthChange) => Promise<void>;
-  /** A client of a user who has logged in; of nobody for an empty name. */
+  /** Returns a client logged in as `user`, or an anonymous client for the empty name. */
   readonly as: (user: string) => ReferenceClient;
   /** Logs a user in. Returns the token. */
   readonly logIn: (user: string) => string;
 }
 
 /**
- * Runs `action` with a server on which users count: `root`, and those of `permissions`, each with a role of
- * its name.
+ * Runs `action` on a server with authentication enabled. Creates `root` and the users in
+ * `permissions`, each with a role of the same name.
  */
 export async function withUsers(
   permissions: Readonly<Record<string, readonly Permission[]>>,

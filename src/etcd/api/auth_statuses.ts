@@ -1,6 +1,6 @@
 /**
- * What callers are answered who may not do what they ask for, and changes of users and roles that are
- * refused: etcd's texts and codes.
+ * gRPC statuses for authentication, authorization and user management errors, with etcd's codes and
+ * messages.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import type { AuthFailureReason } from "../../kv/model/mod.ts";
 import { statusesOf } from "./statuses.ts";
 
-/** The statuses, by the reasons that the store gives. */
+/** gRPC status for each auth failure that the store reports. */
 export const AUTH_STATUS: Readonly<Record<AuthFailureReason, StatusError>> = statusesOf({
   FAILED_PRECONDITION: {
     "root-user-missing": "etcdserver: root user does not exist",
@@ -33,7 +33,7 @@ export const AUTH_STATUS: Readonly<Record<AuthFailureReason, StatusError>> = sta
   PERMISSION_DENIED: { "permission-denied": "etcdserver: permission denied" },
 });
 
-/** Somebody has sent a password for a user that has none. */
+/** Status for a password login by a user that was created without a password. */
 export const NO_PASSWORD_USER: StatusError = {
   code: GrpcStatus.UNKNOWN,
   details: "auth: authentication failed, password was given for no password user",

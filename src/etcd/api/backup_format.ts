@@ -1,17 +1,18 @@
 /**
- * The file that a saved snapshot is: `Maintenance.Snapshot` streams it, `etcdctl snapshot save` and
- * `flaredb snapshot save` store it, `flaredb snapshot restore` reads it. As etcd's it ends in the
- * SHA-256 of all before and has 32 bytes more than a multiple of 512, which is what etcdctl checks; the
- * rest is our own:
+ * The backup file format. `Maintenance.Snapshot` streams it, `etcdctl snapshot save` and `flaredb
+ * snapshot save` store it, and `flaredb snapshot restore` reads it.
  *
- * | bytes | what |
+ * To pass etcdctl's checks, the content is padded to a multiple of 512 bytes and followed by its
+ * SHA-256. The content itself is specific to FlareDB:
+ *
+ * | bytes | field |
  * |---|---|
  * | 8 | `flarebak` |
  * | 4 | length of the description (big-endian) |
- * | … | the description: JSON with `version`, `clusterId`, `index` |
- * | … | the state, as the store streams it |
- * | … | zeros, up to 8 bytes before a multiple of 512 |
- * | 8 | length of the state (big-endian) |
+ * | … | description: JSON with `version`, `clusterId`, `index` |
+ * | … | store snapshot |
+ * | … | zero padding, up to 8 bytes before a multiple of 512 |
+ * | 8 | length of the store snapshot (big-endian) |
  * | 32 | SHA-256 |
  *
  * @module
@@ -22,17 +23,17 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { RaftError } from "../../raft/errors.ts";
 
-/** What a backup was taken of. */
+/** Metadata in the header of a backup. */
 export interface BackupDescription {
-  /** The cluster it was taken of. */
+  /** ID of the source cluster. */
   readonly clusterId: string;
-  /** The last index of that cluster's log whose effect is in it. */
+  /** Index of the last Raft log entry that the backup includes. */
   readonly index: number;
 }
 
-/** A file is no backup, or damaged. */
+/** Thrown when a file is unreadable, corrupt or not a FlareDB backup. */
 export class BackupError extends RaftError {
-  /** Says what is wrong with it. */
+  /** Creates an error with code `BACKUP`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("BACKUP", message, options);
   }
@@ -46,15 +47,15 @@ const SHA256_BYTES = 32;
 const READ_BYTES = 256 * 1024;
 const DESCRIPTION_BYTES_MAX = 64 * 1024;
 
-/** A part of a backup. */
+/** A chunk of a backup stream. */
 export interface BackupChunk {
-  /** In the order of the file. */
+  /** The next bytes of the file. */
   readonly bytes: Uint8Array;
-  /** Whether nothing follows but the checksum, if that. */
+  /** True for the last two chunks: the trailer and the checksum. */
   readonly isEnd: boolean;
 }
 
-/** The bytes of a backup, in chunks, the last of which is the checksum. */
+/** Encodes a backup as a stream of chunks. The last chunk is the checksum. */
 export async function* backupChunks(
   description: BackupDescription,
   state: AsyncIterable<Uint8Array>,
@@ -81,15 +82,19 @@ export async function* backupChunks(
   yield { bytes: hash.digest(), isEnd: true };
 }
 
-/** A backup in a file, whose checksum holds. */
+/** A backup file whose checksum has been verified. */
 export interface OpenBackup extends BackupDescription {
-  /** The file's own checksum, in hexadecimal digits. */
+  /** SHA-256 checksum stored in the file, in hexadecimal. */
   readonly sha256: string;
-  /** The state, as the store takes it. */
+  /** Streams the store snapshot that the file contains. */
   state(): AsyncIterable<Uint8Array>;
 }
 
-/** Opens a backup and checks it whole. @throws BackupError */
+/**
+ * Opens a backup and verifies its checksum.
+ *
+ * @throws BackupError if the file is unreadable, corrupt or not a FlareDB backup.
+ */
 export async function openBackup(path: string): Promise<OpenBackup> {
   let handle: FileHandle | undefined;
   try {
@@ -109,12 +114,12 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   const head = await readAt(path, handle, 0, MAGIC.length + 4);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new BackupError(
-      `Cannot read ${path} as it is no snapshot of flaredb (those of etcd cannot be restored here)`,
+      `Cannot read ${path}: not a FlareDB snapshot (etcd snapshots cannot be restored)`,
     );
   }
-  const sha256 = await checkSum(path, handle, size);
+  const sha256 = await verifyChecksum(path, handle, size);
   const descriptionBytes = head.readUInt32BE(MAGIC.length);
-  if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw damaged(path);
+  if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw corruptionError(path);
   const description = JSON.parse(
     (await readAt(path, handle, head.length, descriptionBytes)).toString(),
   );
@@ -126,15 +131,15 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   const length = await readAt(path, handle, size - SHA256_BYTES - LENGTH_BYTES, LENGTH_BYTES);
   const stateBytes = Number(length.readBigUInt64BE());
   const start = head.length + descriptionBytes;
-  if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw damaged(path);
+  if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
   const { clusterId, index } = description;
   return { clusterId, index, sha256, state: () => readRange(path, start, stateBytes) };
 }
 
-/** The checksum of a file, which holds. @throws BackupError */
-async function checkSum(path: string, handle: FileHandle, size: number): Promise<string> {
+/** Verifies the file's checksum and returns it in hexadecimal. */
+async function verifyChecksum(path: string, handle: FileHandle, size: number): Promise<string> {
   if (size % BLOCK_BYTES !== SHA256_BYTES) {
-    throw new BackupError(`Cannot read ${path} as it is cut short: it has ${size} bytes`);
+    throw new BackupError(`Cannot read ${path}: the file is truncated at ${size} bytes`);
   }
   const hash = createHash("sha256");
   const end = size - SHA256_BYTES;
@@ -142,7 +147,7 @@ async function checkSum(path: string, handle: FileHandle, size: number): Promise
     hash.update(await readAt(path, handle, position, Math.min(READ_BYTES, end - position)));
   }
   const digest = hash.digest();
-  if (!digest.equals(await readAt(path, handle, end, SHA256_BYTES))) throw damaged(path);
+  if (!digest.equals(await readAt(path, handle, end, SHA256_BYTES))) throw corruptionError(path);
   return digest.toString("hex");
 }
 
@@ -170,12 +175,12 @@ async function readAt(
   const bytes = Buffer.alloc(Math.max(0, length));
   for (let done = 0; done < length;) {
     const { bytesRead } = await handle.read(bytes, done, length - done, position + done);
-    if (bytesRead === 0) throw new BackupError(`Cannot read ${path} as it is cut short`);
+    if (bytesRead === 0) throw new BackupError(`Cannot read ${path}: the file is truncated`);
     done += bytesRead;
   }
   return bytes;
 }
 
-function damaged(path: string): BackupError {
-  return new BackupError(`Cannot read ${path} as it is damaged: its checksum does not hold`);
+function corruptionError(path: string): BackupError {
+  return new BackupError(`Cannot read ${path}: the file is corrupt (checksum or length mismatch)`);
 }

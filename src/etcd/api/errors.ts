@@ -1,5 +1,5 @@
 /**
- * What the server and the client of the etcd API throw.
+ * Errors thrown by the etcd server and client.
  *
  * @module
  */
@@ -8,64 +8,68 @@ import { RaftError } from "../../raft/errors.ts";
 import type { ConnectionProblem } from "../../grpc/client/mod.ts";
 import { GrpcStatus, grpcStatusName } from "../../grpc/status.ts";
 
-/** An endpoint that a client has no connection to. */
-export interface UnreachedEndpoint extends ConnectionProblem {
-  /** Its name, as the client was given it. */
+/** An endpoint that the client failed to connect to, with the cause. */
+export interface UnreachableEndpoint extends ConnectionProblem {
+  /** The endpoint as passed to the client. */
   readonly endpoint: string;
 }
 
-/** The facts of an {@linkcode EtcdError}. */
-export interface EtcdErrorFacts {
-  /** The number of the gRPC status. */
+/** Constructor arguments of {@linkcode EtcdError}. */
+export interface EtcdErrorInit {
+  /** Numeric gRPC status code. */
   readonly status: number;
-  /** What the server says, or what happened to the call. */
+  /** Error message from the server or the connection. */
   readonly reason: string;
-  /** Who was asked. */
+  /** The endpoint that was called. */
   readonly endpoint: string;
-  /** Whether a write may have been done, or may still be. */
+  /** Whether the write may have been applied, or may be applied later. */
   readonly mayHaveTakenEffect: boolean;
-  /** Whether the same call may succeed later, or elsewhere. */
+  /** Whether a retry, possibly on another endpoint, is safe and may succeed. */
   readonly retryable: boolean;
-  /** Why no endpoint was reached, when that is why the call failed. Default: none. */
-  readonly unreached?: readonly UnreachedEndpoint[];
+  /**
+   * Connection failure of each endpoint, if no endpoint was reachable.
+   *
+   * @default []
+   */
+  readonly unreachable?: readonly UnreachableEndpoint[];
 }
 
-/** A call failed. `code` is the name of the gRPC status, such as `"UNAVAILABLE"`. */
+/** Thrown when a call fails. `code` is the gRPC status name, such as `"UNAVAILABLE"`. */
 export class EtcdError extends RaftError {
-  /** The gRPC status, by number. */
+  /** Numeric gRPC status code. */
   readonly status: number;
-  /** What the server, or the connection, said: `"etcdserver: no leader"`. */
+  /** Error message from the server or the connection, such as `"etcdserver: no leader"`. */
   readonly reason: string;
-  /** The endpoint that was asked last. */
+  /** The last endpoint that was called. */
   readonly endpoint: string;
-  /** Whether a write may have happened, or may happen yet; false for reads. */
+  /** Whether the write may have been applied, or may be applied later. False for reads. */
   readonly mayHaveTakenEffect: boolean;
-  /** Whether asking again, or another endpoint, is safe and may help. */
+  /** Whether a retry, possibly on another endpoint, is safe and may succeed. */
   readonly retryable: boolean;
-  /** Why no endpoint was reached, when that is why the call failed; else empty. */
-  readonly unreached: readonly UnreachedEndpoint[];
+  /** Connection failure of each endpoint if no endpoint was reachable; otherwise empty. */
+  readonly unreachable: readonly UnreachableEndpoint[];
 
-  /** Makes the error of these facts. */
-  constructor(facts: EtcdErrorFacts) {
-    const outcome = facts.mayHaveTakenEffect ? " (the write may have taken effect)" : "";
-    super(grpcStatusName(facts.status), `${facts.endpoint}: ${facts.reason}${outcome}`);
-    this.status = facts.status;
-    this.reason = facts.reason;
-    this.endpoint = facts.endpoint;
-    this.mayHaveTakenEffect = facts.mayHaveTakenEffect;
-    this.retryable = facts.retryable;
-    this.unreached = facts.unreached ?? [];
+  /** Creates an error whose message names the endpoint and the reason. */
+  constructor(init: EtcdErrorInit) {
+    const outcome = init.mayHaveTakenEffect ? " (the write may have taken effect)" : "";
+    super(grpcStatusName(init.status), `${init.endpoint}: ${init.reason}${outcome}`);
+    this.status = init.status;
+    this.reason = init.reason;
+    this.endpoint = init.endpoint;
+    this.mayHaveTakenEffect = init.mayHaveTakenEffect;
+    this.retryable = init.retryable;
+    this.unreachable = init.unreachable ?? [];
   }
 }
 
-/** Of the errors of two attempts the one that says why: a later one that is only late says nothing. */
-export function tellingError(earlier: EtcdError | undefined, later: EtcdError): EtcdError {
+/** Chooses the error to report after a retry: the later error, unless it is only a timeout. */
+export function mostInformativeError(earlier: EtcdError | undefined, later: EtcdError): EtcdError {
   return later.status === GrpcStatus.DEADLINE_EXCEEDED ? earlier ?? later : later;
 }
 
-/** The server cannot listen on its address; `cause` says why. */
+/** Thrown when the server cannot listen on its address. `cause` is the underlying error. */
 export class ListenError extends RaftError {
-  /** Names the address and says why. */
+  /** Creates an error with code `LISTEN`. */
   constructor(address: string, cause: Error) {
     super("LISTEN", `Cannot listen on ${address}: ${cause.message}`, { cause });
   }

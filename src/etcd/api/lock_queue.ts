@@ -1,9 +1,9 @@
 /**
- * The queue behind a lock and an election. Whoever wants either puts a key `<name>/<lease>`, attached to
- * its lease; the one whose key was created first has it. These are the keys of the package `concurrency`
- * of etcd's Go client, so that all who use one name exclude each other, whichever way they come.
+ * The wait queue that implements locks and elections. Each contender puts the key `<name>/<lease>`,
+ * attached to its lease, and the key with the lowest create revision wins. The layout matches the
+ * `concurrency` package of etcd's Go client, so the two interoperate.
  *
- * Client and server share this file: each brings its own way to the store.
+ * The client and the server share this module; each supplies its own {@linkcode QueueStore}.
  *
  * @module
  */
@@ -27,21 +27,21 @@ import {
 } from "../../kv/model/mod.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "./messages.ts";
 
-/** A change of a key. */
+/** A watch event for one key. */
 export interface KeyChange {
-  /** What happened. */
+  /** Kind of change. */
   readonly type: "put" | "delete";
-  /** What was written; of a deletion only key and `modRevision` say something. */
+  /** The written pair. For a deletion only `key` and `modRevision` are set. */
   readonly kv: KeyValue;
 }
 
-/** What is asked of the store; reads are linearizable. */
+/** Store operations that the lock queue needs. Reads must be linearizable. */
 export interface QueueStore {
-  /** A transaction. */
+  /** Executes a transaction. */
   txn(request: TxnRequest): Promise<TxnResponse>;
-  /** A read. */
+  /** Reads a key range. */
   range(request: RangeRequest): Promise<RangeResponse>;
-  /** What changes, from `startRevision` on. It may end early, and ends when `signal` is aborted. */
+  /** Streams events from `startRevision` until `signal` aborts. The stream may end early. */
   watch(
     key: Uint8Array,
     rangeEnd: Uint8Array,
@@ -50,25 +50,24 @@ export interface QueueStore {
   ): AsyncIterable<KeyChange>;
 }
 
-/** A place in a queue. */
-export interface Place {
-  /** The key that holds it, for as long as the key exists. */
+/** A contender's slot in a lock queue. */
+export interface QueueSlot {
+  /** The contender's key. Deleting the key releases the slot. */
   readonly key: Uint8Array;
   /** The revision at which the key was created. */
   readonly revision: number;
 }
 
-/** How a queue was entered. */
-export interface Entry extends Place {
-  /** That of the response. */
+/** Result of joining a lock queue. */
+export interface Entry extends QueueSlot {
+  /** Response header of the transaction that joined the queue. */
   readonly header: ResponseHeader;
   /** The value of the key. */
   readonly value: Uint8Array;
-  /** Whether nobody was before it. */
+  /** Whether the slot is at the head of the queue. */
   readonly isFirst: boolean;
 }
 
-/** What all keys of a queue begin with. */
 function prefixOf(name: Uint8Array): Uint8Array {
   return Buffer.concat([name, Buffer.from("/")]);
 }
@@ -84,12 +83,12 @@ function firstOf(name: Uint8Array): RangeRequest {
   });
 }
 
-function createdAt({ key, revision }: Place): Compare {
+function createdAt({ key, revision }: QueueSlot): Compare {
   const { equal: result } = CompareResult;
   return { result, target: CompareTarget.create, key, rangeEnd: NO_BYTES, operand: revision };
 }
 
-/** Takes the last place in a queue, or finds the one that the lease has already. */
+/** Appends a slot to the queue, or returns the slot that the lease already holds. */
 export async function enterQueue(
   store: QueueStore,
   name: Uint8Array,
@@ -103,49 +102,49 @@ export async function enterQueue(
     success: [{ kind: "put", request: putRequest({ key, value, lease }) }, first],
     failure: [{ kind: "range", request: rangeRequest({ key }) }, first],
   });
-  const [own, holder] = responses.map((one) =>
-    one.kind === "range" ? one.response.kvs[0] : undefined
+  const [own, holder] = responses.map((operation) =>
+    operation.kind === "range" ? operation.response.kvs[0] : undefined
   );
   const revision = own?.createRevision ?? header.revision;
   const isFirst = holder?.createRevision === revision;
   return { key, revision, header, value: own?.value ?? value, isFirst };
 }
 
-/** A place, and the one before it. */
-function lastTwoOf(name: Uint8Array, place: Place): RangeRequest {
+/** Builds the range request that returns a queue slot and its predecessor. */
+function lastTwoOf(name: Uint8Array, slot: QueueSlot): RangeRequest {
   return {
     ...firstOf(name),
     sortOrder: SortOrder.descend,
-    maxCreateRevision: place.revision,
+    maxCreateRevision: slot.revision,
     keysOnly: true,
     limit: 2,
   };
 }
 
 /**
- * Waits until nobody is before a place. Resolves with the header of the last response, or with undefined
- * as soon as the place is lost: its lease has ended, or somebody deleted its key.
+ * Waits until a slot reaches the head of the queue, and resolves with the last response header.
+ * Resolves with undefined as soon as the slot is lost through lease expiry or key deletion.
  *
- * @throws the reason of the signal by rejection when it is aborted
+ * @throws the signal's reason if it aborts.
  */
 export async function awaitTurn(
   store: QueueStore,
   name: Uint8Array,
-  place: Place,
+  slot: QueueSlot,
   signal: AbortSignal,
 ): Promise<ResponseHeader | undefined> {
   for (;;) {
-    // Whoever ends wakes one other.
-    const { header, kvs: [own, before] } = await store.range(lastTwoOf(name, place));
+    // Each waiter watches only its predecessor, so a release wakes one waiter.
+    const { header, kvs: [own, predecessor] } = await store.range(lastTwoOf(name, slot));
     signal.throwIfAborted();
-    if (own?.createRevision !== place.revision) return undefined;
-    if (before === undefined) return header;
-    await eitherDeleted(store, [place.key, before.key], header.revision, signal);
+    if (own?.createRevision !== slot.revision) return undefined;
+    if (predecessor === undefined) return header;
+    await eitherDeleted(store, [slot.key, predecessor.key], header.revision, signal);
     signal.throwIfAborted();
   }
 }
 
-/** Resolves once one of the keys was deleted after a revision, or earlier. */
+/** Resolves when any of the keys is deleted after `revision`, or when a watch ends early. */
 async function eitherDeleted(
   store: QueueStore,
   keys: readonly Uint8Array[],
@@ -166,69 +165,69 @@ async function eitherDeleted(
   }
 }
 
-/** Gives up a place, if it is still there. */
-export async function leaveQueue(store: QueueStore, place: Place): Promise<ResponseHeader> {
-  return (await leaveWhile(store, place, [place])).header;
+/** Deletes a slot from the queue if it still exists. */
+export async function leaveQueue(store: QueueStore, slot: QueueSlot): Promise<ResponseHeader> {
+  return (await leaveIfAllExist(store, slot, [slot])).header;
 }
 
-/** Gives up a place if all of some places are still there. */
-function leaveWhile(
+/** Deletes a queue slot, provided that all of `slots` still exist. */
+function leaveIfAllExist(
   store: QueueStore,
-  { key }: Place,
-  places: readonly Place[],
+  { key }: QueueSlot,
+  slots: readonly QueueSlot[],
 ): Promise<TxnResponse> {
   return store.txn({
-    compare: places.map(createdAt),
+    compare: slots.map(createdAt),
     success: [{ kind: "delete-range", request: deleteRangeRequest({ key }) }],
     failure: [],
   });
 }
 
 /**
- * Gives up a place whose turn has not come. Once it has, whoever shares the lease may have been told so,
- * also by another member.
+ * Deletes a slot unless it is at the head of the queue. A slot at the head must stay: another call
+ * with the same lease, possibly on another member, may already have been granted the lock.
  */
 export async function stopWaiting(
   store: QueueStore,
   name: Uint8Array,
-  place: Place,
+  slot: QueueSlot,
 ): Promise<void> {
   for (;;) {
-    const { kvs: [own, before] } = await store.range(lastTwoOf(name, place));
-    if (own?.createRevision !== place.revision || before === undefined) return;
-    const places = [place, { key: before.key, revision: before.createRevision }];
-    if ((await leaveWhile(store, place, places)).succeeded) return;
+    const { kvs: [own, predecessor] } = await store.range(lastTwoOf(name, slot));
+    if (own?.createRevision !== slot.revision || predecessor === undefined) return;
+    const slots = [slot, { key: predecessor.key, revision: predecessor.createRevision }];
+    if ((await leaveIfAllExist(store, slot, slots)).succeeded) return;
   }
 }
 
-/** Writes a value to the key of a place. Resolves with undefined when the place is lost. */
+/** Updates the value of a slot's key. Resolves with undefined if the slot is lost. */
 export async function proclaim(
   store: QueueStore,
-  place: Place,
+  slot: QueueSlot,
   value: Uint8Array,
 ): Promise<ResponseHeader | undefined> {
-  const request = putRequest({ key: place.key, value, ignoreLease: true });
+  const request = putRequest({ key: slot.key, value, ignoreLease: true });
   const { header, succeeded } = await store.txn({
-    compare: [createdAt(place)],
+    compare: [createdAt(slot)],
     success: [{ kind: "put", request }],
     failure: [],
   });
   return succeeded ? header : undefined;
 }
 
-/** Reads who is first in a queue; `kvs` is empty when nobody is there. */
+/** Reads the head of a queue. `kvs` is empty if the queue is empty. */
 export function readFirst(store: QueueStore, name: Uint8Array): Promise<RangeResponse> {
   return store.range(firstOf(name));
 }
 
-/** Tells who is first in a queue, and each value it proclaims, until nobody listens any more. */
+/** Yields each new head of the queue and each value it proclaims, until `signal` aborts. */
 export async function* observeFirst(
   store: QueueStore,
   name: Uint8Array,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly revision: number; readonly kv: KeyValue }> {
   const prefix = prefixOf(name);
-  let told = 0;
+  let reportedRevision = 0;
   while (!signal.aborted) {
     const { header, kvs } = await readFirst(store, name);
     let [revision, kv] = [header.revision, kvs[0]];
@@ -241,13 +240,13 @@ export async function* observeFirst(
       }
     }
     if (kv === undefined) continue;
-    // A watch that ended early tells nothing twice.
-    if (kv.modRevision !== told) yield { revision, kv };
-    told = kv.modRevision;
+    // Do not report a value twice after a watch that ended early.
+    if (kv.modRevision !== reportedRevision) yield { revision, kv };
+    reportedRevision = kv.modRevision;
     for await (const change of store.watch(kv.key, NO_BYTES, revision + 1, signal)) {
       if (change.type === "delete") break;
-      told = change.kv.modRevision;
-      yield { revision: told, kv: change.kv };
+      reportedRevision = change.kv.modRevision;
+      yield { revision: reportedRevision, kv: change.kv };
     }
   }
 }

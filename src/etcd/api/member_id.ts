@@ -1,6 +1,7 @@
 /**
- * The ids that members have in the API. Nodes have small numbers as ids, which people choose, and etcdctl
- * reads ids as hexadecimal: were both the same, `etcdctl member remove 10` would remove node 16.
+ * Member IDs of the etcd API, derived from Raft node IDs. Node IDs are small decimal numbers, but
+ * etcdctl parses member IDs as hexadecimal. If the two were equal, `etcdctl member remove 10` would
+ * remove node 16.
  *
  * @module
  */
@@ -9,20 +10,20 @@ import { createHash } from "node:crypto";
 
 const LETTER_FIRST = 0xan;
 const LETTERS = 6n;
-const FURTHER_BITS = 48n;
+const LOW_BITS = 48n;
 
 /**
- * The id of a node's member: the same on every member, and another one in another cluster. Written as
- * hexadecimal it has 13 digits and begins with a letter, so that it is never taken for a decimal number.
- * It is below 2^53, so that JavaScript and `jq` read it exactly from JSON.
+ * Derives a member ID deterministically from the cluster ID and the node ID. In hexadecimal the ID
+ * has 13 digits and starts with a letter, so it cannot be mistaken for a decimal number. It is
+ * below 2^53, so JavaScript and `jq` read it from JSON exactly.
  */
 export function memberIdOf(clusterId: string, nodeId: number): bigint {
   const hash = createHash("sha256").update(`${clusterId}\n${nodeId}`).digest().readBigUInt64BE(0);
-  const further = hash & ((1n << FURTHER_BITS) - 1n);
-  return LETTER_FIRST + (hash >> FURTHER_BITS) % LETTERS << FURTHER_BITS | further;
+  const low = hash & ((1n << LOW_BITS) - 1n);
+  return LETTER_FIRST + (hash >> LOW_BITS) % LETTERS << LOW_BITS | low;
 }
 
-/** A member's id as etcdctl writes and reads it: hexadecimal, without a prefix. */
+/** Formats a member ID as etcdctl does: hexadecimal, without a prefix. */
 export function formatMemberId(id: bigint): string {
   return id.toString(16);
 }

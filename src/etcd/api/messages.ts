@@ -1,5 +1,5 @@
 /**
- * The responses of the etcd v3 API and the requests that are not the store's own, as plain data.
+ * Response types of the etcd v3 API.
  *
  * @module
  */
@@ -27,7 +27,7 @@ export type {
   StatusResponse,
 } from "../../proto/generated/etcd.ts";
 
-/** What one operation of a transaction answered; its header carries a revision and no more. */
+/** Response to one operation of a transaction. Its header contains only the revision. */
 export type ResponseOperation =
   | { readonly kind: "range"; readonly response: RangeResponse }
   | { readonly kind: "put"; readonly response: PutResponse }
@@ -37,13 +37,13 @@ export type ResponseOperation =
 
 /** The response to a transaction. */
 export interface TxnResponse {
-  /** Who answered, and as of which revision. */
+  /** The responding member and the store revision. */
   readonly header: ResponseHeader;
-  /** Whether the comparisons held. */
+  /** Whether all comparisons were true. */
   readonly succeeded: boolean;
-  /** What each operation of the branch came to, in their order. */
+  /** Responses to the operations of the executed branch, in order. */
   readonly responses: readonly ResponseOperation[];
 }
 
-/** Counts by name, such as `peer.proposalEntries`. */
+/** Counter values by name, such as `peer.proposalEntries`. */
 export type Counters = Readonly<Record<string, number>>;

@@ -36,18 +36,18 @@ export interface ApiMethod<Request, Response> {
   readonly response: MessageCodec<Response>;
 }
 
-/** A write in a session. */
+/** A write request with its position in an exactly-once session. */
 export interface Positioned<Request> {
   /** Session ID and sequence number. */
   readonly position: pb.SessionPosition;
-  /** The write. */
+  /** The wrapped write request. */
   readonly request: Request;
 }
 
 /** Options of the hot methods, whose keys and values are views of the received message. */
 const ZERO_COPY: DecodeOptions = { copyBytes: false };
 
-function reading<Request, Response>(
+function readMethod<Request, Response>(
   { path, request, response }: Method<Request, Response>,
   options: DecodeOptions = { copyBytes: true },
 ): ApiMethod<Request, Response> {
@@ -61,11 +61,11 @@ function reading<Request, Response>(
   };
 }
 
-function writing<Request, Response>(
+function writeMethod<Request, Response>(
   method: Method<Request, Response>,
   options?: DecodeOptions,
 ): ApiMethod<Request, Response> {
-  return { ...reading(method, options), write: true };
+  return { ...readMethod(method, options), write: true };
 }
 
 function transaction<Proto, Request>(
@@ -73,7 +73,7 @@ function transaction<Proto, Request>(
   fromProto: (message: Proto) => Request,
   toProto: (request: Request) => Proto,
 ): ApiMethod<Request, TxnResponse> {
-  const { request, response, ...rest } = writing(method, ZERO_COPY);
+  const { request, response, ...rest } = writeMethod(method, ZERO_COPY);
   return {
     ...rest,
     request: {
@@ -88,64 +88,64 @@ function transaction<Proto, Request>(
 }
 
 const AUTH_CHANGES: Record<AuthMethod, ApiMethod<unknown, { header: pb.ResponseHeader }>> = {
-  AuthEnable: writing(pb.AuthService.AuthEnable),
-  AuthDisable: writing(pb.AuthService.AuthDisable),
-  UserAdd: writing(pb.AuthService.UserAdd),
-  UserDelete: writing(pb.AuthService.UserDelete),
-  UserChangePassword: writing(pb.AuthService.UserChangePassword),
-  UserGrantRole: writing(pb.AuthService.UserGrantRole),
-  UserRevokeRole: writing(pb.AuthService.UserRevokeRole),
-  RoleAdd: writing(pb.AuthService.RoleAdd),
-  RoleDelete: writing(pb.AuthService.RoleDelete),
-  RoleGrantPermission: writing(pb.AuthService.RoleGrantPermission),
-  RoleRevokePermission: writing(pb.AuthService.RoleRevokePermission),
+  AuthEnable: writeMethod(pb.AuthService.AuthEnable),
+  AuthDisable: writeMethod(pb.AuthService.AuthDisable),
+  UserAdd: writeMethod(pb.AuthService.UserAdd),
+  UserDelete: writeMethod(pb.AuthService.UserDelete),
+  UserChangePassword: writeMethod(pb.AuthService.UserChangePassword),
+  UserGrantRole: writeMethod(pb.AuthService.UserGrantRole),
+  UserRevokeRole: writeMethod(pb.AuthService.UserRevokeRole),
+  RoleAdd: writeMethod(pb.AuthService.RoleAdd),
+  RoleDelete: writeMethod(pb.AuthService.RoleDelete),
+  RoleGrantPermission: writeMethod(pb.AuthService.RoleGrantPermission),
+  RoleRevokePermission: writeMethod(pb.AuthService.RoleRevokePermission),
 };
 
 /** Methods of the etcd API, `flaredb.v1.Sessions` and `flaredb.v1.Diagnostics`. */
 export const METHODS = {
-  range: reading(pb.KVService.Range, ZERO_COPY),
-  put: writing(pb.KVService.Put, ZERO_COPY),
-  deleteRange: writing(pb.KVService.DeleteRange, ZERO_COPY),
+  range: readMethod(pb.KVService.Range, ZERO_COPY),
+  put: writeMethod(pb.KVService.Put, ZERO_COPY),
+  deleteRange: writeMethod(pb.KVService.DeleteRange, ZERO_COPY),
   txn: transaction(pb.KVService.Txn, txnFromProto, txnToProto),
-  watch: reading(pb.WatchService.Watch, ZERO_COPY),
-  compact: writing(pb.KVService.Compact),
-  status: reading(pb.MaintenanceService.Status),
-  moveLeader: writing(pb.MaintenanceService.MoveLeader),
-  alarm: writing(pb.MaintenanceService.Alarm),
-  defragment: reading(pb.MaintenanceService.Defragment),
-  downgrade: writing(pb.MaintenanceService.Downgrade),
-  hash: reading(pb.MaintenanceService.Hash),
-  hashKv: reading(pb.MaintenanceService.HashKV),
-  snapshot: reading(pb.MaintenanceService.Snapshot),
-  memberList: reading(pb.ClusterService.MemberList),
-  memberAdd: writing(pb.ClusterService.MemberAdd),
-  memberUpdate: writing(pb.ClusterService.MemberUpdate),
-  memberPromote: writing(pb.ClusterService.MemberPromote),
-  memberRemove: writing(pb.ClusterService.MemberRemove),
-  leaseGrant: writing(pb.LeaseService.LeaseGrant),
-  leaseRevoke: writing(pb.LeaseService.LeaseRevoke),
-  leaseKeepAlive: reading(pb.LeaseService.LeaseKeepAlive),
-  leaseTimeToLive: reading(pb.LeaseService.LeaseTimeToLive),
-  leases: reading(pb.LeaseService.LeaseLeases),
+  watch: readMethod(pb.WatchService.Watch, ZERO_COPY),
+  compact: writeMethod(pb.KVService.Compact),
+  status: readMethod(pb.MaintenanceService.Status),
+  moveLeader: writeMethod(pb.MaintenanceService.MoveLeader),
+  alarm: writeMethod(pb.MaintenanceService.Alarm),
+  defragment: readMethod(pb.MaintenanceService.Defragment),
+  downgrade: writeMethod(pb.MaintenanceService.Downgrade),
+  hash: readMethod(pb.MaintenanceService.Hash),
+  hashKv: readMethod(pb.MaintenanceService.HashKV),
+  snapshot: readMethod(pb.MaintenanceService.Snapshot),
+  memberList: readMethod(pb.ClusterService.MemberList),
+  memberAdd: writeMethod(pb.ClusterService.MemberAdd),
+  memberUpdate: writeMethod(pb.ClusterService.MemberUpdate),
+  memberPromote: writeMethod(pb.ClusterService.MemberPromote),
+  memberRemove: writeMethod(pb.ClusterService.MemberRemove),
+  leaseGrant: writeMethod(pb.LeaseService.LeaseGrant),
+  leaseRevoke: writeMethod(pb.LeaseService.LeaseRevoke),
+  leaseKeepAlive: readMethod(pb.LeaseService.LeaseKeepAlive),
+  leaseTimeToLive: readMethod(pb.LeaseService.LeaseTimeToLive),
+  leases: readMethod(pb.LeaseService.LeaseLeases),
   auth: AUTH_CHANGES,
-  authenticate: reading(pb.AuthService.Authenticate),
-  authStatus: reading(pb.AuthService.AuthStatus),
-  userGet: reading(pb.AuthService.UserGet),
-  userList: reading(pb.AuthService.UserList),
-  roleGet: reading(pb.AuthService.RoleGet),
-  roleList: reading(pb.AuthService.RoleList),
-  lock: writing(pb.LockService.Lock),
-  unlock: writing(pb.LockService.Unlock),
-  campaign: writing(pb.ElectionService.Campaign),
-  proclaim: writing(pb.ElectionService.Proclaim),
-  resign: writing(pb.ElectionService.Resign),
-  leader: reading(pb.ElectionService.Leader),
-  observe: reading(pb.ElectionService.Observe),
-  counters: reading(pb.DiagnosticsService.Counters),
-  sessionOpen: reading(pb.SessionsService.Open),
-  sessionClose: reading(pb.SessionsService.Close),
-  sessionPut: writing(pb.SessionsService.Put, ZERO_COPY),
-  sessionDeleteRange: writing(pb.SessionsService.DeleteRange, ZERO_COPY),
+  authenticate: readMethod(pb.AuthService.Authenticate),
+  authStatus: readMethod(pb.AuthService.AuthStatus),
+  userGet: readMethod(pb.AuthService.UserGet),
+  userList: readMethod(pb.AuthService.UserList),
+  roleGet: readMethod(pb.AuthService.RoleGet),
+  roleList: readMethod(pb.AuthService.RoleList),
+  lock: writeMethod(pb.LockService.Lock),
+  unlock: writeMethod(pb.LockService.Unlock),
+  campaign: writeMethod(pb.ElectionService.Campaign),
+  proclaim: writeMethod(pb.ElectionService.Proclaim),
+  resign: writeMethod(pb.ElectionService.Resign),
+  leader: readMethod(pb.ElectionService.Leader),
+  observe: readMethod(pb.ElectionService.Observe),
+  counters: readMethod(pb.DiagnosticsService.Counters),
+  sessionOpen: readMethod(pb.SessionsService.Open),
+  sessionClose: readMethod(pb.SessionsService.Close),
+  sessionPut: writeMethod(pb.SessionsService.Put, ZERO_COPY),
+  sessionDeleteRange: writeMethod(pb.SessionsService.DeleteRange, ZERO_COPY),
   sessionTxn: transaction<pb.SessionTxnRequest, Positioned<TxnRequest>>(
     pb.SessionsService.Txn,
     ({ position, request }) => ({ position, request: txnFromProto(request) }),

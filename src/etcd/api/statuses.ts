@@ -1,12 +1,12 @@
 /**
- * The statuses that a server of etcd gives, with its codes and texts; those of sessions are our own.
+ * gRPC error statuses of the server, using etcd's codes and messages where they exist.
  *
  * @module
  */
 
 import { GrpcStatus, type GrpcStatusName, type StatusError } from "../../grpc/status.ts";
 
-/** What the statuses of this server say, by their codes. */
+/** Error messages, grouped by gRPC status code. */
 export const ETCD_STATUS_TEXTS = {
   INVALID_ARGUMENT: {
     keyNotProvided: "etcdserver: key is not provided",
@@ -22,8 +22,8 @@ export const ETCD_STATUS_TEXTS = {
     memberBadUrls: "etcdserver: given member URLs are invalid",
   },
   RESOURCE_EXHAUSTED: {
-    responseTooLarge: "flaredb: the answer is too large: use limit",
-    comparesTooMuch: "flaredb: the comparisons of a transaction that writes cover too many keys",
+    responseTooLarge: "flaredb: the response is too large: use limit",
+    tooManyComparedKeys: "flaredb: a write transaction compares too many keys: narrow its ranges",
     noSpace: "etcdserver: mvcc: database space exceeded",
     tooManyRequests: "etcdserver: too many requests",
   },
@@ -39,10 +39,11 @@ export const ETCD_STATUS_TEXTS = {
     learnerNotReady: "etcdserver: can only promote a learner member which is in sync with leader",
     notEnoughStarted: "etcdserver: re-configuration failed due to not enough started members",
     badLeaderTransferee: "etcdserver: bad leader transferee",
-    sessionExpired: "flaredb: client session not found: it expired, was closed, or never was",
+    sessionExpired: "flaredb: client session not found: it expired, was closed, or never existed",
     sessionPassed: "flaredb: the client session has acknowledged this sequence number",
-    sessionAhead: "flaredb: the sequence number is too far above what is acknowledged",
-    resultForgotten: "flaredb: the write took effect, and its answer was too large to be kept",
+    sessionAhead: "flaredb: the sequence number is too far ahead of the last acknowledged write",
+    resultForgotten:
+      "flaredb: the write took effect, but its response is too large or no longer available",
   },
   OUT_OF_RANGE: {
     leaseTtlTooLarge: "etcdserver: too large lease TTL",
@@ -51,7 +52,7 @@ export const ETCD_STATUS_TEXTS = {
   },
   DATA_LOSS: { corruptCluster: "etcdserver: corrupt cluster" },
   UNAVAILABLE: {
-    changeInFlight: "etcdserver: another change of the members is under way",
+    changeInFlight: "etcdserver: another membership change is in progress",
     noLeader: "etcdserver: no leader",
     notLeader: "etcdserver: not leader",
     leaderChanged: "etcdserver: leader changed",
@@ -62,17 +63,17 @@ export const ETCD_STATUS_TEXTS = {
   CANCELLED: { cancelled: "etcdserver: request canceled" },
 } as const;
 
-/** Why etcd refuses a request, as far as this server does too. */
+/** Name of an error status that the server can return. */
 export type EtcdStatusName = {
   [Code in keyof typeof ETCD_STATUS_TEXTS]: keyof (typeof ETCD_STATUS_TEXTS)[Code];
 }[keyof typeof ETCD_STATUS_TEXTS];
 
-/** The statuses of etcd that this server gives. */
+/** Error statuses that the server can return, by name. */
 export const EtcdStatus: Readonly<Record<EtcdStatusName, StatusError>> = statusesOf(
   ETCD_STATUS_TEXTS,
 );
 
-/** Statuses by their names. @param texts what they say, by their codes. */
+/** Converts messages grouped by gRPC code into statuses keyed by name. */
 export function statusesOf<Name extends string>(
   texts: Readonly<Partial<Record<GrpcStatusName, Readonly<Partial<Record<Name, string>>>>>>,
 ): Readonly<Record<Name, StatusError>> {

@@ -1,6 +1,6 @@
 /**
- * The door: who calls is found out here, once, whatever the method. What that caller may do is decided by
- * the store; for methods that do not touch it, here.
+ * Authenticates each call once, for all methods. The store checks key permissions; this module
+ * authorizes the methods that do not access keys.
  *
  * @module
  */
@@ -11,24 +11,24 @@ import { certificateCommonName } from "../../tls/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { JwtTokens } from "./jwt.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
-import { needOf } from "./method_policy.ts";
-import { certifiedCaller, SimpleTokens, type Tokens } from "./tokens.ts";
+import { accessLevelOf } from "./method_policy.ts";
+import { certificateCaller, SimpleTokens, type Tokens } from "./tokens.ts";
 
-/** What is asked of a call to find out whose it is. */
-type Identified = Pick<Call, "metadata" | "certificate">;
+/** The fields of a call that carry credentials. */
+type CallCredentials = Pick<Call, "metadata" | "certificate">;
 
-/** Knows the callers of one server. */
-export class Callers {
+/** Authenticates the calls of one server. */
+export class Authenticator {
   readonly #options: CheckedServerOptions;
   readonly #statusOf: (error: unknown) => { code: number; details: string };
-  /** The users whom certificates name, by certificate. */
-  readonly #certified = new WeakMap<Uint8Array, Caller>();
-  /** Whose calls are, by their headers: a token is looked up once, and counts until the call ends. */
-  readonly #known = new WeakMap<Identified["metadata"], Caller>();
-  /** What those who have logged in show. */
+  /** Cache of the user that each client certificate names. */
+  readonly #byCertificate = new WeakMap<Uint8Array, Caller>();
+  /** Callers by call metadata. A token is looked up once and stays valid until the call ends. */
+  readonly #byMetadata = new WeakMap<CallCredentials["metadata"], Caller>();
+  /** Issues and verifies auth tokens. */
   readonly tokens: Tokens;
 
-  /** @param statusOf what a call is answered with that failed so. */
+  /** @param statusOf maps an error to the gRPC status that the client receives. */
   constructor(
     options: CheckedServerOptions,
     statusOf: (error: unknown) => { code: number; details: string },
@@ -42,17 +42,22 @@ export class Callers {
     } else this.tokens = new JwtTokens(options.authToken);
   }
 
-  /** Whose a call is. While users do not count it is nobody's. @throws CallRejection when its token is void */
-  of(call: Identified): Caller {
+  /**
+   * Returns the caller of a call, which is anonymous while authentication is disabled.
+   *
+   * @throws CallRejection if the token is invalid.
+   */
+  of(call: CallCredentials): Caller {
     return this.#options.store.authState.isEnabled ? this.#identify(call) : NOBODY;
   }
 
   /**
-   * Whose a stream is, for as long as it goes on: also when users count only later.
+   * Returns the caller of a stream. The caller is identified even while authentication is disabled,
+   * because it may be enabled during the stream's lifetime.
    *
-   * @throws CallRejection when users count, and its token is void
+   * @throws CallRejection if authentication is enabled and the token is invalid.
    */
-  ofStream(call: Identified): Caller {
+  ofStream(call: CallCredentials): Caller {
     try {
       return this.#identify(call);
     } catch (error) {
@@ -61,18 +66,20 @@ export class Callers {
     }
   }
 
-  /** Has callers looked at before a method serves them. */
+  /** Wraps a method so that each call is authorized before the handler runs. */
   guard(path: string, method: Method): Method {
-    const need = needOf(path);
-    if (need === undefined) throw new Error(`${path} does not say who may call it`);
-    if (need === "nothing") return method;
+    const access = accessLevelOf(path);
+    if (access === undefined) {
+      throw new Error(`${path} has no access policy: add it to method_policy.ts`);
+    }
+    if (access === "nothing") return method;
     const { store } = this.#options;
     const check = (call: Call): void => {
       if (!store.authState.isEnabled) return;
       const caller = this.of(call);
-      if (need !== "keys") store.as(caller).requireStanding(need);
+      if (access !== "keys") store.as(caller).requirePrivilege(access);
     };
-    const passes = (call: Call): boolean => {
+    const isAuthorized = (call: Call): boolean => {
       try {
         check(call);
         return true;
@@ -80,13 +87,13 @@ export class Callers {
         return false;
       }
     };
-    // Whoever is refused may be allowed by what this member has not heard of yet.
-    const passesLater = async (call: Call): Promise<void> => {
+    // This member's auth state may be stale, so catch up with the leader before rejecting a call.
+    const checkAfterCatchUp = async (call: Call): Promise<void> => {
       if (this.tokens.verify !== undefined) await this.#verify(call);
-      const mustLearn = this.#mayLearn(call);
-      if (!mustLearn && passes(call)) return;
-      await this.#learn(call).catch((error) => {
-        if (mustLearn) throw error;
+      const mustCatchUp = this.#mayBeStale(call);
+      if (!mustCatchUp && isAuthorized(call)) return;
+      await this.#catchUp(call).catch((error) => {
+        if (mustCatchUp) throw error;
       });
       check(call);
     };
@@ -95,8 +102,8 @@ export class Callers {
       return {
         ...method,
         handle: (request, call, respond) => {
-          if (!this.#mayLearn(call) && passes(call)) return handle(request, call, respond);
-          passesLater(call)
+          if (!this.#mayBeStale(call) && isAuthorized(call)) return handle(request, call, respond);
+          checkAfterCatchUp(call)
             .then(() => handle(request, call, respond))
             .catch((error) => respond(this.#statusOf(error)));
         },
@@ -106,13 +113,13 @@ export class Callers {
     return {
       ...method,
       handle: async (call: StreamCall<unknown, unknown>) => {
-        if (this.#mayLearn(call) || !passes(call)) await passesLater(call);
+        if (this.#mayBeStale(call) || !isAuthorized(call)) await checkAfterCatchUp(call);
         await handle(call);
       },
     };
   }
 
-  #identify(call: Identified): Caller {
+  #identify(call: CallCredentials): Caller {
     const token = tokenOf(call);
     if (token !== undefined) {
       const caller = this.#find(call.metadata, token);
@@ -121,50 +128,50 @@ export class Callers {
     }
     const { certificate } = call;
     if (certificate === undefined) return NOBODY;
-    let caller = this.#certified.get(certificate);
+    let caller = this.#byCertificate.get(certificate);
     if (caller === undefined) {
       const name = certificateCommonName(certificate);
-      caller = name === undefined ? NOBODY : certifiedCaller(name);
-      this.#certified.set(certificate, caller);
+      caller = name === undefined ? NOBODY : certificateCaller(name);
+      this.#byCertificate.set(certificate, caller);
     }
     return caller;
   }
 
-  /** Whether another member may know more of a token, or of its user, than this one. */
-  #mayLearn(call: Identified): boolean {
+  /** Whether this member may not have applied the login or auth revision of the call's token. */
+  #mayBeStale(call: CallCredentials): boolean {
     const token = tokenOf(call);
     if (token === undefined) return false;
     const { isEnabled, revision } = this.#options.store.authState;
-    // Whoever has a token has logged in where users count: a member that is behind learns of that.
+    // A token implies that authentication was enabled, which this member may not have applied yet.
     if (!isEnabled) return true;
     const caller = this.#find(call.metadata, token);
-    return caller === undefined ? this.tokens.mayLearn : caller.revision > revision;
+    return caller === undefined ? this.tokens.mayBeStale : caller.revision > revision;
   }
 
   /** Verifies the call's token if it is not cached, so that later lookups are synchronous. */
-  async #verify(call: Identified): Promise<void> {
+  async #verify(call: CallCredentials): Promise<void> {
     const token = tokenOf(call);
     if (token === undefined || this.#find(call.metadata, token) !== undefined) return;
     const caller = await this.tokens.verify?.(token);
-    if (caller !== undefined) this.#known.set(call.metadata, caller);
+    if (caller !== undefined) this.#byMetadata.set(call.metadata, caller);
   }
 
-  #find(metadata: Identified["metadata"], token: string): Caller | undefined {
-    const caller = this.#known.get(metadata) ?? this.tokens.find(token);
-    if (caller !== undefined) this.#known.set(metadata, caller);
+  #find(metadata: CallCredentials["metadata"], token: string): Caller | undefined {
+    const caller = this.#byMetadata.get(metadata) ?? this.tokens.find(token);
+    if (caller !== undefined) this.#byMetadata.set(metadata, caller);
     return caller;
   }
 
-  /** Waits until this member knows of every login, and every change of users, that was answered before. */
-  async #learn(call: Pick<Call, "deadline">): Promise<void> {
+  /** Waits until this member has applied all acknowledged logins and auth changes. */
+  async #catchUp(call: Pick<Call, "deadline">): Promise<void> {
     const { node, requestTimeoutMs } = this.#options;
     const deadlineMs = Math.max(0, Math.min(call.deadline - Date.now(), requestTimeoutMs));
     await node.read({ deadlineMs });
   }
 }
 
-/** The token of a call: in `token` as gRPC's clients have it, or in `authorization` as those of HTTP. */
-function tokenOf({ metadata }: Identified): string | undefined {
+/** Reads the auth token from `token` (gRPC clients) or `authorization` (HTTP clients). */
+function tokenOf({ metadata }: CallCredentials): string | undefined {
   const token = metadata["token"] ?? metadata["authorization"];
   const [first] = Array.isArray(token) ? token : [token];
   return first === undefined || first === "" ? undefined : first.replace(/^Bearer /, "");

@@ -69,7 +69,7 @@ interface Keys {
 
 /** Issues and verifies JWTs. */
 export class JwtTokens implements Tokens {
-  readonly mayLearn = false;
+  readonly mayBeStale = false;
   readonly #algorithm: string;
   readonly #keys: Keys;
   readonly #ttlMs: number;
@@ -91,7 +91,9 @@ export class JwtTokens implements Tokens {
 
   async issue(user: string, revision: number): Promise<string> {
     if (this.#keys.signing === undefined) {
-      throw new ConfigError("Cannot log in at this member, as it has no key to sign tokens with");
+      throw new ConfigError(
+        "Cannot issue a token: this member has no signing key. Log in at a member with the private key",
+      );
     }
     const { SignJWT } = await import("jose/jwt/sign");
     const exp = Math.floor((this.#now() + this.#ttlMs) / 1000);
@@ -125,7 +127,7 @@ export class JwtTokens implements Tokens {
   async #verifiedClaims(token: string): Promise<Record<string, unknown> | undefined> {
     const { jwtVerify } = await import("jose/jwt/verify");
     const options = { algorithms: [this.#algorithm], currentDate: new Date(this.#now()) };
-    // The constructor has validated the key, so a failure is the token's.
+    // The constructor has validated the key, so any failure means that the token is invalid.
     const verified = await jwtVerify(token, this.#keys.verifying, options).catch(() => undefined);
     return verified?.payload;
   }

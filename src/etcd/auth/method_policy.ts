@@ -1,17 +1,17 @@
 /**
- * What the callers of each method must be once users count, so that none is served to whoever comes.
+ * The access level that each gRPC method requires when authentication is enabled.
  *
  * @module
  */
 
 /**
- * What the callers of a method must be once users count: a `user` who has logged in, or one who has the
- * role `root`. With `keys` the store decides by the keys of the request.
+ * Access level of a method. `user` requires any authenticated user, and `root` requires the root
+ * role. With `keys`, the store checks permissions on the requested keys.
  */
-type CallerNeed = "nothing" | "keys" | "user" | "root";
+type AccessLevel = "nothing" | "keys" | "user" | "root";
 
-/** What each service needs, by its name, and each method that needs something else. */
-const NEEDS: Readonly<Record<string, CallerNeed>> = {
+/** Default access level of each service, with overrides for individual methods. */
+const ACCESS_LEVELS: Readonly<Record<string, AccessLevel>> = {
   "KV": "root",
   "KV/Range": "keys",
   "KV/RangeStream": "keys",
@@ -25,7 +25,7 @@ const NEEDS: Readonly<Record<string, CallerNeed>> = {
   "Maintenance": "root",
   "Maintenance/Alarm": "user",
   "Maintenance/Status": "user",
-  // Who may change what is decided when that is applied.
+  // Changes to users and roles are authorized when they are applied.
   "Auth": "user",
   "Auth/AuthStatus": "keys",
   "Auth/Authenticate": "nothing",
@@ -36,8 +36,8 @@ const NEEDS: Readonly<Record<string, CallerNeed>> = {
   "Diagnostics": "root",
 };
 
-/** What the callers of the method at a path must be; undefined when nobody has said so of its service. */
-export function needOf(path: string): CallerNeed | undefined {
+/** Returns the access level for a gRPC path, or undefined if its service has no policy. */
+export function accessLevelOf(path: string): AccessLevel | undefined {
   const name = path.slice(path.lastIndexOf(".") + 1);
-  return NEEDS[name] ?? NEEDS[name.split("/")[0]!];
+  return ACCESS_LEVELS[name] ?? ACCESS_LEVELS[name.split("/")[0]!];
 }

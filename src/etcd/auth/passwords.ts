@@ -1,9 +1,10 @@
 /**
- * Passwords: hashed by scrypt where a request comes in, a few at a time, so that neither the log nor the
- * store ever holds one, and that who guesses many keeps nobody else from the processor for long.
+ * Password hashing with scrypt. The member that receives a request hashes the password, so
+ * plaintext never reaches the log or the store. Concurrency is limited so that password guessing
+ * cannot monopolize the CPU.
  *
- * Whoever came last is next. Where more come than can be hashed, some are served in time so; in the order in
- * which they came, each would have given up before its turn. Equal logins of a moment share a hash.
+ * The queue is LIFO: under overload some logins still finish in time, whereas with FIFO all would
+ * time out while queued. Identical concurrent logins share one hash computation.
  *
  * @module
  */
@@ -13,43 +14,43 @@ import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
-/** The cost: 32 MiB of memory, and as a rule less than a tenth of a second. */
+/** scrypt parameters: 32 MiB of memory and typically less than 100 ms per hash. */
 const COST = { N: 32_768, r: 8, p: 1 };
 
 const HASH_BYTES = 32;
 const SALT_BYTES = 16;
 
-/** Passwords that a member hashes side by side; further ones wait. */
-export const PASSWORDS_AT_ONCE_MAX = 2;
+/** Maximum number of passwords hashed concurrently. Further passwords are queued. */
+export const CONCURRENT_HASHES_MAX = 2;
 
-/** Passwords that wait to be hashed; with one more, the oldest is refused. */
+/** Maximum number of passwords queued for hashing. On overflow, the oldest is rejected. */
 export const PASSWORDS_WAITING_MAX = 256;
 
-/** What is asked of a call that a password is hashed for. */
+/** The fields of a call that show whether its client still waits for the hash. */
 export type PasswordCall = Pick<Call, "isOver" | "deadline">;
 
-/** A name and a password that came together. */
-export interface ShownPassword {
+/** User name and password of a login attempt. */
+export interface LoginCredentials {
   readonly name: string;
   readonly password: string;
 }
 
-/** A password that is hashed, or waits for it, and the calls that wait for the same hash. */
-interface Hashing {
+/** A queued or running hash computation, and the calls that wait for it. */
+interface HashJob {
   readonly calls: PasswordCall[];
   readonly result: Promise<Buffer>;
   readonly begin: () => void;
-  readonly refuse: (error: CallRejection) => void;
+  readonly reject: (error: CallRejection) => void;
 }
 
-/** By what is hashed, the one that was asked for last at the end. */
-const waiting = new Map<string, Hashing>();
-const running = new Map<string, Hashing>();
+/** Queued hash jobs by input, with the most recently requested job last. */
+const waiting = new Map<string, HashJob>();
+const running = new Map<string, HashJob>();
 
 /**
- * The hash of a password, with all that is needed to check another one against it.
+ * Hashes a password. The result includes the salt and the scrypt parameters.
  *
- * @throws CallRejection by rejection when the call has ended, or too many wait
+ * @throws CallRejection if the call has ended or the queue overflows.
  */
 export async function hashPassword(password: string, call: PasswordCall): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
@@ -59,81 +60,83 @@ export async function hashPassword(password: string, call: PasswordCall): Promis
 }
 
 /**
- * Whether this is the password of a hash. Without one it takes as long, and is not.
+ * Verifies a password against a hash. If there is no hash, returns false after the same amount of
+ * work, so that timing does not reveal unknown users.
  *
- * @throws CallRejection by rejection as `hashPassword`
+ * @throws CallRejection if the call has ended or the queue overflows.
  */
-export async function isPassword(
-  shown: ShownPassword,
+export async function verifyPassword(
+  credentials: LoginCredentials,
   hash: string | undefined,
   call: PasswordCall,
 ): Promise<boolean> {
-  const [, N, r, p, salt, expected] = (hash ?? NOBODYS_HASH).split("$");
+  const [, N, r, p, salt, expected] = (hash ?? DUMMY_HASH).split("$");
   const cost = { N: Number(N), r: Number(r), p: Number(p) };
-  const found = await derive(shown, Buffer.from(salt!, "base64"), cost, call);
+  const found = await derive(credentials, Buffer.from(salt!, "base64"), cost, call);
   return timingSafeEqual(found, Buffer.from(expected!, "base64")) && hash !== undefined;
 }
 
-const NOBODYS_HASH = ["scrypt", COST.N, COST.r, COST.p, "AAAA", "A".repeat(43) + "="].join("$");
+const DUMMY_HASH = ["scrypt", COST.N, COST.r, COST.p, "AAAA", "A".repeat(43) + "="].join("$");
 
 async function derive(
-  { name, password }: ShownPassword,
+  { name, password }: LoginCredentials,
   salt: Buffer,
   cost: typeof COST,
   call: PasswordCall,
 ): Promise<Buffer> {
-  // With the name: two that nobody has would else be faster together, which tells that nobody has them.
+  // The key includes the user name. Otherwise logins of two unknown users would share a job, and
+  // timing would reveal that they do not exist.
   const key = JSON.stringify([name, password, salt.toString("base64"), cost]);
-  const hashing = running.get(key) ?? waiting.get(key) ?? newHashing(password, salt, cost);
-  hashing.calls.push(call);
+  const job = running.get(key) ?? waiting.get(key) ?? createJob(password, salt, cost);
+  job.calls.push(call);
   if (!running.has(key)) {
     waiting.delete(key);
-    waiting.set(key, hashing);
+    waiting.set(key, job);
     beginNext();
   }
-  const hash = await hashing.result;
-  if (hasGivenUp(call)) throw new CallRejection(EtcdStatus.timedOut);
+  const hash = await job.result;
+  if (isAbandoned(call)) throw new CallRejection(EtcdStatus.timedOut);
   return hash;
 }
 
-function newHashing(password: string, salt: Buffer, cost: typeof COST): Hashing {
+function createJob(password: string, salt: Buffer, cost: typeof COST): HashJob {
   const options = { ...cost, maxmem: 2 * 128 * cost.N * cost.r };
-  const { promise: result, resolve, reject: refuse } = Promise.withResolvers<Buffer>();
+  const { promise: result, resolve, reject } = Promise.withResolvers<Buffer>();
   const begin = (): void =>
     resolve(
       new Promise((done, fail) => {
         scrypt(password, salt, HASH_BYTES, options, (error, hash) => {
-          // Bun has undefined instead of null.
+          // On success, Bun passes undefined instead of null.
           if (error) fail(error);
           else done(hash);
         });
       }),
     );
-  return { calls: [], result, begin, refuse };
+  return { calls: [], result, begin, reject };
 }
 
 function beginNext(): void {
-  while (waiting.size > 0 && running.size < PASSWORDS_AT_ONCE_MAX) {
-    const [key, hashing] = [...waiting].at(-1)!;
+  while (waiting.size > 0 && running.size < CONCURRENT_HASHES_MAX) {
+    const [key, job] = [...waiting].at(-1)!;
     waiting.delete(key);
-    if (hashing.calls.every(hasGivenUp)) hashing.refuse(new CallRejection(EtcdStatus.timedOut));
+    if (job.calls.every(isAbandoned)) job.reject(new CallRejection(EtcdStatus.timedOut));
     else {
-      running.set(key, hashing);
+      running.set(key, job);
       const end = (): void => {
         running.delete(key);
         beginNext();
       };
-      hashing.result.then(end, end);
-      hashing.begin();
+      job.result.then(end, end);
+      job.begin();
     }
   }
   if (waiting.size <= PASSWORDS_WAITING_MAX) return;
   const all = [...waiting];
-  const [key, { refuse }] = all.find(([, { calls }]) => calls.every(hasGivenUp)) ?? all[0]!;
+  const [key, { reject }] = all.find(([, { calls }]) => calls.every(isAbandoned)) ?? all[0]!;
   waiting.delete(key);
-  refuse(new CallRejection(EtcdStatus.tooManyRequests));
+  reject(new CallRejection(EtcdStatus.tooManyRequests));
 }
 
-function hasGivenUp({ isOver, deadline }: PasswordCall): boolean {
+function isAbandoned({ isOver, deadline }: PasswordCall): boolean {
   return isOver || Date.now() >= deadline;
 }

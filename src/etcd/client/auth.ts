@@ -1,5 +1,5 @@
 /**
- * The side of a client that looks after users and roles.
+ * Client API for managing users, roles and permissions.
  *
  * @module
  */
@@ -9,32 +9,49 @@ import type { ClientCalls } from "./calls.ts";
 import type { CallOptions } from "./options.ts";
 import { type ApiMethod, METHODS } from "../api/methods.ts";
 
-/** Users, roles and permissions. Once they count, most of it is for users with the role `root`. */
+/** Manages users and roles. With authentication enabled, most methods require the root role. */
 export class EtcdAuth {
   readonly #calls: ClientCalls;
 
-  /** @internal Of `EtcdClient.auth`. */
+  /** @internal Use `EtcdClient.auth`. */
   constructor(calls: ClientCalls) {
     this.#calls = calls;
   }
 
-  /** Has users and roles count from now on. There must be a user `root` with the role `root`. @throws EtcdError */
+  /**
+   * Enables authentication. A user `root` with the role `root` must exist.
+   *
+   * @throws EtcdError if the call fails.
+   */
   enable(options: CallOptions = {}): Promise<void> {
     return this.#change("AuthEnable", {}, options);
   }
 
-  /** Lets everybody do everything again. @throws EtcdError */
+  /**
+   * Disables authentication, which gives every client full access.
+   *
+   * @throws EtcdError if the call fails.
+   */
   disable(options: CallOptions = {}): Promise<void> {
     return this.#change("AuthDisable", {}, options);
   }
 
-  /** Whether users and roles count, and their revision: one more with every change. @throws EtcdError */
+  /**
+   * Returns whether authentication is enabled, and the auth revision, which increases with each
+   * change.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async status(options: CallOptions = {}): Promise<Pick<AuthState, "isEnabled" | "revision">> {
     const { enabled, authRevision } = await this.#calls.call(METHODS.authStatus, {}, options);
     return { isEnabled: enabled, revision: authRevision };
   }
 
-  /** Adds a user. @param password undefined for one that logs in by certificate alone. @throws EtcdError */
+  /**
+   * Adds a user. Without a password, the user can authenticate only by client certificate.
+   *
+   * @throws EtcdError if the call fails.
+   */
   addUser(name: string, password: string | undefined, options: CallOptions = {}): Promise<void> {
     const request = {
       name,
@@ -45,62 +62,110 @@ export class EtcdAuth {
     return this.#change("UserAdd", request, options);
   }
 
-  /** Removes a user. @throws EtcdError */
+  /**
+   * Deletes a user.
+   *
+   * @throws EtcdError if the call fails.
+   */
   deleteUser(name: string, options: CallOptions = {}): Promise<void> {
     return this.#change("UserDelete", { name }, options);
   }
 
-  /** Gives a user another password: earlier logins are void. @throws EtcdError */
+  /**
+   * Changes a user's password and invalidates the user's tokens.
+   *
+   * @throws EtcdError if the call fails.
+   */
   changePassword(name: string, password: string, options: CallOptions = {}): Promise<void> {
     return this.#change("UserChangePassword", { name, password, hashedPassword: "" }, options);
   }
 
-  /** The roles of a user. @throws EtcdError */
+  /**
+   * Lists the roles of a user.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async rolesOf(user: string, options: CallOptions = {}): Promise<readonly string[]> {
     return (await this.#calls.call(METHODS.userGet, { name: user }, options)).roles;
   }
 
-  /** The names of all users. @throws EtcdError */
+  /**
+   * Lists the names of all users.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async users(options: CallOptions = {}): Promise<readonly string[]> {
     return (await this.#calls.call(METHODS.userList, {}, options)).users;
   }
 
-  /** Gives a role to a user. @throws EtcdError */
+  /**
+   * Grants a role to a user.
+   *
+   * @throws EtcdError if the call fails.
+   */
   grantRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
     return this.#change("UserGrantRole", { user, role }, options);
   }
 
-  /** Takes a role from a user. @throws EtcdError */
+  /**
+   * Revokes a role from a user.
+   *
+   * @throws EtcdError if the call fails.
+   */
   revokeRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
     return this.#change("UserRevokeRole", { name: user, role }, options);
   }
 
-  /** Adds a role, which permits nothing yet. @throws EtcdError */
+  /**
+   * Adds a role with no permissions.
+   *
+   * @throws EtcdError if the call fails.
+   */
   addRole(name: string, options: CallOptions = {}): Promise<void> {
     return this.#change("RoleAdd", { name }, options);
   }
 
-  /** Removes a role, also from its users. @throws EtcdError */
+  /**
+   * Deletes a role and revokes it from all users.
+   *
+   * @throws EtcdError if the call fails.
+   */
   deleteRole(role: string, options: CallOptions = {}): Promise<void> {
     return this.#change("RoleDelete", { role }, options);
   }
 
-  /** What a role permits, in the order of the keys. @throws EtcdError */
+  /**
+   * Lists the permissions of a role in key order.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async permissionsOf(role: string, options: CallOptions = {}): Promise<readonly Permission[]> {
     return (await this.#calls.call(METHODS.roleGet, { role }, options)).permissions;
   }
 
-  /** The names of all roles. @throws EtcdError */
+  /**
+   * Lists the names of all roles.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async roles(options: CallOptions = {}): Promise<readonly string[]> {
     return (await this.#calls.call(METHODS.roleList, {}, options)).roles;
   }
 
-  /** Permits a role something, instead of what it was permitted with the same keys. @throws EtcdError */
+  /**
+   * Grants a permission to a role, replacing any permission on the same key range.
+   *
+   * @throws EtcdError if the call fails.
+   */
   grantPermission(role: string, permission: Permission, options: CallOptions = {}): Promise<void> {
     return this.#change("RoleGrantPermission", { name: role, permission }, options);
   }
 
-  /** Takes back what a role was permitted with these keys, given as they were then. @throws EtcdError */
+  /**
+   * Revokes a permission from a role. The key range must match the granted range exactly.
+   *
+   * @throws EtcdError if the call fails.
+   */
   revokePermission(
     role: string,
     { key, rangeEnd }: Pick<Permission, "key" | "rangeEnd">,

@@ -1,6 +1,6 @@
 /**
- * How the calls of a client reach a server: at one endpoint after the other as long as that is safe, and with
- * a session once.
+ * Retries and failover for client calls. A call is retried only when that is safe; writes in a
+ * session are applied exactly once.
  *
  * @module
  */
@@ -10,27 +10,27 @@ import { GrpcStatus } from "../../grpc/status.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
 import { attemptCall } from "./endpoint.ts";
-import { closedError, type Endpoints } from "./endpoint_pool.ts";
-import { EtcdError, tellingError } from "../api/errors.ts";
-import { attemptOnce, mayPass } from "./exactly_once.ts";
+import { closedError, type EndpointPool } from "./endpoint_pool.ts";
+import { EtcdError, mostInformativeError } from "../api/errors.ts";
+import { isTransient, writeExactlyOnce } from "./exactly_once.ts";
 import { type ApiMethod, METHODS, type Positioned } from "../api/methods.ts";
 import type { EtcdSession } from "./session.ts";
 
-/** How long to wait before a round of all endpoints is tried again. */
+/** Backoff bounds between rounds of attempts on all endpoints. */
 const RETRY_WAIT_MS_MIN = 50;
 const RETRY_WAIT_MS_MAX = 500;
 const DEADLINE_MS_DEFAULT = 5_000;
 
-/** The calls of one client. */
+/** Executes the unary calls of one client. */
 export class ClientCalls {
-  /** How long a call may take that does not say so, in milliseconds. */
+  /** Default timeout of a call, in milliseconds. */
   readonly deadlineMs: number;
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: EndpointPool;
   readonly #session: EtcdSession | undefined;
 
-  /** @throws ConfigError when the deadline is none */
+  /** @throws ConfigError if `deadlineMs` is not a positive integer. */
   constructor(
-    endpoints: Endpoints,
+    endpoints: EndpointPool,
     { deadlineMs = DEADLINE_MS_DEFAULT, session }: EtcdClientOptions,
   ) {
     this.deadlineMs = checkDeadline(deadlineMs);
@@ -38,17 +38,29 @@ export class ClientCalls {
     this.#session = session;
   }
 
-  /** When a call that begins now must have ended, as of `steadyNow()`. @throws ConfigError */
+  /**
+   * Returns the deadline, on the `steadyNow()` clock, of a call that starts now.
+   *
+   * @throws ConfigError if `deadlineMs` is not a positive integer.
+   */
   deadlineOf({ deadlineMs = this.deadlineMs }: CallOptions): number {
     return steadyNow() + checkDeadline(deadlineMs);
   }
 
-  /** Ends the session, if there is one. @throws EtcdError */
+  /**
+   * Closes the client's session, if it has one.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async endSession(options: CallOptions): Promise<void> {
     await this.#session?.end((id) => this.call(METHODS.sessionClose, { id }, options));
   }
 
-  /** Writes: once, where the client has a session. @throws EtcdError */
+  /**
+   * Sends a write, with exactly-once semantics if the client has a session.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async write<Request, Response>(
     plain: ApiMethod<Request, Response>,
     once: ApiMethod<Positioned<Request>, Response>,
@@ -60,7 +72,7 @@ export class ClientCalls {
     const write = options.write ?? await session.begin();
     const deadline = this.deadlineOf(options);
     try {
-      return await attemptOnce(write, deadline, {
+      return await writeExactlyOnce(write, deadline, {
         open: async (deadlineMs) => {
           const opening = { ...options, deadlineMs };
           return (await this.call(METHODS.sessionOpen, { timeoutMs: 0 }, opening)).id;
@@ -75,7 +87,11 @@ export class ClientCalls {
     }
   }
 
-  /** Calls, and calls again elsewhere while that is safe and may help. @throws EtcdError */
+  /**
+   * Calls a method, failing over to other endpoints on retryable errors.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async call<Request, Response>(
     method: ApiMethod<Request, Response>,
     request: Request,
@@ -84,40 +100,40 @@ export class ClientCalls {
     const deadline = this.deadlineOf(options);
     const count = this.#endpoints.countFor(options.endpoint);
     let waitMs = RETRY_WAIT_MS_MIN;
-    let told: EtcdError | undefined;
+    let reportedError: EtcdError | undefined;
     for (let attempt = 0;; attempt++) {
-      // What may be repeated leaves each endpoint its share of the time.
+      // Reads are safe to retry, so divide the remaining time among the untried endpoints.
       const shares = method.write ? 1 : Math.max(1, count - attempt);
-      const begunBy = steadyNow() + (deadline - steadyNow()) / shares;
+      const headersDeadline = steadyNow() + (deadline - steadyNow()) / shares;
       try {
-        return await this.#attempt(method, request, options.endpoint, deadline, begunBy);
+        return await this.#attempt(method, request, options.endpoint, deadline, headersDeadline);
       } catch (error) {
         if (!(error instanceof EtcdError) || !error.retryable) throw error;
-        told = tellingError(told, error);
+        reportedError = mostInformativeError(reportedError, error);
         if ((attempt + 1) % count !== 0) continue;
-        // With hardly any time left, another attempt would make an unknown outcome of a clear response.
-        if (steadyNow() + 2 * waitMs > deadline) throw told;
+        // A retry this close to the deadline could turn a definite failure into an unknown outcome.
+        if (steadyNow() + 2 * waitMs > deadline) throw reportedError;
         await new Promise((resolve) => setTimeout(resolve, waitMs));
-        if (steadyNow() + waitMs > deadline) throw told;
+        if (steadyNow() + waitMs > deadline) throw reportedError;
         waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX);
       }
     }
   }
 
-  /** Calls once, at the endpoint that this client stays with, and leaves that when it is not well. */
+  /** Makes one attempt on the current endpoint, and switches endpoints on a transient error. */
   async #attempt<Request, Response>(
     method: ApiMethod<Request, Response>,
     request: Request,
     name: string | undefined,
     deadline: number,
-    begunBy: number,
+    headersDeadline: number,
   ): Promise<Response> {
     const current = this.#endpoints.get(name);
     const endpoint = current.channel.isReady
       ? current
       : await this.#endpoints.connected(name, deadline);
     const { login, token } = this.#endpoints;
-    const attempt = () => attemptCall(endpoint, method, request, { deadline, begunBy });
+    const attempt = () => attemptCall(endpoint, method, request, { deadline, headersDeadline });
     try {
       return await attempt().catch(async (error) => {
         const isLoggedOut = error instanceof EtcdError && login?.mayHelp(error.reason);
@@ -127,12 +143,12 @@ export class ClientCalls {
       });
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      if (mayPass(error)) this.#endpoints.leave(endpoint);
+      if (isTransient(error)) this.#endpoints.leave(endpoint);
       throw this.errorOf(error);
     }
   }
 
-  /** A call that broke off since the client was closed says so. */
+  /** Reports a connection error that `close()` caused as "the client is closed". */
   errorOf(error: EtcdError): EtcdError {
     if (!this.#endpoints.isClosed || error.status !== GrpcStatus.UNAVAILABLE) return error;
     return closedError(error.endpoint, error.mayHaveTakenEffect);

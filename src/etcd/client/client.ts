@@ -1,7 +1,7 @@
 /**
- * A small client of the etcd v3 API, for the command line and for tests: it works against any server
- * of that API. It stays with one endpoint and goes on to the next when that one is unavailable; a
- * write moves on only when it is certain that the endpoint did not take it.
+ * A small client for any server of the etcd v3 API. The client uses one endpoint at a time and
+ * fails over when that endpoint is unavailable. Without a session, a write is retried only if the
+ * server definitely did not accept it.
  *
  * @module
  */
@@ -37,7 +37,7 @@ import type {
 } from "./options.ts";
 import { ClientCalls } from "./calls.ts";
 import { toEtcdError } from "./endpoint.ts";
-import { Endpoints } from "./endpoint_pool.ts";
+import { EndpointPool } from "./endpoint_pool.ts";
 import type {
   AlarmResponse,
   Counters,
@@ -62,8 +62,8 @@ import {
 } from "./lock.ts";
 import { EtcdWatch } from "./watch.ts";
 
-/** How long a server may say nothing in the middle of a snapshot. */
-const SNAPSHOT_SILENCE_MS = 30_000;
+/** Idle timeout of a snapshot stream. */
+const SNAPSHOT_IDLE_TIMEOUT_MS = 30_000;
 
 const textEncoder = new TextEncoder();
 
@@ -84,34 +84,50 @@ const textEncoder = new TextEncoder();
  * ```
  */
 export class EtcdClient {
-  /** The endpoints as given, in their order. */
+  /** The configured endpoints, in order. */
   readonly endpoints: readonly string[];
-  /** Users, roles and permissions. */
+  /** API for managing users, roles and permissions. */
   readonly auth: EtcdAuth;
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: EndpointPool;
   readonly #calls: ClientCalls;
 
-  /** Connects when it is first used. @throws ConfigError when an endpoint is malformed or there is none */
+  /**
+   * Creates a client, which connects on first use.
+   *
+   * @throws ConfigError if `endpoints` is empty or an endpoint is malformed.
+   */
   constructor(options: EtcdClientOptions) {
     this.endpoints = [...options.endpoints];
-    this.#endpoints = new Endpoints(options.endpoints, options.tls, options.credentials);
+    this.#endpoints = new EndpointPool(options.endpoints, options.tls, options.credentials);
     this.#calls = new ClientCalls(this.#endpoints, options);
     this.auth = new EtcdAuth(this.#calls);
   }
 
-  /** Reads a key, or a range of keys. @throws EtcdError */
+  /**
+   * Reads a key or a range of keys.
+   *
+   * @throws EtcdError if the call fails.
+   */
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
     const { prefix, rangeEnd, deadlineMs, endpoint, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
     return this.#calls.call(METHODS.range, request, { deadlineMs, endpoint });
   }
 
-  /** Reads as the request says. @throws EtcdError */
+  /**
+   * Sends a raw `RangeRequest`.
+   *
+   * @throws EtcdError if the call fails.
+   */
   range(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
     return this.#calls.call(METHODS.range, request, options);
   }
 
-  /** Writes a key. @throws EtcdError */
+  /**
+   * Writes a key.
+   *
+   * @throws EtcdError if the call fails.
+   */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
     const { deadlineMs, endpoint, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
@@ -122,7 +138,11 @@ export class EtcdClient {
     });
   }
 
-  /** Deletes a key, or a range of keys. @throws EtcdError */
+  /**
+   * Deletes a key or a range of keys.
+   *
+   * @throws EtcdError if the call fails.
+   */
   delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteRangeResponse> {
     const request = deleteRangeRequest({
       ...keyRange(key, options.prefix, options.rangeEnd),
@@ -131,26 +151,40 @@ export class EtcdClient {
     return this.#calls.write(METHODS.deleteRange, METHODS.sessionDeleteRange, request, options);
   }
 
-  /** Compares, then does one thing or another, as one step. @throws EtcdError */
+  /**
+   * Atomically evaluates the comparisons and executes the success or failure branch.
+   *
+   * @throws EtcdError if the call fails.
+   */
   txn(request: TxnRequest, options: WriteOptions = {}): Promise<TxnResponse> {
     return this.#calls.write(METHODS.txn, METHODS.sessionTxn, request, options);
   }
 
-  /** Asks how a member is doing: the one at `options.endpoint`, or any. @throws EtcdError */
+  /**
+   * Returns the status of the member at `options.endpoint`, or of any member.
+   *
+   * @throws EtcdError if the call fails.
+   */
   status(options: CallOptions = {}): Promise<StatusResponse> {
     return this.#calls.call(METHODS.status, {}, options);
   }
 
   /**
-   * Asks a member of FlareDB what it has counted since its start: the one at `options.endpoint`, or
-   * any. @throws EtcdError `UNIMPLEMENTED` from another kind of server
+   * Returns the diagnostic counters, since startup, of the member at `options.endpoint` or of any
+   * member.
+   *
+   * @throws EtcdError with code `UNIMPLEMENTED` if the server is not FlareDB.
    */
   async counters(options: CallOptions = {}): Promise<Counters> {
     const { counters } = await this.#calls.call(METHODS.counters, {}, options);
     return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
   }
 
-  /** Asks for the members; by default no older than the call. @throws EtcdError */
+  /**
+   * Lists the cluster members. The read is linearizable by default.
+   *
+   * @throws EtcdError if the call fails.
+   */
   memberList(
     options: CallOptions & { readonly linearizable?: boolean } = {},
   ): Promise<MemberListResponse> {
@@ -159,26 +193,38 @@ export class EtcdClient {
   }
 
   /**
-   * Adds a member that will listen for others at `peerUrl`, and tells its id. It begins as a learner.
+   * Adds a member with the given peer URL. It starts as a learner; the response contains its ID.
    *
-   * @throws EtcdError
+   * @throws EtcdError if the call fails.
    */
   memberAdd(peerUrl: string, options: MemberAddOptions = {}): Promise<MemberAddResponse> {
     const { isLearner = false, replaces = 0n, ...call } = options;
     return this.#calls.call(METHODS.memberAdd, { peerUrls: [peerUrl], isLearner, replaces }, call);
   }
 
-  /** Makes a learner that has caught up a voter. @throws EtcdError */
+  /**
+   * Promotes a learner that has caught up to a voter.
+   *
+   * @throws EtcdError if the call fails.
+   */
   memberPromote(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
     return this.#calls.call(METHODS.memberPromote, { id }, options);
   }
 
-  /** Removes a member, for good. @throws EtcdError */
+  /**
+   * Permanently removes a member.
+   *
+   * @throws EtcdError if the call fails.
+   */
   memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
     return this.#calls.call(METHODS.memberRemove, { id }, options);
   }
 
-  /** Says where a member listens for others from now on. @throws EtcdError */
+  /**
+   * Changes a member's peer URL.
+   *
+   * @throws EtcdError if the call fails.
+   */
   memberUpdate(
     id: bigint,
     peerUrl: string,
@@ -188,20 +234,20 @@ export class EtcdClient {
   }
 
   /**
-   * Hands leadership to a member. Servers of etcd take this from their leader alone, those of FlareDB
-   * from any member.
+   * Transfers leadership to a member. etcd accepts this call only on the leader; FlareDB accepts it
+   * on any member.
    *
-   * @throws EtcdError also when it did not happen in time; it may happen yet.
+   * @throws EtcdError if the call fails. After a timeout, the transfer may still complete.
    */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
     await this.#calls.call(METHODS.moveLeader, { id }, options);
   }
 
   /**
-   * Compacts the history: revisions before `revision` cannot be read or watched any more.
+   * Compacts the history, so that revisions before `revision` can no longer be read or watched.
+   * With `physical`, waits until the called member has deleted them.
    *
-   * @param options.physical wait until the member that is asked has removed them.
-   * @throws EtcdError
+   * @throws EtcdError if the call fails.
    */
   async compact(
     revision: number,
@@ -210,18 +256,30 @@ export class EtcdClient {
     await this.#calls.call(METHODS.compact, { revision, physical }, options);
   }
 
-  /** Gives a member's free space back to its file system. @throws EtcdError */
+  /**
+   * Releases a member's free database space to the file system.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async defragment(options: CallOptions = {}): Promise<void> {
     await this.#calls.call(METHODS.defragment, {}, options);
   }
 
-  /** What members have raised alarms about. @throws EtcdError */
+  /**
+   * Lists the active alarms.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async alarms(options: CallOptions = {}): Promise<AlarmResponse["alarms"]> {
     const request = { action: AlarmAction.get, memberId: 0n, type: AlarmType.none };
     return (await this.#calls.call(METHODS.alarm, request, options)).alarms;
   }
 
-  /** Clears an alarm. Resolves with those that were cleared. @throws EtcdError */
+  /**
+   * Clears an alarm and returns the alarms that were cleared.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async clearAlarm(alarm: Alarm, options: CallOptions = {}): Promise<AlarmResponse["alarms"]> {
     return (await this.#calls.call(
       METHODS.alarm,
@@ -230,28 +288,49 @@ export class EtcdClient {
     )).alarms;
   }
 
-  /** Hashes the history of a member up to a revision, 0 for the newest. @throws EtcdError */
+  /**
+   * Hashes a member's key history up to `revision`, where 0 means the latest.
+   *
+   * @throws EtcdError if the call fails.
+   */
   hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
     return this.#calls.call(METHODS.hashKv, { revision }, options);
   }
 
-  /** Grants a lease of `ttl` seconds: without keep-alives it ends, and its keys with it. @throws EtcdError */
+  /**
+   * Grants a lease of `ttl` seconds. Unless renewed, it expires and its keys are deleted.
+   *
+   * @throws EtcdError if the call fails.
+   */
   leaseGrant(ttl: number, options: LeaseGrantOptions = {}): Promise<LeaseGrantResponse> {
     const { id = 0n, ...call } = options;
     return this.#calls.call(METHODS.leaseGrant, { ttl, id }, call);
   }
 
-  /** Ends a lease, and deletes its keys. @throws EtcdError */
+  /**
+   * Revokes a lease and deletes its keys.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async leaseRevoke(id: bigint, options: CallOptions = {}): Promise<void> {
     await this.#calls.call(METHODS.leaseRevoke, { id }, options);
   }
 
-  /** Renews a lease once. Resolves with its time to live in seconds, 0 when it has ended. @throws EtcdError */
+  /**
+   * Renews a lease once. Returns its TTL in seconds, or 0 if the lease no longer exists.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async leaseKeepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
     return (await this.#calls.call(METHODS.leaseKeepAlive, { id }, options)).ttl;
   }
 
-  /** How long a lease still lives, and its keys when asked for. Its `ttl` is -1 when it has ended. @throws EtcdError */
+  /**
+   * Returns a lease's remaining TTL and, optionally, its keys. `ttl` is -1 if the lease no longer
+   * exists.
+   *
+   * @throws EtcdError if the call fails.
+   */
   leaseTimeToLive(
     id: bigint,
     { keys = false, ...options }: CallOptions & { readonly keys?: boolean } = {},
@@ -259,15 +338,19 @@ export class EtcdClient {
     return this.#calls.call(METHODS.leaseTimeToLive, { id, keys }, options);
   }
 
-  /** The ids of all leases, the one that ends next first. @throws EtcdError */
+  /**
+   * Lists the IDs of all leases, earliest expiry first.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     return (await this.#calls.call(METHODS.leases, {}, options)).leases.map(({ id }) => id);
   }
 
   /**
-   * Watches a key, or a range of keys, from this call on. Whichever members stop or are cut off, each
-   * event comes once and in order: the watch goes on at another endpoint, and where there is none it
-   * waits.
+   * Watches a key or a range of keys, starting with this call. Each event is delivered once and in
+   * order, despite member failures and partitions: the watch resumes on another endpoint, or waits
+   * until one is available.
    *
    * @example
    * ```ts
@@ -289,8 +372,10 @@ export class EtcdClient {
   }
 
   /**
-   * Waits until nobody else holds a lock. It is held until it is released, or until this process is gone
-   * for longer than its time to live.
+   * Acquires a lock, waiting until it is free. The lock is held until it is released or its lease
+   * expires.
+   *
+   * @throws EtcdError if a call fails, or the reason of `options.signal` if it aborts.
    *
    * @example
    * ```ts
@@ -305,40 +390,46 @@ export class EtcdClient {
    *   }
    * }
    * ```
-   *
-   * @throws EtcdError by rejection, or the reason of `options.signal`
    */
   async lock(name: Bytes, options: LockOptions = {}): Promise<EtcdLock> {
-    const { place, lease } = await acquire(this, toBytes(name), NO_BYTES, options);
-    return new EtcdLock(place, lease);
+    const { slot, lease } = await acquire(this, toBytes(name), NO_BYTES, options);
+    return new EtcdLock(slot, lease);
   }
 
   /**
-   * Waits until this process leads in an election; observers are told `value` then. It leads until it
-   * releases, or is gone for longer than its time to live.
+   * Waits to win an election and publishes `value` to observers. Leadership lasts until it is
+   * released or its lease expires.
    *
-   * @throws EtcdError by rejection, or the reason of `options.signal`
+   * @throws EtcdError if a call fails, or the reason of `options.signal` if it aborts.
    */
   async campaign(name: Bytes, value: Bytes, options: LockOptions = {}): Promise<EtcdLeadership> {
-    const { place, lease } = await acquire(this, toBytes(name), toBytes(value), options);
-    return new EtcdLeadership(place, lease, this);
+    const { slot, lease } = await acquire(this, toBytes(name), toBytes(value), options);
+    return new EtcdLeadership(slot, lease, this);
   }
 
-  /** Who leads in an election: its key, and the value that it proclaims. @throws EtcdError by rejection */
+  /**
+   * Returns the key and value of an election's leader, or undefined if there is no leader.
+   *
+   * @throws EtcdError if the call fails.
+   */
   leader(name: Bytes): Promise<KeyValue | undefined> {
     return readLeader(this, toBytes(name));
   }
 
-  /** Tells who leads, each that follows, and each value they proclaim. @throws EtcdError while it is read */
+  /**
+   * Yields an election's current leader, each successor, and each value they proclaim.
+   *
+   * @throws EtcdError during iteration if a call fails.
+   */
   observe(name: Bytes, options: Pick<LockOptions, "signal"> = {}): AsyncGenerator<KeyValue> {
     return observeLeaders(this, toBytes(name), options.signal);
   }
 
   /**
-   * Streams a backup of a member's state: of the one at `options.endpoint`, or of any that answers. The
-   * stream must be read to its end, or given up. `deadlineMs` is for all of it.
+   * Streams a backup from the member at `options.endpoint`, or from any reachable member. The
+   * caller must consume or cancel the stream. `deadlineMs` covers the whole transfer.
    *
-   * @throws EtcdError while it is read
+   * @throws EtcdError during iteration if the transfer fails.
    */
   async *snapshot(options: CallOptions = {}): AsyncGenerator<Uint8Array> {
     const deadline = this.#calls.deadlineOf(options);
@@ -348,14 +439,14 @@ export class EtcdClient {
       METHODS.snapshot.path,
       NO_BYTES,
       (bytes) => METHODS.snapshot.response.decode(bytes).blob,
-      { deadline, silenceMs: SNAPSHOT_SILENCE_MS },
+      { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS },
     );
     if (failure === undefined) return;
     if (login?.mayHelp(failure.details)) {
       await login.renew(token, deadline);
       return yield* this.snapshot({ ...options, deadlineMs: Math.max(1, deadline - steadyNow()) });
     }
-    // Whoever asks again is not to meet the same one.
+    // Make a retry use a different endpoint.
     this.#endpoints.leave(endpoint);
     throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
   }
@@ -368,7 +459,11 @@ export class EtcdClient {
     this.#endpoints.close();
   }
 
-  /** Ends the client's session on the servers, so that its place is free at once. @throws EtcdError */
+  /**
+   * Closes the client's session, which immediately frees its slot on the servers.
+   *
+   * @throws EtcdError if the call fails.
+   */
   async endSession(options: CallOptions = {}): Promise<void> {
     await this.#calls.endSession(options);
   }
@@ -388,7 +483,7 @@ function keyRange(
     return rangeEnd === undefined ? { key: bytes } : { key: bytes, rangeEnd: toBytes(rangeEnd) };
   }
   if (rangeEnd !== undefined) {
-    throw new ConfigError("Cannot read or delete with both prefix and rangeEnd: give one");
+    throw new ConfigError("Cannot use both prefix and rangeEnd: specify only one");
   }
   return {
     key: bytes.length === 0 ? Uint8Array.of(0) : bytes,

@@ -1,5 +1,5 @@
 /**
- * One endpoint of a client: its connection, calls over it, and what their errors mean.
+ * A single client endpoint: connection setup, unary calls and error classification.
  *
  * @module
  */
@@ -16,13 +16,17 @@ import { EtcdError } from "../api/errors.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
-/** One of a client's endpoints. */
+/** A server address and the client's channel to it. */
 export interface Endpoint {
   readonly name: string;
   readonly channel: Channel;
 }
 
-/** Calls a method once. @throws EtcdError by rejection */
+/**
+ * Calls a method without retrying.
+ *
+ * @throws EtcdError if the call fails.
+ */
 export function attemptCall<Request, Response>(
   { name, channel }: Endpoint,
   method: ApiMethod<Request, Response>,
@@ -41,29 +45,33 @@ export function attemptCall<Request, Response>(
   });
 }
 
-/** The error of a call. @param write whether the call may change something */
+/**
+ * Converts a gRPC failure to an `EtcdError`.
+ *
+ * @param write whether the call may change state.
+ */
 export function toEtcdError(failure: CallFailure, endpoint: string, write: boolean): EtcdError {
   const { status, details } = failure;
-  const neverTaken = failure.neverTaken || failure.isResponse && isNeverTaken(status, details);
-  const mayPass = status === GrpcStatus.UNAVAILABLE || status === GrpcStatus.DEADLINE_EXCEEDED;
+  const notProcessed = failure.notProcessed || failure.isResponse && isRejection(status, details);
+  const isTransient = status === GrpcStatus.UNAVAILABLE || status === GrpcStatus.DEADLINE_EXCEEDED;
   return new EtcdError({
     status,
     reason: details,
     endpoint,
-    mayHaveTakenEffect: write && !neverTaken,
-    retryable: mayPass && (!write || neverTaken),
+    mayHaveTakenEffect: write && !notProcessed,
+    retryable: isTransient && (!write || notProcessed),
   });
 }
 
-/** What etcd answers, when unavailable, only to requests that it did not take. */
-const NEVER_TAKEN: readonly string[] = [
+/** `UNAVAILABLE` messages that etcd returns only for requests that it did not accept. */
+const REJECTION_MESSAGES: readonly string[] = [
   EtcdStatus.noLeader.details,
   EtcdStatus.notLeader.details,
   EtcdStatus.leaderChanged.details,
 ];
 
-/** Statuses that a server gives before it does anything. */
-function isNeverTaken(status: number, details: string): boolean {
+/** Whether a status guarantees that the server did not execute the request. */
+function isRejection(status: number, details: string): boolean {
   if (details === EtcdStatus.resultForgotten.details) return false;
   switch (status) {
     case GrpcStatus.INVALID_ARGUMENT:
@@ -77,18 +85,22 @@ function isNeverTaken(status: number, details: string): boolean {
     case GrpcStatus.UNAUTHENTICATED:
       return true;
     case GrpcStatus.UNAVAILABLE:
-      return NEVER_TAKEN.includes(details);
+      return REJECTION_MESSAGES.includes(details);
     default:
       return false;
   }
 }
 
-/** Prepares a connection, which is made when it is first used. @throws ConfigError */
+/**
+ * Creates an endpoint, which connects on first use.
+ *
+ * @throws ConfigError if the address is malformed.
+ */
 export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endpoint {
   const match = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(name);
   if (match === null || !URL.canParse(`http://${match[2]}`)) {
     throw new ConfigError(
-      `Cannot create client as an endpoint must be host:port, with http:// or https:// or without: ` +
+      `Cannot create client as an endpoint must be host:port, optionally with http:// or https://: ` +
         `found ${JSON.stringify(name)}`,
     );
   }
@@ -106,11 +118,11 @@ function secureOptions(
   return {
     host: serverName,
     ca: bytesOf(ca),
-    // An authority is trusted by itself, also where another one has signed it.
+    // Trust a configured intermediate CA without requiring its root.
     allowPartialTrustChain: true,
     cert: bytesOf(certificate),
     key: bytesOf(privateKey),
-    // What is asked for in the handshake must be a name; an address is checked all the same.
+    // SNI allows only host names. An IP address is still checked against the certificate.
     ...(isIP(serverName) === 0 && { servername: serverName }),
     checkServerIdentity: (_name, { raw }) =>
       certificateIsForHost(raw, serverName) ? undefined : new Error(
@@ -120,7 +132,7 @@ function secureOptions(
   };
 }
 
-/** On Deno certificates must be `Buffer`s or texts. */
+/** Deno accepts certificates only as `Buffer`s or strings. */
 function bytesOf(pem: string | Uint8Array | undefined): Buffer | undefined {
   return pem === undefined ? undefined : Buffer.from(pem as Uint8Array);
 }

@@ -1,7 +1,6 @@
 /**
- * The endpoints of a client, of which it stays with one as long as that is well. Where there is no
- * connection they are tried one after the other, the next without waiting for the last to fail: one that
- * hangs costs a moment only.
+ * Endpoint selection. A client stays on one endpoint while it is healthy. Connection attempts are
+ * staggered and overlap, so a hung endpoint causes only a short delay.
  *
  * @module
  */
@@ -11,26 +10,26 @@ import { ConfigError } from "../../raft/errors.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";
-import { EtcdError, type UnreachedEndpoint } from "../api/errors.ts";
+import { EtcdError, type UnreachableEndpoint } from "../api/errors.ts";
 import { Login } from "./login.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 
-/** How long an endpoint may take to greet before the next one is tried as well. */
+/** Time to wait for an endpoint's handshake before also trying the next endpoint. */
 const HEAD_START_MS = 50;
 
-/** How long to wait before endpoints that all refused are tried again. */
-const AGAIN_MS_MIN = 50;
-const AGAIN_MS_MAX = 500;
+/** Backoff bounds after connections to all endpoints have failed. */
+const RETRY_WAIT_MS_MIN = 50;
+const RETRY_WAIT_MS_MAX = 500;
 
 /** The endpoints of one client. */
-export class Endpoints {
+export class EndpointPool {
   readonly #all: readonly Endpoint[];
-  /** How to log in; undefined for clients without credentials. */
+  /** Login state, or undefined if the client has no credentials. */
   readonly login: Login | undefined;
   #current = 0;
   #isClosed = false;
 
-  /** @throws ConfigError when an endpoint is malformed or there is none */
+  /** @throws ConfigError if `names` is empty or an endpoint is malformed. */
   constructor(
     names: readonly string[],
     tls: EtcdClientTls | undefined,
@@ -38,14 +37,14 @@ export class Endpoints {
   ) {
     if (names.length === 0) {
       throw new ConfigError(
-        "Cannot create client as endpoints must hold at least one: found none",
+        "Cannot create client as endpoints is empty: specify at least one",
       );
     }
     this.#all = names.map((name) => openEndpoint(name, tls));
     this.login = credentials && new Login(this, credentials);
   }
 
-  /** What servers are shown of a login; undefined for nothing. */
+  /** The auth token sent with each call, or undefined before login. */
   get token(): string | undefined {
     return this.#all[0]!.channel.metadata["token"];
   }
@@ -54,12 +53,12 @@ export class Endpoints {
     for (const { channel } of this.#all) channel.metadata = { token };
   }
 
-  /** How many a call may go to: all, or the one that is named. */
+  /** Returns the number of endpoints that a call may use: 1 if it names an endpoint. */
   countFor(name: string | undefined): number {
     return name === undefined ? this.#all.length : 1;
   }
 
-  /** The endpoint that calls go to: the one that is named, or the one that this client stays with. */
+  /** Returns the named endpoint, or the current endpoint if `name` is undefined. */
   get(name: string | undefined): Endpoint {
     if (name === undefined) return this.#all[this.#current]!;
     const found = this.#all.find((endpoint) => endpoint.name === name);
@@ -69,13 +68,13 @@ export class Endpoints {
   }
 
   /**
-   * The endpoint for a call, with a connection.
+   * Returns a connected endpoint for a call.
    *
-   * @param deadline as of `steadyNow()`.
-   * @throws EtcdError by rejection when there is none in time, or the client is closed
+   * @param deadline a time on the `steadyNow()` clock.
+   * @throws EtcdError if no endpoint connects in time, or the client is closed.
    */
   async connected(name: string | undefined, deadline: number): Promise<Endpoint> {
-    for (let waitMs = AGAIN_MS_MIN;; waitMs = Math.min(waitMs * 2, AGAIN_MS_MAX)) {
+    for (let waitMs = RETRY_WAIT_MS_MIN;; waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX)) {
       if (this.#isClosed) throw closedError(this.get(name).name);
       const endpoint = this.get(name);
       if (endpoint.channel.isReady) {
@@ -90,30 +89,30 @@ export class Endpoints {
         if (name === undefined) this.#current = this.#all.indexOf(found);
         continue;
       }
-      if (!this.#isClosed && steadyNow() + waitMs > deadline) throw unreachedError(candidates);
+      if (!this.#isClosed && steadyNow() + waitMs > deadline) throw unreachableError(candidates);
       await new Promise((resolve) => setTimeout(resolve, waitMs));
     }
   }
 
-  /** Stays with another endpoint from now on, unless that is so already. */
+  /** Switches to the next endpoint if `endpoint` is still the current one. */
   leave(endpoint: Endpoint): void {
     const index = this.#all.indexOf(endpoint);
     if (index === this.#current) this.#current = (index + 1) % this.#all.length;
   }
 
-  /** Whether calls fail as the client was closed. */
+  /** Whether the client has been closed. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** Closes the connections; calls under way fail. Idempotent. */
+  /** Closes the connections; calls in flight fail. Idempotent. */
   close(): void {
     this.#isClosed = true;
     for (const { channel } of this.#all) channel.close();
   }
 }
 
-/** The first endpoint that greets; undefined when all have failed, or none has greeted in time. */
+/** Returns the first endpoint to complete a handshake, or undefined if all fail or time out. */
 function firstReady(
   endpoints: readonly Endpoint[],
   deadline: number,
@@ -124,7 +123,7 @@ function firstReady(
     let headStart: ReturnType<typeof setTimeout> | undefined;
     const end = (found?: Endpoint): void => {
       clearTimeout(headStart);
-      clearTimeout(late);
+      clearTimeout(deadlineTimer);
       resolve(found);
     };
     const next = (): void => {
@@ -139,12 +138,15 @@ function firstReady(
         else next();
       });
     };
-    const late = setTimeout(end, Math.max(0, Math.min(deadline - steadyNow(), 2 ** 31 - 1)));
+    const deadlineTimer = setTimeout(
+      end,
+      Math.max(0, Math.min(deadline - steadyNow(), 2 ** 31 - 1)),
+    );
     next();
   });
 }
 
-/** The client was closed before the call, or between two attempts. */
+/** Creates the error for a call on a closed client. */
 export function closedError(endpoint: string, mayHaveTakenEffect = false): EtcdError {
   return new EtcdError({
     status: GrpcStatus.CANCELLED,
@@ -155,18 +157,18 @@ export function closedError(endpoint: string, mayHaveTakenEffect = false): EtcdE
   });
 }
 
-function unreachedError(endpoints: readonly Endpoint[]): EtcdError {
-  const unreached: UnreachedEndpoint[] = endpoints.map(({ name, channel }) => {
+function unreachableError(endpoints: readonly Endpoint[]): EtcdError {
+  const unreachable: UnreachableEndpoint[] = endpoints.map(({ name, channel }) => {
     const { kind, text } = channel.problem;
     return { endpoint: name, kind, text };
   });
-  const [first, ...others] = unreached;
+  const [first, ...others] = unreachable;
   return new EtcdError({
     status: GrpcStatus.UNAVAILABLE,
     reason: [first!.text, ...others.map(({ endpoint, text }) => `${endpoint}: ${text}`)].join("; "),
     endpoint: first!.endpoint,
     mayHaveTakenEffect: false,
     retryable: true,
-    unreached,
+    unreachable,
   });
 }

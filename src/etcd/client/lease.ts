@@ -1,5 +1,5 @@
 /**
- * A lease that a client keeps alive, and knows when it may have ended.
+ * Client-side lease keep-alive, with detection of possible expiry.
  *
  * @module
  */
@@ -8,75 +8,79 @@ import { clearTimeout, setTimeout } from "node:timers";
 import type { CallOptions } from "./options.ts";
 import { EtcdError } from "../api/errors.ts";
 import { EtcdStatus } from "../api/statuses.ts";
-import { mayPass } from "./exactly_once.ts";
+import { isTransient } from "./exactly_once.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import type { LeaseGrantResponse } from "../api/messages.ts";
 
-/** How long to wait after a renewal that failed, in milliseconds. */
-const AGAIN_MS = 200;
+/** Delay before a failed lease renewal is retried. */
+const RETRY_WAIT_MS = 200;
 
-/** What is asked of a client. */
+/** The `EtcdClient` methods that lease keep-alive uses. */
 export interface LeaseCalls {
-  /** See `EtcdClient`. */
+  /** Grants a lease of `ttl` seconds. */
   leaseGrant(ttl: number): Promise<LeaseGrantResponse>;
-  /** See `EtcdClient`. */
+  /** Renews a lease and returns its TTL in seconds, or 0 if it no longer exists. */
   leaseKeepAlive(id: bigint, options?: CallOptions): Promise<number>;
-  /** See `EtcdClient`. */
+  /** Revokes a lease and deletes its keys. */
   leaseRevoke(id: bigint): Promise<void>;
 }
 
 /** Keeps a lease alive until it is revoked. */
 export class HeldLease {
-  /** The lease. */
+  /** The lease ID. */
   readonly id: bigint;
   readonly #client: LeaseCalls;
   readonly #lost = new AbortController();
-  /** Until when the servers keep it for certain, by the clock of this process. */
-  #goodUntil: number;
+  /** Earliest time, on the local monotonic clock, at which the lease can expire. */
+  #validUntil: number;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isRevoked = false;
 
-  /** Why the last renewal failed, if it did. */
+  /** Error of the last renewal, if it failed. */
   #failure: unknown;
   readonly #monotonicMs: () => number;
 
   private constructor(
     client: LeaseCalls,
     id: bigint,
-    goodUntil: number,
+    validUntil: number,
     monotonicMs: () => number,
   ) {
     this.#client = client;
     this.id = id;
-    this.#goodUntil = goodUntil;
+    this.#validUntil = validUntil;
     this.#monotonicMs = monotonicMs;
   }
 
   /**
-   * Grants a lease.
+   * Grants a lease and starts renewing it.
    *
-   * @param ttl its time to live in seconds.
-   * @param monotonicMs a clock that never goes back, in milliseconds.
-   * @throws EtcdError by rejection
+   * @param ttl time to live in seconds.
+   * @param monotonicMs a monotonic clock in milliseconds.
+   * @throws EtcdError if the grant fails.
    */
   static async grant(
     client: LeaseCalls,
     ttl: number,
     monotonicMs: () => number = () => performance.now(),
   ): Promise<HeldLease> {
-    const askedAt = monotonicMs();
+    const requestedAt = monotonicMs();
     const granted = await client.leaseGrant(ttl);
-    const lease = new HeldLease(client, granted.id, askedAt + granted.ttl * 1000, monotonicMs);
+    const lease = new HeldLease(client, granted.id, requestedAt + granted.ttl * 1000, monotonicMs);
     lease.#renewIn(granted.ttl * 1000 / 3);
     return lease;
   }
 
-  /** Aborted when the lease may have ended though nobody revoked it; its reason is an `EtcdError`. */
+  /** Aborts with an `EtcdError` when the lease may have expired. `revoke()` does not abort it. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** Ends the lease, and deletes its keys. @throws EtcdError by rejection; it then ends by itself */
+  /**
+   * Revokes the lease and deletes its keys.
+   *
+   * @throws EtcdError if the call fails. The lease then expires after its TTL.
+   */
   async revoke(): Promise<void> {
     this.#isRevoked = true;
     clearTimeout(this.#timer);
@@ -93,24 +97,24 @@ export class HeldLease {
   }
 
   async #renew(): Promise<void> {
-    const askedAt = this.#monotonicMs();
-    const deadlineMs = Math.ceil(this.#goodUntil - askedAt);
+    const requestedAt = this.#monotonicMs();
+    const deadlineMs = Math.ceil(this.#validUntil - requestedAt);
     if (deadlineMs <= 0) {
-      return this.#lose(this.#failure ?? lostError("nobody has renewed the lease in time"));
+      return this.#lose(this.#failure ?? lostError("the lease was not renewed in time"));
     }
     try {
       const ttl = await this.#client.leaseKeepAlive(this.id, { deadlineMs });
       if (ttl === 0) return this.#lose(lostError(EtcdStatus.leaseNotFound.details));
-      this.#goodUntil = askedAt + ttl * 1000;
+      this.#validUntil = requestedAt + ttl * 1000;
       this.#failure = undefined;
       this.#renewIn(ttl * 1000 / 3);
     } catch (error) {
-      if (!(error instanceof EtcdError && mayPass(error))) return this.#lose(error);
+      if (!(error instanceof EtcdError && isTransient(error))) return this.#lose(error);
       this.#failure = error;
-      // Another one may hold what this lease stands for right after its end.
-      const leftMs = this.#goodUntil - this.#monotonicMs();
+      // Never wait past the expiry: another client may acquire the lock immediately afterwards.
+      const leftMs = this.#validUntil - this.#monotonicMs();
       if (leftMs <= 0) this.#lose(error);
-      else this.#renewIn(Math.min(AGAIN_MS, leftMs));
+      else this.#renewIn(Math.min(RETRY_WAIT_MS, leftMs));
     }
   }
 
@@ -119,8 +123,8 @@ export class HeldLease {
   }
 }
 
-/** The error of who held something by a lease that has ended. */
+/** Creates the error for a lost lease, lock or election leadership. */
 export function lostError(reason: string): EtcdError {
-  const facts = { endpoint: "the cluster", mayHaveTakenEffect: false, retryable: false };
-  return new EtcdError({ status: GrpcStatus.NOT_FOUND, reason, ...facts });
+  const init = { endpoint: "the cluster", mayHaveTakenEffect: false, retryable: false };
+  return new EtcdError({ status: GrpcStatus.NOT_FOUND, reason, ...init });
 }

@@ -1,6 +1,6 @@
 /**
- * Locks and elections of a client. Their keys are those of the services and of etcd's Go package
- * `concurrency`, so that all who use one name exclude each other.
+ * Client-side locks and elections. They use the same keys as the Lock and Election services and the
+ * `concurrency` package of etcd's Go client, so all three interoperate.
  *
  * @module
  */
@@ -17,114 +17,132 @@ import {
   enterQueue,
   type KeyChange,
   observeFirst,
-  type Place,
   proclaim,
+  type QueueSlot,
   type QueueStore,
   readFirst,
 } from "../api/lock_queue.ts";
 import type { RangeResponse, TxnResponse } from "../api/messages.ts";
 
-/** How long to wait before a call that failed is repeated, in milliseconds. */
-const AGAIN_MS = 100;
+/** Delay before a failed call is retried. */
+const RETRY_WAIT_MS = 100;
 
-/** How a lock or an election is asked for. */
+/** Options for acquiring a lock or campaigning in an election. */
 export interface LockOptions {
   /**
-   * After how many seconds others get it when this process is gone without a word. Default 10; at least
-   * 2, as leases of servers.
+   * Lease TTL in seconds: how long the lock outlives a crashed or disconnected holder. The server's
+   * minimum is 2.
+   *
+   * @default 10
    */
   readonly ttl?: number;
-  /** Gives up waiting when it is aborted. */
+  /** Cancels the wait when aborted. */
   readonly signal?: AbortSignal;
 }
 
-/** What is asked of a client. */
+/** The `EtcdClient` methods that locks and elections use. */
 export interface LockCalls extends LeaseCalls {
-  /** See `EtcdClient`. */
+  /** Executes a transaction. */
   txn(request: TxnRequest): Promise<TxnResponse>;
-  /** See `EtcdClient`. */
+  /** Reads a key range. */
   range(request: RangeRequest): Promise<RangeResponse>;
-  /** See `EtcdClient`. */
+  /** Watches a key or a key range. */
   watch(key: Uint8Array, options: WatchOptions): AsyncIterable<KeyChange>;
 }
 
-/** A lock that is held. */
+/** An acquired lock. */
 export class EtcdLock {
-  /** The key that holds it: a transaction that compares its creation with `revision` is fenced. */
+  /** The lock key. To fence a transaction, compare this key's create revision with `revision`. */
   readonly key: Uint8Array;
-  /** The revision at which the key was created: greater than that of all who held the lock before. */
+  /** Fencing token: the lock key's create revision, greater than that of any earlier holder. */
   readonly revision: number;
   readonly #lease: HeldLease;
 
-  /** Of `EtcdClient.lock`. */
-  constructor({ key, revision }: Place, lease: HeldLease) {
+  /** Use `EtcdClient.lock` to create a lock. */
+  constructor({ key, revision }: QueueSlot, lease: HeldLease) {
     this.key = key;
     this.revision = revision;
     this.#lease = lease;
   }
 
   /**
-   * Aborted when others may have the lock, though it was not released: this process, or its connection,
-   * stood still for too long.
+   * Aborts when the lock's lease may have expired, for example after a long process pause or a
+   * network outage. Another client may then hold the lock.
    */
   get lost(): AbortSignal {
     return this.#lease.lost;
   }
 
-  /** Lets others have it. @throws EtcdError by rejection; they get it after its time to live then */
+  /**
+   * Releases the lock.
+   *
+   * @throws EtcdError if the call fails. The lock is then released when its lease expires.
+   */
   release(): Promise<void> {
     return this.#lease.revoke();
   }
 
-  /** The same, for `await using`. */
+  /** Releases the lock at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 }
 
-/** An election that was won; `release` resigns. */
+/** Leadership of an election. Call `release()` to resign. */
 export class EtcdLeadership extends EtcdLock {
   readonly #client: LockCalls;
 
-  /** Of `EtcdClient.campaign`. */
-  constructor(place: Place, lease: HeldLease, client: LockCalls) {
-    super(place, lease);
+  /** Use `EtcdClient.campaign` to obtain leadership. */
+  constructor(slot: QueueSlot, lease: HeldLease, client: LockCalls) {
+    super(slot, lease);
     this.#client = client;
   }
 
-  /** Tells observers another value. @throws EtcdError by rejection, also when it leads no more */
+  /**
+   * Publishes a new value to the election's observers.
+   *
+   * @throws EtcdError if the call fails or leadership has been lost.
+   */
   async proclaim(value: string | Uint8Array): Promise<void> {
     const header = await proclaim(queueStore(this.#client), this, Buffer.from(value as string));
-    if (header === undefined) throw lostError("another one leads");
+    if (header === undefined) throw lostError("this client is no longer the election leader");
   }
 }
 
-/** Waits for the first place in a queue. @throws EtcdError by rejection, or the reason of the signal */
+/**
+ * Joins a lock queue with a new lease and waits to reach its head.
+ *
+ * @throws EtcdError if a call fails, or the signal's reason if it aborts.
+ */
 export async function acquire(
   client: LockCalls,
   name: Uint8Array,
   value: Uint8Array,
   { ttl = 10, signal }: LockOptions,
-): Promise<{ readonly place: Place; readonly lease: HeldLease }> {
+): Promise<{ readonly slot: QueueSlot; readonly lease: HeldLease }> {
   signal?.throwIfAborted();
   const lease = await HeldLease.grant(client, ttl);
   const ended = signal === undefined ? lease.lost : AbortSignal.any([lease.lost, signal]);
   const store = queueStore(client, ended);
   try {
-    const place = await enterQueue(store, name, lease.id, value);
-    if (!place.isFirst && await awaitTurn(store, name, place, ended) === undefined) {
-      throw lostError("the place in the queue is gone");
+    const slot = await enterQueue(store, name, lease.id, value);
+    if (!slot.isFirst && await awaitTurn(store, name, slot, ended) === undefined) {
+      throw lostError("the lock key was deleted or expired while waiting");
     }
     ended.throwIfAborted();
-    return { place, lease };
+    return { slot, lease };
   } catch (error) {
-    // Its key goes with it; should that fail, the lease ends by itself.
+    // Revoking the lease deletes the lock key. If the call fails, the lease expires anyway.
     await lease.revoke().catch(() => {});
     throw error;
   }
 }
 
-/** The leader of an election, with what it has proclaimed. @throws EtcdError by rejection */
+/**
+ * Returns the key and value of an election's leader.
+ *
+ * @throws EtcdError if the call fails.
+ */
 export async function readLeader(
   client: LockCalls,
   name: Uint8Array,
@@ -132,7 +150,11 @@ export async function readLeader(
   return (await readFirst(queueStore(client), name)).kvs[0];
 }
 
-/** Tells each leader of an election, and each value that it proclaims. @throws EtcdError by rejection */
+/**
+ * Yields each leader of an election and each value that it proclaims.
+ *
+ * @throws EtcdError if the call fails.
+ */
 export async function* observeLeaders(
   client: LockCalls,
   name: Uint8Array,
@@ -142,27 +164,27 @@ export async function* observeLeaders(
 }
 
 /**
- * The way to the store.
+ * Adapts a client to the lock queue's store interface.
  *
- * @param signal calls are repeated until it is aborted, when they may come to another end: each has the
- *   same effect once as many times. Default: they are not repeated.
+ * @param signal if given, transient failures are retried until it aborts. All queue operations are
+ * idempotent.
  */
 function queueStore(client: LockCalls, signal?: AbortSignal): QueueStore {
   return {
-    txn: (request) => insist(() => client.txn(request), signal),
-    range: (request) => insist(() => client.range(request), signal),
+    txn: (request) => withRetries(() => client.txn(request), signal),
+    range: (request) => withRetries(() => client.range(request), signal),
     async *watch(key, rangeEnd, startRevision, signal) {
       try {
         yield* client.watch(key, { rangeEnd, startRevision, signal });
       } catch (error) {
-        // It is compacted from where the watch would begin: its caller looks again.
+        // If the start revision is compacted, end the watch; the caller rereads the queue.
         if (!(error instanceof EtcdError) || error.status !== GrpcStatus.OUT_OF_RANGE) throw error;
       }
     },
   };
 }
 
-async function insist<Response>(
+async function withRetries<Response>(
   call: () => Promise<Response>,
   signal: AbortSignal | undefined,
 ): Promise<Response> {
@@ -170,10 +192,10 @@ async function insist<Response>(
     try {
       return await call();
     } catch (error) {
-      const mayPass = error instanceof EtcdError &&
+      const isTransient = error instanceof EtcdError &&
         (error.status === GrpcStatus.UNAVAILABLE || error.status === GrpcStatus.DEADLINE_EXCEEDED);
-      if (!mayPass || signal === undefined) throw error;
-      await setTimeout(AGAIN_MS);
+      if (!isTransient || signal === undefined) throw error;
+      await setTimeout(RETRY_WAIT_MS);
       signal.throwIfAborted();
     }
   }

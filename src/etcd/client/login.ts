@@ -1,6 +1,6 @@
 /**
- * How a client logs in: before its first call, and again when a server says that it must, once for all calls
- * that were told so.
+ * Client login: before the first call, and again whenever a server rejects the token. Concurrently
+ * rejected calls share one login.
  *
  * @module
  */
@@ -11,31 +11,31 @@ import { METHODS } from "../api/methods.ts";
 import type { Credentials } from "./options.ts";
 import { attemptCall, type Endpoint } from "./endpoint.ts";
 import { EtcdError } from "../api/errors.ts";
-import { mayPass } from "./exactly_once.ts";
+import { isTransient } from "./exactly_once.ts";
 
-/** What servers say to those who have not logged in, or whose login is void. */
+/** Server errors for a missing or invalid auth token. */
 const LOGGED_OUT: readonly string[] = [
   AUTH_STATUS["user-name-empty"].details,
   AUTH_STATUS["invalid-token"].details,
-  // Servers of etcd say so to JSON Web Tokens after any change of users.
+  // etcd returns this for a JWT issued before the latest change to users or roles.
   "etcdserver: revision of auth store is old",
 ];
 
 const DENIED = AUTH_STATUS["permission-denied"].details;
 
-/** Where a client logs in, and whom it shows its login; `Endpoints` are such. */
+/** The part of `EndpointPool` that login uses. */
 export interface LoginEndpoints {
-  /** What servers are shown of a login; undefined for nothing. */
+  /** The auth token sent with each call, or undefined before login. */
   token: string | undefined;
-  /** See `Endpoints.connected`. */
+  /** Returns a connected endpoint. */
   connected(name: string | undefined, deadline: number): Promise<Endpoint>;
-  /** See `Endpoints.countFor`. */
+  /** Returns the number of endpoints that a call may use. */
   countFor(name: string | undefined): number;
-  /** See `Endpoints.leave`. */
+  /** Switches to the next endpoint if `endpoint` is the current one. */
   leave(endpoint: Endpoint): void;
 }
 
-/** The login of one client. */
+/** Obtains and renews the auth token of one client. */
 export class Login {
   readonly #endpoints: LoginEndpoints;
   readonly #credentials: Credentials;
@@ -48,9 +48,9 @@ export class Login {
   }
 
   /**
-   * Logs in for the first time, if that was not tried yet.
+   * Performs the initial login, unless it has already started.
    *
-   * @throws EtcdError by rejection as `renew`
+   * @throws EtcdError if the login fails.
    */
   async begin(deadline: number): Promise<void> {
     if (this.#hasBegun) return;
@@ -63,20 +63,21 @@ export class Login {
     }
   }
 
-  /** Whether a call that was refused so may be served after another login. */
+  /** Whether a call rejected with `reason` may succeed after a new login. */
   mayHelp(reason: string): boolean {
-    // Before, the call may have been taken for that of another user, whom the certificate names.
+    // Without a token, the server may have authorized the call as the client certificate's user.
     const isFirst = this.#endpoints.token === undefined && reason.endsWith(DENIED);
     return isFirst || LOGGED_OUT.some((text) => reason.endsWith(text));
   }
 
   /**
-   * Logs in, unless another call has done so meanwhile.
+   * Logs in, unless another call has already replaced the token. Succeeds without a token if
+   * authentication is disabled.
    *
-   * @param token the one that was refused; undefined for none.
-   * @param deadline as of `steadyNow()`.
-   * @throws EtcdError by rejection when the credentials are wrong, or the endpoint does not answer: the next
-   *   attempt goes to another one; not when users do not count there
+   * @param token the rejected token, if any.
+   * @param deadline a time on the `steadyNow()` clock.
+   * @throws EtcdError if the credentials are wrong or the endpoint does not respond. In the latter
+   * case, the next attempt uses another endpoint.
    */
   async renew(token: string | undefined, deadline: number): Promise<void> {
     if (this.#endpoints.token !== token) return;
@@ -87,9 +88,9 @@ export class Login {
   async #logIn(deadline: number): Promise<void> {
     const { user: name, password } = this.#credentials;
     const endpoint = await this.#endpoints.connected(undefined, deadline);
-    // An endpoint that is silent leaves the others their share of the time.
+    // Divide the time among the endpoints, so that a hung endpoint cannot use all of it.
     const shareMs = (deadline - steadyNow()) / this.#endpoints.countFor(undefined);
-    const limits = { deadline, begunBy: steadyNow() + shareMs };
+    const limits = { deadline, headersDeadline: steadyNow() + shareMs };
     const request = { name, password };
     try {
       const { token } = await attemptCall(endpoint, METHODS.authenticate, request, limits);
@@ -97,7 +98,7 @@ export class Login {
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       if (error.reason === AUTH_STATUS["auth-not-enabled"].details) return;
-      if (mayPass(error)) this.#endpoints.leave(endpoint);
+      if (isTransient(error)) this.#endpoints.leave(endpoint);
       throw error;
     }
   }

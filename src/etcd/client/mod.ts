@@ -1,6 +1,5 @@
 /**
- * The client's side of the etcd API alone, for programs that serve nothing: they start faster without the
- * rest.
+ * The etcd client without the server, so that client-only programs start faster.
  *
  * @module
  */

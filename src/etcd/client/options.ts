@@ -1,5 +1,5 @@
 /**
- * What an `EtcdClient` and its calls are told.
+ * Options of `EtcdClient` and its methods.
  *
  * @module
  */
@@ -7,19 +7,27 @@
 import type { PutRequest, RangeRequest } from "../../kv/model/mod.ts";
 import type { EtcdSession, SessionWrite } from "./session.ts";
 
-/** Certificates in PEM for a connection over TLS. */
+/** Client TLS settings. Certificates and keys are in PEM. */
 export interface EtcdClientTls {
-  /** The authorities the server's certificate must come from; the system's when absent. */
+  /**
+   * CA certificates that verify the server.
+   *
+   * @default the system's CAs
+   */
   readonly ca?: string | Uint8Array;
-  /** The client's own certificate and key, when the server asks for one. */
+  /** Client certificate for mutual TLS. */
   readonly certificate?: string | Uint8Array;
-  /** The key of the certificate, in PEM. */
+  /** Private key of the client certificate. */
   readonly privateKey?: string | Uint8Array;
-  /** The name to check the server's certificate against instead of the endpoint's host. */
+  /**
+   * Name to verify the server's certificate against.
+   *
+   * @default the endpoint's host
+   */
   readonly serverName?: string;
 }
 
-/** How a user logs in. */
+/** Credentials for password authentication. */
 export interface Credentials {
   /** The user's name. */
   readonly user: string;
@@ -27,36 +35,56 @@ export interface Credentials {
   readonly password: string;
 }
 
-/** What an {@linkcode EtcdClient} is made of. */
+/** Options of {@linkcode EtcdClient}. */
 export interface EtcdClientOptions {
-  /** `host:port`, `http://host:port` or `https://host:port`; at least one. */
+  /** One or more server addresses: `host:port`, `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[];
-  /** TLS for endpoints without a scheme or with `https`; without it, plaintext is used. */
+  /** TLS settings. Endpoints without a scheme use TLS if this is set, and plaintext otherwise. */
   readonly tls?: EtcdClientTls;
-  /** The user to log in as. Default: nobody, or whom the certificate names. */
+  /**
+   * The user to log in as.
+   *
+   * @default the client certificate's user, or anonymous
+   */
   readonly credentials?: Credentials;
-  /** How long a call may take over all its attempts, in milliseconds. Default 5,000. */
+  /**
+   * Timeout of each call, including retries, in milliseconds.
+   *
+   * @default 5_000
+   */
   readonly deadlineMs?: number;
   /**
-   * Writes go through this session, and are repeated when their outcome is unknown: each takes effect
-   * once. Default: without one; a write whose outcome is unknown then fails.
+   * Session for exactly-once writes. With a session, a write whose outcome is unknown is retried
+   * safely. Without one, such a write fails.
+   *
+   * @default no session
    */
   readonly session?: EtcdSession;
 }
 
-/** What every call takes. */
+/** Options common to all calls. */
 export interface CallOptions {
-  /** How long the call may take over all its attempts, in milliseconds. Default: the client's. */
+  /**
+   * Timeout of the call, including retries, in milliseconds.
+   *
+   * @default the client's `deadlineMs`
+   */
   readonly deadlineMs?: number;
-  /** Ask only this endpoint, one of the client's. */
+  /**
+   * Restricts the call to one of the client's endpoints.
+   *
+   * @default any endpoint
+   */
   readonly endpoint?: string;
 }
 
-/** What writes take. */
+/** Options common to all writes. */
 export interface WriteOptions extends CallOptions {
   /**
-   * The write of the client's session that this call attempts, when an earlier call, of this client or
-   * another, did so before. Default: a write of its own.
+   * The session write to attempt. Pass the same write again, on any client that shares the session,
+   * to retry it without applying it twice.
+   *
+   * @default a new write
    */
   readonly write?: SessionWrite;
 }
@@ -64,11 +92,15 @@ export interface WriteOptions extends CallOptions {
 /** A key or a value: text is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
-/** Options of {@linkcode EtcdClient.get}: those of a range, and `prefix` instead of a range end. */
+/** Options of {@linkcode EtcdClient.get}: the fields of a `RangeRequest`, plus `prefix`. */
 export interface GetOptions extends CallOptions, Partial<Omit<RangeRequest, "key" | "rangeEnd">> {
-  /** All keys that begin with the key; an empty key means every key. */
+  /**
+   * Treats the key as a prefix. An empty prefix matches all keys.
+   *
+   * @default false
+   */
   readonly prefix?: boolean;
-  /** The end of the range, itself not included. */
+  /** Exclusive end of the key range. */
   readonly rangeEnd?: Bytes;
 }
 
@@ -77,45 +109,83 @@ export interface PutOptions extends WriteOptions, Partial<Omit<PutRequest, "key"
 
 /** Options of {@linkcode EtcdClient.delete}. */
 export interface DeleteOptions extends WriteOptions {
-  /** All keys that begin with the key; an empty key means every key. */
+  /**
+   * Treats the key as a prefix. An empty prefix matches all keys.
+   *
+   * @default false
+   */
   readonly prefix?: boolean;
-  /** The end of the range, itself not included. */
+  /** Exclusive end of the key range. */
   readonly rangeEnd?: Bytes;
-  /** Return the pairs that were deleted. */
+  /**
+   * Returns the deleted pairs.
+   *
+   * @default false
+   */
   readonly prevKv?: boolean;
 }
 
 /** Options of {@linkcode EtcdClient.memberAdd}. */
 export interface MemberAddOptions extends CallOptions {
   /**
-   * It stays a learner until it is promoted. Default false: FlareDB makes it a voter once it has
-   * caught up; etcd at once.
+   * Keeps the member a learner until it is promoted explicitly. Otherwise FlareDB promotes it once
+   * it has caught up, and etcd adds it as a voter immediately.
+   *
+   * @default false
    */
   readonly isLearner?: boolean;
-  /** Of FlareDB: the member whose place it takes once it has caught up. Default 0n: of none. */
+  /**
+   * ID of a member that the new member replaces once it has caught up. A FlareDB extension.
+   *
+   * @default 0n (none)
+   */
   readonly replaces?: bigint;
 }
 
 /** Options of {@linkcode EtcdClient.watch}. */
 export interface WatchOptions {
-  /** All keys that begin with the key; an empty key means every key. */
+  /**
+   * Treats the key as a prefix. An empty prefix matches all keys.
+   *
+   * @default false
+   */
   readonly prefix?: boolean;
-  /** The end of the range, itself not included. */
+  /** Exclusive end of the key range. */
   readonly rangeEnd?: Bytes;
-  /** The first revision of interest. Default: what is written from now on. */
+  /**
+   * First revision to deliver events for.
+   *
+   * @default the next revision
+   */
   readonly startRevision?: number;
-  /** Whether events hold the pair as it was before. */
+  /**
+   * Includes the previous key-value pair in each event.
+   *
+   * @default false
+   */
   readonly prevKv?: boolean;
-  /** Leave puts out. */
+  /**
+   * Omits put events.
+   *
+   * @default false
+   */
   readonly noPut?: boolean;
-  /** Leave deletions out. */
+  /**
+   * Omits delete events.
+   *
+   * @default false
+   */
   readonly noDelete?: boolean;
-  /** Ends the watch when it is aborted. */
+  /** Cancels the watch when aborted. */
   readonly signal?: AbortSignal;
 }
 
 /** Options of {@linkcode EtcdClient.leaseGrant}. */
 export interface LeaseGrantOptions extends CallOptions {
-  /** The lease's id, a signed 64-bit integer. Default 0n: the server chooses. */
+  /**
+   * The lease ID, a signed 64-bit integer.
+   *
+   * @default 0n (chosen by the server)
+   */
   readonly id?: bigint;
 }

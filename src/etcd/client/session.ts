@@ -1,6 +1,6 @@
 /**
- * The client's side of exactly-once writes: a session that clients of the same cluster share, and one
- * write of it, which keeps its number over all its attempts. See `proto/sessions.proto`.
+ * Client-side sessions for exactly-once writes. Each write keeps its sequence number across
+ * retries, so that servers can deduplicate it. See `proto/sessions.proto`.
  *
  * @module
  */
@@ -8,47 +8,48 @@
 import { SequenceNumbers } from "../../node/sessions/sequence_numbers.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 
-/** One write of a session, however often it is attempted. */
+/** One logical write of a session, shared by all of its attempts. */
 export interface SessionWrite {
   /** Whether an attempt may have taken effect; set by the client that attempts it. */
   isInDoubt: boolean;
   /**
-   * Its place in the session, which is opened first if need be; undefined when the servers have no
-   * sessions.
+   * Returns the write's session ID and sequence number, opening the session if necessary. Resolves
+   * with undefined if the servers do not support sessions.
    *
-   * @param open opens one and resolves with its id, or with undefined when there are none; what it
-   *   rejects with is passed on, and it is called again the next time.
+   * @param open opens a session and returns its ID, or undefined if sessions are unsupported. If it
+   * fails, the error propagates and the next call tries again.
    */
   position(open: () => Promise<string | undefined>): Promise<SessionPosition | undefined>;
-  /** Its session has expired, and no attempt has taken effect: it goes on in another one. */
+  /** Moves the write from its expired session to a new one. No attempt may have been applied. */
   renew(): void;
-  /** Its session has expired, and its outcome stays unknown. */
+  /** Marks the write's session as expired, leaving the write's outcome unknown. */
   expire(): void;
-  /** It was answered, or is given up: it is not attempted again. Idempotent. */
+  /** Marks the write as completed or abandoned. It must not be attempted again. Idempotent. */
   end(): void;
 }
 
 /**
- * A session of writes that take effect once each, for one client of a cluster or several, all of one user.
- * It is opened with the first write, and again when it has expired. Servers of etcd have none: they are
- * written to as ever, and a write in doubt is not repeated there.
+ * A session that applies each write exactly once. Clients of the same cluster and user may share
+ * it. The session opens on the first write and reopens after it expires.
+ *
+ * etcd has no sessions: it receives plain writes, which are not retried if their outcome is
+ * unknown.
  */
 export class EtcdSession {
   readonly #lifetimes = new Lifetimes();
 
-  /** Begins a write, to be ended. At most 4,096 are under way; further ones wait for their turn. */
+  /** Starts a write, which the caller must `end()`. Waits if 4,096 writes are in flight. */
   async begin(): Promise<SessionWrite> {
     const lifetimes = this.#lifetimes;
-    // Each looks for itself, right before it begins: others may have begun meanwhile.
+    // Recheck after each wakeup: another waiter may have taken the free sequence number.
     while (!lifetimes.current.numbers.hasNext) await lifetimes.change();
     return new Write(lifetimes);
   }
 
   /**
-   * Gives the session up; `close` tells its id to a server, so that its place is free at once. Writes
-   * that are begun later open another one.
+   * Ends the session. Later writes open a new one.
    *
-   * @throws what `close` rejects with.
+   * @param close closes the session on a server, which frees its slot. Its errors propagate.
    */
   async end(close: (id: string) => Promise<unknown>): Promise<void> {
     const { current } = this.#lifetimes;
@@ -58,19 +59,19 @@ export class EtcdSession {
   }
 }
 
-/** A session on the servers, while it lasts. */
+/** One server-side session, from opening to expiry. */
 interface Lifetime {
   readonly numbers: SequenceNumbers;
-  /** Its id, once it was asked for; undefined: the servers have no sessions. */
+  /** The session ID, once requested. Resolves with undefined if sessions are unsupported. */
   id: Promise<string | undefined> | undefined;
 }
 
-/** The sessions on the servers that take each other's place. */
+/** Tracks the current server-side session and replaces it on expiry. */
 class Lifetimes {
   current: Lifetime = { numbers: new SequenceNumbers(), id: undefined };
   #waiting: (() => void)[] = [];
 
-  /** Resolves when a write has ended, or a session has. */
+  /** Resolves the next time a write or a session ends. */
   change(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
@@ -80,7 +81,7 @@ class Lifetimes {
     this.#wake();
   }
 
-  /** A session has expired; the next one takes its place, once. */
+  /** Replaces an expired session, unless it has already been replaced. */
   expire(lifetime: Lifetime): void {
     if (this.current !== lifetime) return;
     this.current = { numbers: new SequenceNumbers(), id: undefined };

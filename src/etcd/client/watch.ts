@@ -1,5 +1,5 @@
 /**
- * A watch of a client: one stream after the other, each beginning where the last one ended.
+ * Client-side watch that resumes on a new stream after a failure, without gaps or duplicates.
  *
  * @module
  */
@@ -8,10 +8,10 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { type Endpoint, toEtcdError } from "./endpoint.ts";
-import type { Endpoints } from "./endpoint_pool.ts";
+import type { EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError } from "../api/errors.ts";
 import { EtcdStatus } from "../api/statuses.ts";
-import { mayPass } from "./exactly_once.ts";
+import { isTransient } from "./exactly_once.ts";
 import {
   encodeWatchCreate,
   readWatchResponse,
@@ -20,34 +20,34 @@ import {
   type WatchResponse,
 } from "../api/watch_codec.ts";
 
-/** After how much silence the server is asked whether it is still there, in milliseconds. */
-const SILENCE_MS = 10_000;
+/** Idle time after which the client checks that the server is still alive. */
+const IDLE_MS = 10_000;
 
-/** How long to wait before the next attempt, in milliseconds. */
-const AGAIN_MS = 100;
+/** Delay before a failed watch stream is reopened. */
+const RETRY_WAIT_MS = 100;
 
-/** What is watched. */
+/** Key range, start revision and filters of a watch. */
 export type WatchedKeys = Omit<WatchCreateRequest, "progressNotify" | "watchId" | "fragment">;
 
-/** The events of a watch, in order and each once; see `EtcdClient.watch`. */
+/** An iterable that yields each watch event once and in order. See `EtcdClient.watch`. */
 export class EtcdWatch implements AsyncIterable<WatchEvent> {
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: EndpointPool;
   readonly #keys: WatchedKeys;
   readonly #deadlineMs: number;
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<WatchEvent>;
-  readonly #begun: Promise<number>;
-  #tellBegun!: (revision: number) => void;
-  /** The next revision of interest; 0 until it is known. */
+  readonly #created: Promise<number>;
+  #resolveCreated!: (revision: number) => void;
+  /** Revision from which a new stream would resume, or 0 if not yet known. */
   #next: number;
 
   /**
-   * Begins to watch.
+   * Starts the watch.
    *
-   * @param deadlineMs how long it may take until the watch has begun.
+   * @param deadlineMs timeout for creating the watch on a server.
    */
   constructor(
-    endpoints: Endpoints,
+    endpoints: EndpointPool,
     keys: WatchedKeys,
     deadlineMs: number,
     signal: AbortSignal | undefined,
@@ -56,32 +56,36 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     this.#keys = keys;
     this.#deadlineMs = deadlineMs;
     this.#next = keys.startRevision;
-    let refuse: (error: unknown) => void = () => {};
-    this.#begun = new Promise((resolve, reject) => {
-      this.#tellBegun = resolve;
-      refuse = reject;
+    let rejectCreated: (error: unknown) => void = () => {};
+    this.#created = new Promise((resolve, reject) => {
+      this.#resolveCreated = resolve;
+      rejectCreated = reject;
     });
-    // Whoever reads the events is told as well.
-    this.#begun.catch(() => {});
+    // Avoid an unhandled rejection: the event iterator reports the same error.
+    this.#created.catch(() => {});
     if (signal?.aborted) this.end();
     else signal?.addEventListener("abort", () => this.end(), { once: true });
-    this.#events = this.#read(refuse);
+    this.#events = this.#read(rejectCreated);
   }
 
   /**
-   * Resolves once a server watches, with the revision of its store then: what is written from there on is
-   * told. @throws EtcdError by rejection when it does not begin
+   * Resolves with a revision once a server has created the watch. All changes after that revision
+   * are delivered. Rejects with an `EtcdError` if the watch cannot be created.
    */
-  get begun(): Promise<number> {
-    return this.#begun;
+  get created(): Promise<number> {
+    return this.#created;
   }
 
-  /** Ends the watch: the iteration is over. Idempotent. */
+  /** Cancels the watch and ends the iteration. Idempotent. */
   end(): void {
     this.#ended.abort();
   }
 
-  /** The events. There is one iteration: a second one goes on with it. @throws EtcdError while it is read */
+  /**
+   * Returns an iterator over the events. All iterators of a watch share one position.
+   *
+   * @throws EtcdError during iteration if the watch fails.
+   */
   [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
     return {
       next: () => this.#events.next(),
@@ -93,55 +97,57 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     };
   }
 
-  /** The first stream is opened at once, not when somebody reads. */
-  #read(refuse: (error: unknown) => void): AsyncGenerator<WatchEvent> {
+  /** Opens the first stream immediately, without waiting for iteration to start. */
+  #read(rejectCreated: (error: unknown) => void): AsyncGenerator<WatchEvent> {
     const responses = this.#responses();
     const first = responses.next();
-    first.catch(refuse);
+    first.catch(rejectCreated);
     return eventsOf(first, responses);
   }
 
-  /** All responses of one stream after the other, until the watch is ended. */
+  /** Yields the responses of successive streams until the watch is cancelled. */
   async *#responses(): AsyncGenerator<WatchResponse> {
-    let hasBegun = false;
+    let isCreated = false;
     const startBy = steadyNow() + this.#deadlineMs;
     while (!this.#ended.signal.aborted) {
       const { login, token } = this.#endpoints;
       try {
-        const deadline = hasBegun ? steadyNow() + this.#deadlineMs : startBy;
+        const deadline = isCreated ? steadyNow() + this.#deadlineMs : startBy;
         const endpoint = await this.#endpoints.connected(undefined, deadline);
         for await (const response of this.#stream(endpoint)) {
-          hasBegun = true;
+          isCreated = true;
           yield response;
         }
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (login?.mayHelp(error.reason)) {
           await login.renew(token, steadyNow() + this.#deadlineMs).catch((failed) => {
-            // The next stream shows the void login again, and leads to another attempt.
-            if (!(failed instanceof EtcdError && mayPass(failed))) throw failed;
+            // After a transient failure, the next stream is rejected too and triggers a new login.
+            if (!(failed instanceof EtcdError && isTransient(failed))) throw failed;
           });
-        } else if (!mayPass(error) && error.status !== GrpcStatus.RESOURCE_EXHAUSTED) throw error;
-        if (!hasBegun && steadyNow() + AGAIN_MS > startBy) throw error;
-        await this.#rest();
+        } else if (!isTransient(error) && error.status !== GrpcStatus.RESOURCE_EXHAUSTED) {
+          throw error;
+        }
+        if (!isCreated && steadyNow() + RETRY_WAIT_MS > startBy) throw error;
+        await this.#backOff();
       }
     }
   }
 
-  /** One stream, up to its end. */
+  /** Yields the responses of one watch stream until it ends. */
   async *#stream(endpoint: Endpoint): AsyncGenerator<WatchResponse> {
     const { signal } = this.#ended;
-    const failure = yield* this.#noted(
+    const failure = yield* this.#trackResponses(
       endpoint.channel.stream(
         "/etcdserverpb.Watch/Watch",
         encodeRequest({ ...this.#keys, startRevision: this.#next }),
         readWatchResponse,
         {
           deadline: Infinity,
-          begunBy: steadyNow() + this.#deadlineMs,
-          silenceMs: SILENCE_MS,
-          mayRest: true,
-          // A member that is cut off ends the stream, and the next endpoint goes on.
+          headersDeadline: steadyNow() + this.#deadlineMs,
+          silenceMs: IDLE_MS,
+          mayIdle: true,
+          // A partitioned member then ends the stream, and the watch resumes on the next endpoint.
           metadata: { hasleader: "true" },
           signal,
         },
@@ -153,7 +159,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     if (failure !== undefined) throw toEtcdError(failure, endpoint.name, false);
   }
 
-  async *#noted<End>(
+  async *#trackResponses<End>(
     responses: AsyncGenerator<WatchResponse, End>,
     endpoint: string,
   ): AsyncGenerator<WatchResponse, End> {
@@ -161,7 +167,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
       for (;;) {
         const next = await responses.next();
         if (next.done === true) return next.value;
-        this.#note(next.value, endpoint);
+        this.#trackRevision(next.value, endpoint);
         yield next.value;
       }
     } finally {
@@ -169,8 +175,12 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     }
   }
 
-  /** Remembers where another stream would have to begin. @throws EtcdError when the watch has ended */
-  #note(
+  /**
+   * Updates the resume revision from a response.
+   *
+   * @throws EtcdError if the server cancelled the watch.
+   */
+  #trackRevision(
     { header, created, canceled, compactRevision, cancelReason, events }: WatchResponse,
     endpoint: string,
   ): void {
@@ -178,19 +188,19 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     const revision = header?.revision ?? 0;
     if (created) {
       this.#next ||= revision + 1;
-      this.#tellBegun(revision);
+      this.#resolveCreated(revision);
     } else if (events.length > 0) this.#next = events[events.length - 1].kv.modRevision + 1;
     else this.#next = Math.max(this.#next, revision + 1);
   }
 
-  #rest(): Promise<void> {
+  #backOff(): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
         this.#ended.signal.removeEventListener("abort", end);
         resolve();
       };
-      const timer = setTimeout(end, AGAIN_MS);
+      const timer = setTimeout(end, RETRY_WAIT_MS);
       this.#ended.signal.addEventListener("abort", end, { once: true });
     });
   }
@@ -213,14 +223,14 @@ function encodeRequest(keys: WatchedKeys): Uint8Array {
   return encodeWatchCreate({ ...keys, progressNotify: true, watchId: 0n, fragment: false });
 }
 
-/** The server has ended the watch, which no other would go on with. */
+/** Creates the non-retryable error for a watch that the server cancelled. */
 function endedError(endpoint: string, compactRevision: number, cancelReason: string): EtcdError {
   const isCompacted = compactRevision > 0 || cancelReason === EtcdStatus.compacted.details;
   return new EtcdError({
     status: isCompacted ? GrpcStatus.OUT_OF_RANGE : GrpcStatus.CANCELLED,
     reason: isCompacted
-      ? `${EtcdStatus.compacted.details}: what is before revision ${compactRevision} is gone`
-      : cancelReason || "the server has ended the watch",
+      ? `${EtcdStatus.compacted.details}: the oldest available revision is ${compactRevision}`
+      : cancelReason || "the server cancelled the watch",
     endpoint,
     mayHaveTakenEffect: false,
     retryable: false,

@@ -178,8 +178,9 @@ function toMessage(type: protobuf.Type, json: unknown): object {
       throw new JsonError(`"${key}": ${field.partOf.name} of ${type.name} is already set`);
     }
     if (!field.repeated) message[field.name] = toValue(field, value);
-    else if (Array.isArray(value)) message[field.name] = value.map((one) => toValue(field, one));
-    else throw new JsonError(`${key} must be a list`);
+    else if (Array.isArray(value)) {
+      message[field.name] = value.map((element) => toValue(field, element));
+    } else throw new JsonError(`${key} must be a list`);
   }
   return message;
 }
@@ -189,7 +190,10 @@ function toValue(field: protobuf.Field, json: unknown): unknown {
   const scalar = toScalar(field, json);
   if (scalar !== undefined) return scalar;
   const name = `${field.resolvedType?.name ?? field.type} field ${fieldRule(field).protoName}`;
-  const found = JSON.stringify(json, (_key, one) => typeof one === "bigint" ? Number(one) : one);
+  const found = JSON.stringify(
+    json,
+    (_key, element) => typeof element === "bigint" ? Number(element) : element,
+  );
   throw new JsonError(`invalid value for ${name}: ${found.slice(0, 100)}`);
 }
 

@@ -1,6 +1,6 @@
 /**
- * The API as JSON over HTTP, at the paths that etcd has, for `curl` and for clients without gRPC. A request
- * becomes that of the method of gRPC, and is served by it.
+ * etcd's JSON gateway, for `curl` and clients without gRPC. Each HTTP request is converted to
+ * protobuf and passed to the corresponding gRPC handler.
  *
  * @module
  */
@@ -21,7 +21,7 @@ import { type Codec, WireError } from "../../proto/mod.ts";
 import { API_METHODS } from "../api/services.ts";
 import { fromJson, JsonError, toJson } from "./json_codec.ts";
 
-/** The methods by their paths, below `/v3/`. */
+/** gRPC method for each HTTP path under `/v3/`. */
 export const ROUTES: Readonly<Record<string, string>> = {
   "kv/range": "etcdserverpb.KV/Range",
   "kv/put": "etcdserverpb.KV/Put",
@@ -76,10 +76,10 @@ export const ROUTES: Readonly<Record<string, string>> = {
   "election/resign": "v3electionpb.Election/Resign",
 };
 
-/** The longest that a timer waits, in milliseconds. */
+/** Maximum delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The statuses of HTTP for those of gRPC, by their numbers. */
+/** HTTP status codes, indexed by gRPC status code. */
 const HTTP_STATUS = [
   200, // OK
   499, // CANCELLED
@@ -100,34 +100,34 @@ const HTTP_STATUS = [
   401, // UNAUTHENTICATED
 ];
 
-/** Whether a path is one of this API; `/v3beta/` is its name of old. */
+/** Whether a path belongs to the JSON gateway: `/v3/` or the legacy `/v3beta/`. */
 export function isJsonPath(path: string): boolean {
   return /^\/v3(beta)?\//.test(path);
 }
 
-/** Why a call failed, as JSON has it. */
+/** JSON body of an error response. */
 interface Failure {
   readonly code: number;
   readonly message: string;
 }
 
-/** The line that ends a stream which failed. */
+/** Formats the final line of a failed stream. */
 function errorLine(failure: Failure): string {
   return `{"error":${JSON.stringify(failure)}}\n`;
 }
 
-/** Serves the methods of gRPC as JSON. */
+/** Serves gRPC methods as JSON over HTTP. */
 export class JsonGateway {
   readonly #methods: Methods;
   readonly #statusOf: (error: unknown) => StatusError;
 
-  /** @param statusOf what a call is answered with that failed so. */
+  /** @param statusOf maps an error to the gRPC status that the client receives. */
   constructor(methods: Methods, statusOf: (error: unknown) => StatusError) {
     this.#methods = methods;
     this.#statusOf = statusOf;
   }
 
-  /** Answers a request. */
+  /** Handles an HTTP request. Errors become JSON error responses. */
   async respond(request: HttpRequest): Promise<HttpResponse> {
     try {
       return await this.#serve(request);
@@ -147,8 +147,8 @@ export class JsonGateway {
 
   async #serve(request: HttpRequest): Promise<HttpResponse> {
     const name = ROUTES[request.url.pathname.replace(/^\/v3(beta)?\//, "")];
-    if (name === undefined) throw refusal(GrpcStatus.NOT_FOUND, "Not Found");
-    if (request.method !== "POST") throw refusal(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
+    if (name === undefined) throw rejection(GrpcStatus.NOT_FOUND, "Not Found");
+    if (request.method !== "POST") throw rejection(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
     const api = API_METHODS.get(`/${name}`)!;
     const { buffer, byteOffset, length } = request.body;
     const body = Buffer.from(buffer, byteOffset, length).toString();
@@ -165,13 +165,13 @@ export class JsonGateway {
       const first = await responses.next();
       return jsonResponse(first.done === true ? "" : this.#lines(first.value, responses));
     } catch (error) {
-      // What fails before there is a response has a status of its own.
+      // A stream that fails before its first response can still set the HTTP status.
       const failure = this.#failure(error);
       return jsonResponse(errorLine(failure), HTTP_STATUS[failure.code]);
     }
   }
 
-  /** The responses of a stream, a line for each as it comes. */
+  /** Formats a response stream as newline-delimited JSON. */
   async *#lines(first: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
     yield `{"result":${first}}\n`;
     try {
@@ -182,7 +182,7 @@ export class JsonGateway {
   }
 }
 
-function refusal(code: number, details: string): CallRejection {
+function rejection(code: number, details: string): CallRejection {
   return new CallRejection({ code, details });
 }
 
@@ -202,7 +202,7 @@ function decode(method: { decode(bytes: Uint8Array): unknown }, message: Uint8Ar
 
 type Encoded = Uint8Array | readonly Uint8Array[];
 
-/** A response as JSON. Its bytes may change after the call. */
+/** Converts a response to JSON. The bytes are copied first, so the caller may reuse them. */
 async function textOf(
   codec: Codec<object>,
   encoded: Encoded,
@@ -227,25 +227,25 @@ function callOnce(
   });
 }
 
-/** A response that its client has not taken. */
-interface Waiting {
+/** A stream response that is queued for the client. */
+interface QueuedResponse {
   readonly encoded: Uint8Array;
-  readonly taken: () => void;
+  readonly consumed: () => void;
 }
 
-/** The responses as JSON. @throws what the method throws, after the last one */
+/** Runs a streaming method and yields its responses as JSON. A handler error is thrown last. */
 async function* responsesOf(
   method: StreamMethod<unknown, unknown>,
   messages: readonly Uint8Array[],
   request: HttpRequest,
   codec: Codec<object>,
 ): AsyncGenerator<string> {
-  const { deadline, peer, metadata, certificate, whenRoom } = request;
+  const { deadline, peer, metadata, certificate, whenCapacity } = request;
   const signal = signalOf(request);
-  const waiting: Waiting[] = [];
+  const waiting: QueuedResponse[] = [];
   let [wake, isOver, failure]: [() => void, boolean, unknown] = [() => {}, false, undefined];
   const call: StreamCall<unknown, unknown> = {
-    ...{ deadline, peer, metadata, certificate, whenRoom, signal },
+    ...{ deadline, peer, metadata, certificate, whenCapacity, signal },
     get isOver() {
       return signal.aborted;
     },
@@ -253,23 +253,23 @@ async function* responsesOf(
     send(response) {
       if (signal.aborted) return undefined;
       const encoded = method.encode(response).slice();
-      return new Promise((taken) => {
-        waiting.push({ encoded, taken });
+      return new Promise((consumed) => {
+        waiting.push({ encoded, consumed });
         wake();
       });
     },
   };
   const end = (error?: unknown): void => {
-    // Who has gone is told nothing; whose time is over is told so.
-    failure = signal.aborted ? LATE : error;
+    // Report any abort as a timeout: a disconnected client never sees the error.
+    failure = signal.aborted ? DEADLINE_EXCEEDED_ERROR : error;
     isOver = true;
     wake();
   };
-  // Nobody takes anything any more, and who waits for that goes on.
-  signal.addEventListener("abort", () => waiting.forEach(({ taken }) => taken()));
+  // After an abort no response is consumed, so release the handler's pending sends.
+  signal.addEventListener("abort", () => waiting.forEach(({ consumed }) => consumed()));
   method.handle(call).then(() => end(), end);
   while (!isOver || waiting.length > 0) {
-    for (; waiting.length > 0; waiting.shift()!.taken()) {
+    for (; waiting.length > 0; waiting.shift()!.consumed()) {
       yield await textOf(codec, waiting[0].encoded);
     }
     if (!isOver) await new Promise<void>((resolve) => wake = resolve);
@@ -277,7 +277,10 @@ async function* responsesOf(
   if (failure !== undefined) throw failure;
 }
 
-const LATE = refusal(GrpcStatus.DEADLINE_EXCEEDED, "context deadline exceeded");
+const DEADLINE_EXCEEDED_ERROR = rejection(
+  GrpcStatus.DEADLINE_EXCEEDED,
+  "context deadline exceeded",
+);
 
 async function* decoded(
   method: StreamMethod<unknown, unknown>,
@@ -286,7 +289,7 @@ async function* decoded(
   for (const message of messages) yield decode(method, message);
 }
 
-/** Aborted when the client is gone or gives the call up. */
+/** Returns a signal that aborts when the client disconnects or the deadline passes. */
 function signalOf({ signal, deadline }: HttpRequest): AbortSignal {
   if (deadline === Infinity) return signal;
   const leftMs = Math.max(0, Math.min(deadline - Date.now(), TIMER_MS_MAX));

@@ -1,6 +1,6 @@
 /**
- * `/metrics`: what a member has counted, in the text format of Prometheus. What etcd has too has etcd's
- * name, so that its dashboards and alerts work.
+ * The `/metrics` endpoint, in Prometheus text format. Metrics that etcd also exports use etcd's
+ * names, so existing dashboards and alerts work.
  *
  * @module
  */
@@ -22,10 +22,10 @@ import {
 
 type Labels = Readonly<Record<string, string>>;
 
-/** A value as the registry writes it; the lines of a histogram have names of their own. */
+/** A metric sample. Histogram samples set `metricName` to add `_bucket`, `_sum` or `_count`. */
 type Sample = MetricValue<string> & { readonly metricName?: string };
 
-/** Metrics with what was counted already. */
+/** Adds precomputed values to a prom-client registry. */
 class Metrics {
   readonly #registry: Registry;
 
@@ -33,7 +33,7 @@ class Metrics {
     this.#registry = registry;
   }
 
-  /** A metric with its values; nothing when it has none. By the rule of Prometheus, totals are counters. */
+  /** Adds a metric, unless it has no samples. Names that end in `_total` are counters. */
   add(
     name: string,
     help: string,
@@ -48,7 +48,7 @@ class Metrics {
     this.#register(name, name.endsWith("_total") ? "counter" : "gauge", help, values);
   }
 
-  /** How long something took, in seconds. */
+  /** Adds a histogram of durations in seconds. */
   addHistogram(name: string, help: string, { bounds, counts, sum }: Histogram): void {
     let total = 0;
     const buckets = counts.map((count, at) => {
@@ -62,14 +62,14 @@ class Metrics {
     ]);
   }
 
-  /** The library's own metrics count for themselves; the registry needs no more than this of one. */
+  /** Registers a minimal metric object, because prom-client's classes keep their own counts. */
   #register(name: string, type: string, help: string, values: Sample[]): void {
     const read = () => Promise.resolve({ name, type, help, values });
     this.#registry.registerMetric({ name, get: read } as unknown as Metric);
   }
 }
 
-/** All metrics of a member. */
+/** Renders all metrics of a member in Prometheus text format. */
 export async function metricsText(
   options: CheckedServerOptions,
   handlers: EtcdHandlers,
@@ -90,7 +90,7 @@ export async function metricsText(
     metrics.addHistogram(name, DURATIONS[name as DurationName], histogram);
   }
   addProcess(metrics);
-  addOwn(metrics, counters);
+  addInternalCounters(metrics, counters);
   return await registry.metrics();
 }
 
@@ -104,32 +104,36 @@ function addServer(
   const id = formatMemberId(memberIdOf(clusterId, nodeId));
   const minor = STORAGE_VERSION.split(".").slice(0, 2).join(".");
   const is = (fact: boolean): number => fact ? 1 : 0;
-  metrics.add("etcd_server_id", "The id of this member.", [{ server_id: id }, 1]);
-  metrics.add("etcd_server_version", "Its version.", [{ server_version: version }, 1]);
-  metrics.add("etcd_cluster_version", "That of the API.", [{ cluster_version: minor }, 1]);
+  metrics.add("etcd_server_id", "Member ID in hexadecimal.", [{ server_id: id }, 1]);
+  metrics.add("etcd_server_version", "Server version.", [{ server_version: version }, 1]);
+  metrics.add("etcd_cluster_version", "etcd API version.", [{ cluster_version: minor }, 1]);
   metrics.add(
     "etcd_server_has_leader",
-    "Whether it knows a leader.",
+    "1 if this member knows a leader, otherwise 0.",
     is(leaderNodeId !== 0),
   );
-  metrics.add("etcd_server_is_leader", "Whether it leads.", is(leaderNodeId === nodeId));
+  metrics.add(
+    "etcd_server_is_leader",
+    "1 if this member is the leader, otherwise 0.",
+    is(leaderNodeId === nodeId),
+  );
   metrics.add(
     "etcd_server_is_learner",
-    "Whether it has no vote.",
+    "1 if this member is a learner, otherwise 0.",
     is(status.learners.includes(status.peerId)),
   );
   const indexes = [
-    ["committed", "The highest index that it knows to be committed.", status.commitIndex],
-    ["applied", "The last index that its store has applied.", status.lastApplied],
+    ["committed", "Raft commit index of this member.", status.commitIndex],
+    ["applied", "Last Raft log index applied to the store.", status.lastApplied],
   ] as const;
   for (const [what, help, index] of indexes) {
     metrics.add(`etcd_server_proposals_${what}_total`, help, index);
   }
-  metrics.add("etcd_server_proposals_pending", "Proposals under way.", status.pendingProposals);
+  metrics.add("etcd_server_proposals_pending", "Proposals in flight.", status.pendingProposals);
   const { proposalsFailed } = handlers;
   metrics.add(
     "etcd_server_proposals_failed_total",
-    "Those that failed.",
+    "Client proposals that failed.",
     proposalsFailed,
   );
 }
@@ -141,16 +145,16 @@ function addStore(
 ): void {
   const { bytes, inUseBytes } = store.size();
   const size = "etcd_mvcc_db_total_size";
-  metrics.add(`${size}_in_bytes`, "Bytes of the store on disk.", bytes);
-  metrics.add(`${size}_in_use_in_bytes`, "Bytes of it in use.", inUseBytes);
+  metrics.add(`${size}_in_bytes`, "Database size on disk, in bytes.", bytes);
+  metrics.add(`${size}_in_use_in_bytes`, "Database bytes in use.", inUseBytes);
   const quota = bytesMax === Infinity ? 0 : bytesMax;
-  metrics.add("etcd_server_quota_backend_bytes", "Bytes that it may have.", quota);
+  metrics.add("etcd_server_quota_backend_bytes", "Storage quota in bytes; 0 if unlimited.", quota);
   const revision = "etcd_debugging_mvcc";
-  metrics.add(`${revision}_current_revision`, "The newest revision.", store.revision);
+  metrics.add(`${revision}_current_revision`, "Current store revision.", store.revision);
   const { compactedRevision } = store;
   metrics.add(
     `${revision}_compact_revision`,
-    "Up to where it is compacted.",
+    "Revision of the last compaction.",
     compactedRevision,
   );
 }
@@ -163,21 +167,21 @@ function addCalls(metrics: Metrics, { calls, traffic }: ServerCounts): void {
     const labels = { grpc_method, grpc_service, grpc_type: callType(path) };
     started.push([labels, begun]);
     for (const [code, count] of ended.entries()) {
-      // Dashboards subtract the calls that have ended: there must be a number also before the first.
+      // Dashboards subtract handled from started calls, so export the OK series even at zero.
       if (count > 0 || code === GrpcStatus.OK) {
         handled.push([{ grpc_code: CODES[code]!, ...labels }, count]);
       }
     }
   }
-  metrics.add("grpc_server_started_total", "Calls that began.", ...started);
-  metrics.add("grpc_server_handled_total", "Calls that ended.", ...handled);
+  metrics.add("grpc_server_started_total", "gRPC calls started.", ...started);
+  metrics.add("grpc_server_handled_total", "gRPC calls completed, by status.", ...handled);
   const network = "etcd_network_client_grpc";
   const { receivedBytes, sentBytes } = traffic;
-  metrics.add(`${network}_received_bytes_total`, "Bytes from clients.", receivedBytes);
-  metrics.add(`${network}_sent_bytes_total`, "Bytes to clients.", sentBytes);
+  metrics.add(`${network}_received_bytes_total`, "Bytes received from clients.", receivedBytes);
+  metrics.add(`${network}_sent_bytes_total`, "Bytes sent to clients.", sentBytes);
 }
 
-/** The statuses as Go has them: `InvalidArgument`. */
+/** gRPC status names in Go's spelling, such as `InvalidArgument`. */
 const CODES = GRPC_STATUS_NAMES.map((name) =>
   name === "OK" ? name : name === "CANCELLED" ? "Canceled" : name.toLowerCase()
     .replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
@@ -189,58 +193,58 @@ function callType(path: string): string {
   return method?.responseStream ? "server_stream" : "unary";
 }
 
-/** What etcd counts, with its help, and our counters of it. */
+/** etcd counters: metric name, help text, and the internal counters to sum. */
 const ETCD_COUNTERS: readonly (readonly [string, string, ...string[]])[] = [
   [
     "etcd_server_leader_changes_seen_total",
-    "Leaders that it has seen begin.",
+    "Leader changes observed by this member.",
     "node.leaderChanges",
   ],
   [
     "etcd_network_peer_sent_bytes_total",
-    "Bytes to other members.",
+    "Bytes sent to peers.",
     "transport.bytesSent",
     "transport.snapshotBytesSent",
   ],
   [
     "etcd_network_peer_received_bytes_total",
-    "Bytes from other members.",
+    "Bytes received from peers.",
     "transport.bytesReceived",
     "transport.snapshotBytesReceived",
   ],
   [
     "etcd_network_peer_sent_failures_total",
-    "Messages to other members that did not leave.",
+    "Peer messages dropped before sending.",
     "transport.droppedUnreachable",
     "transport.droppedQueueFull",
   ],
 ];
 
-/** The durations that a node may tell, with their help. */
+/** Help texts of the duration histograms. */
 const DURATIONS: Readonly<Record<DurationName, string>> = {
-  etcd_disk_wal_fsync_duration_seconds: "How long it takes to write and sync the log.",
-  etcd_disk_backend_commit_duration_seconds: "How long it takes to commit changes of the store.",
+  etcd_disk_wal_fsync_duration_seconds: "Time to write and fsync the Raft log, in seconds.",
+  etcd_disk_backend_commit_duration_seconds: "Time to commit store changes, in seconds.",
 };
 
-/** The metrics that the libraries of Prometheus have for every process. */
+/** Adds the standard Prometheus process metrics. */
 function addProcess(metrics: Metrics): void {
   const { user, system } = process.cpuUsage();
   const cpuSeconds = (user + system) / 1e6;
   metrics.add(
     "process_cpu_seconds_total",
-    "Time of processors, in seconds.",
+    "User and system CPU time, in seconds.",
     cpuSeconds,
   );
   const { rss } = process.memoryUsage();
-  metrics.add("process_resident_memory_bytes", "Bytes in memory.", rss);
+  metrics.add("process_resident_memory_bytes", "Resident set size, in bytes.", rss);
   const startedAt = performance.timeOrigin / 1000;
-  metrics.add("process_start_time_seconds", "When it began, since 1970.", startedAt);
-  const [open, most] = fileDescriptors();
-  metrics.add("process_open_fds", "File descriptors that are open.", open);
-  metrics.add("process_max_fds", "File descriptors that may be.", most);
+  metrics.add("process_start_time_seconds", "Process start as Unix time, in seconds.", startedAt);
+  const [open, max] = fileDescriptors();
+  metrics.add("process_open_fds", "Open file descriptors.", open);
+  metrics.add("process_max_fds", "Limit on open file descriptors.", max);
 }
 
-/** Only Linux tells. */
+/** Returns the number of open file descriptors and their limit. Available only on Linux. */
 function fileDescriptors(): [number?, number?] {
   try {
     const limit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
@@ -250,18 +254,18 @@ function fileDescriptors(): [number?, number?] {
   }
 }
 
-/** Our counters: `transport.bytesSent` is `flaredb_transport_sent_bytes_total`. */
-function addOwn(metrics: Metrics, counters: Counters): void {
+/** Adds FlareDB's counters: `transport.bytesSent` becomes `flaredb_transport_sent_bytes_total`. */
+function addInternalCounters(metrics: Metrics, counters: Counters): void {
   for (const [counter, count] of Object.entries(counters)) {
     const words = counter.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`).split(/[._]/);
     const unit = words.includes("bytes") ? ["bytes"] : [];
     const name = ["flaredb", ...words.filter((word) => word !== "bytes"), ...unit].join("_");
     if (name.endsWith("_days_left")) {
       const seconds = `${name.slice(0, -"days_left".length)}left_seconds`;
-      metrics.add(seconds, "How long the certificate still holds.", count * 86_400);
+      metrics.add(seconds, "Seconds until the certificate expires.", count * 86_400);
       continue;
     }
-    const help = `\`${counter}\` of the member's counters.`;
+    const help = `Internal counter \`${counter}\`.`;
     metrics.add(/_(now|left)$/.test(name) ? name : `${name}_total`, help, count);
   }
 }

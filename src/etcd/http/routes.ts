@@ -1,6 +1,6 @@
 /**
- * What the port of the clients answers to plain HTTP, as etcd does: the API as JSON, and `/health`,
- * `/livez`, `/metrics`, `/readyz` and `/version`, for load balancers, Kubernetes and people.
+ * HTTP routes on the client port, as in etcd: the JSON gateway, `/health`, `/livez`, `/metrics`,
+ * `/readyz` and `/version`.
  *
  * @module
  */
@@ -18,10 +18,10 @@ import { isJsonPath, JsonGateway } from "./json_gateway.ts";
 import { metricsText } from "./metrics.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
 
-/** Finds out whether something works: why it does not, or undefined. It may throw as well. */
+/** A health check. Returns undefined on success; returns a reason or throws on failure. */
 type Check = () => Promise<string | undefined> | string | undefined;
 
-/** Answers the endpoints. */
+/** Creates the HTTP handler of the client port. */
 export function httpHandler(
   options: CheckedServerOptions,
   handlers: EtcdHandlers,
@@ -44,8 +44,8 @@ export function httpHandler(
     const [, endpoint, check, more] = url.pathname.split("/");
     const group = more === undefined ? CHECKS_BY_ENDPOINT[endpoint!] : undefined;
     const names = group?.filter((name) => check === undefined || name === check) ?? [];
-    const isAlone = check === undefined && ALONE.includes(endpoint!);
-    if (names.length === 0 && !isAlone) return textResponse(404, "404 page not found\n");
+    const isLeaf = check === undefined && LEAF_ENDPOINTS.includes(endpoint!);
+    if (names.length === 0 && !isLeaf) return textResponse(404, "404 page not found\n");
     if (method !== "GET") {
       const response = textResponse(405, "Method Not Allowed\n");
       return { ...response, headers: { ...response.headers, allow: "GET" } };
@@ -60,10 +60,10 @@ export function httpHandler(
   };
 }
 
-/** Endpoints with nothing below them. */
-const ALONE: readonly string[] = ["health", "metrics", "version"];
+/** Endpoints without subpaths. */
+const LEAF_ENDPOINTS: readonly string[] = ["health", "metrics", "version"];
 
-/** The checks behind each endpoint; each has a path of its own below it as well. */
+/** Health checks of each probe. Each check is also served at `/<probe>/<check>`. */
 const CHECKS_BY_ENDPOINT: Readonly<Record<string, readonly string[] | undefined>> = {
   livez: ["serializable_read"],
   readyz: ["serializable_read", "linearizable_read", "non_learner", "data_corruption"],
@@ -119,19 +119,19 @@ async function report(
 ): Promise<HttpResponse> {
   const excluded = parameters.getAll("exclude");
   let text = "";
-  let isWell = true;
+  let isHealthy = true;
   for (const name of names.filter((name) => !excluded.includes(name))) {
     const failure = await run(name);
-    isWell &&= failure === undefined;
+    isHealthy &&= failure === undefined;
     text += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
   }
-  if (!isWell) return textResponse(503, text);
+  if (!isHealthy) return textResponse(503, text);
   return textResponse(200, parameters.has("verbose") ? `${text}ok\n` : "ok\n");
 }
 
 /**
- * As etcd: the server's own version, and that of the API and of the files without their patches. Python's
- * etcd3gw refuses a version that is not three numbers.
+ * Builds the `/version` response. As in etcd, the cluster and storage versions have patch level 0.
+ * Build metadata is removed because Python's etcd3gw accepts only `major.minor.patch`.
  */
 function versionOf(reported: string): HttpResponse {
   const [version] = reported.split("+");
@@ -144,7 +144,7 @@ function versionOf(reported: string): HttpResponse {
   };
 }
 
-/** Whether this is a name that a client may know the server by, in lower case. */
+/** Whether a lowercase host name is in `hostNames` or in a member's client URLs. */
 export function isHostName(name: string, { members, hostNames }: CheckedServerOptions): boolean {
   if (hostNames.some((known) => known.toLowerCase() === name)) return true;
   return members().some(({ clientUrls }) =>

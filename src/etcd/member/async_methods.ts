@@ -1,6 +1,6 @@
 /**
- * Methods that are called rarely, written as functions that return a response, or a promise of it, or throw:
- * a promise more costs them nothing.
+ * Promise-based handlers for unary methods outside the hot path, where the cost of an extra promise
+ * does not matter.
  *
  * @module
  */
@@ -14,10 +14,10 @@ import type { ResponseHeader } from "../api/messages.ts";
 import type { CheckedServerOptions } from "./options.ts";
 import { statusOfFailure } from "./status_errors.ts";
 
-/** Registers rare methods, and does for them what they have in common. */
-export class RareMethods {
+/** Registers promise-based unary methods and provides their common operations. */
+export class AsyncMethods {
   readonly #served: Map<string, Method>;
-  /** What the methods share. */
+  /** KV handlers and the state that all services share. */
   readonly handlers: EtcdHandlers;
   readonly #options: CheckedServerOptions;
 
@@ -27,15 +27,15 @@ export class RareMethods {
     this.#options = options;
   }
 
-  /** Registers a method. @param handle may throw a {@linkcode CallRejection}. */
+  /** Registers a unary method. `handle` may throw a {@linkcode CallRejection}. */
   add<Request, Response>(
     { path, request, response }: Pick<ApiMethod<Request, unknown>, "path" | "request"> & {
       readonly response: ResponseEncoder<Response>;
     },
     handle: (request: Request, call: Call) => Response | Promise<Response>,
   ): void {
-    const method = unaryMethod<Request, Response>(request, response, (...asked) => {
-      const [message, call, respond] = asked;
+    const method = unaryMethod<Request, Response>(request, response, (...args) => {
+      const [message, call, respond] = args;
       new Promise<Response>((resolve) => resolve(handle(message, call))).then(
         (result) => respond(null, result),
         (error) => respond(this.handlers.statusOf(error)),
@@ -45,15 +45,15 @@ export class RareMethods {
   }
 
   /**
-   * Replicates a command, and returns the header of the response.
+   * Replicates a command and returns the response header.
    *
-   * @param caller on whose behalf. Default: that of whoever calls.
-   * @throws CallRejection by rejection when the store refuses it; the errors of the node
+   * @param caller the user to authorize the command as; by default, the call's user.
+   * @throws CallRejection if the store rejects the command. Node errors propagate.
    */
   async propose(
     command: Uint8Array,
     call: Call,
-    caller: Caller = this.handlers.callers.of(call),
+    caller: Caller = this.handlers.authenticator.of(call),
   ): Promise<ResponseHeader> {
     const deadlineMs = this.handlers.remaining(call);
     const called = withCaller(command, caller);
@@ -62,12 +62,12 @@ export class RareMethods {
     return this.handlers.header(term, result.kind === "none" ? undefined : result.revision);
   }
 
-  /** The store as the caller of a method may use it. */
+  /** Returns a view of the store that enforces the caller's permissions. */
   storeOf(call: Call): StoreView {
-    return this.#options.store.as(this.handlers.callers.of(call));
+    return this.#options.store.as(this.handlers.authenticator.of(call));
   }
 
-  /** Reads in pieces, in turn with others. Never settles when the call ends before. */
+  /** Runs a chunked read on the read scheduler. Never settles if the call ends first. */
   read<Result>(reading: Reading<Result>, call: Call): Promise<Result> {
     const until = Date.now() + this.handlers.remaining(call);
     return new Promise((resolve, reject) => {
@@ -78,7 +78,7 @@ export class RareMethods {
     });
   }
 
-  /** Waits until the local store holds everything acknowledged before. */
+  /** Linearizable read barrier: waits until the local store has all acknowledged writes. */
   async barrier(call: Call): Promise<void> {
     await this.#options.node.read({ deadlineMs: this.handlers.remaining(call) });
   }

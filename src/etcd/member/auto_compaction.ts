@@ -1,70 +1,70 @@
 /**
- * Compaction of revisions by itself: the history is kept for some time, or for some revisions. The leader
- * compacts, and every member remembers which revision was when, so that the next leader goes on.
+ * Automatic history compaction, with retention by time or by number of revisions. Only the leader
+ * compacts, but every member samples revisions over time, so that a new leader can continue.
  *
- * It compacts more often than etcd: a compaction costs what was written since the last one, so that many
- * small ones cost no more than a large one, and less lies about between them.
+ * Compaction runs more often than in etcd. Its cost is proportional to the writes since the last
+ * run, so frequent runs cost no more in total and leave less obsolete data.
  *
  * @module
  */
 
 import { encodeCommand, MEMBER, withCaller } from "../../kv/mod.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/mod.ts";
-import { termLed } from "./leader_lookup.ts";
+import { termAsLeader } from "./leader_lookup.ts";
 import type { CheckedServerOptions } from "./options.ts";
 
-/** How often it is looked, in milliseconds; more often where little time is kept. */
-const LOOK_MS_MAX = 10_000;
+/** Maximum interval between compaction checks. A short retention period shortens the interval. */
+const CHECK_INTERVAL_MS_MAX = 10_000;
 
-/** Into how many parts the time that is kept is divided: so much more than asked for may be kept. */
-const PARTS = 10;
+/** Revision samples per retention period. History may be kept one sample interval too long. */
+const SAMPLES_PER_RETENTION = 10;
 
-/** What is compacted, and how. */
-export type AutoCompactionParts = Pick<
+/** The server options that automatic compaction uses. */
+export type AutoCompactionDependencies = Pick<
   CheckedServerOptions,
   "autoCompaction" | "node" | "store" | "logger"
 >;
 
-/** Which revision the store had at a time. */
+/** The store revision at a point in time. */
 interface Sample {
   readonly at: number;
   readonly revision: number;
 }
 
-/** Compacts the store of one cluster, at whichever member leads. */
+/** Periodically compacts the history while this member is the leader. */
 export class AutoCompaction {
-  readonly #options: AutoCompactionParts;
+  readonly #options: AutoCompactionDependencies;
   readonly #clock: Clock;
-  /** One for each part of the time that is kept. */
+  /** Revision samples that span the retention period, oldest first. */
   #samples: Sample[] = [];
-  #endLooks = (): void => {};
+  #cancelTimer = (): void => {};
   #isCompacting = false;
 
-  constructor(options: AutoCompactionParts, clock: Clock = SYSTEM_CLOCK) {
+  constructor(options: AutoCompactionDependencies, clock: Clock = SYSTEM_CLOCK) {
     this.#options = options;
     this.#clock = clock;
   }
 
-  /** Begins, if anything is asked for. */
+  /** Starts the timer if automatic compaction is configured. */
   start(): void {
     const { autoCompaction } = this.#options;
     if (autoCompaction === undefined) return;
     const interval = autoCompaction.mode === "periodic"
-      ? Math.min(LOOK_MS_MAX, autoCompaction.retentionMs / PARTS)
-      : LOOK_MS_MAX;
-    this.#endLooks = this.#clock.every(interval, () => void this.look());
+      ? Math.min(CHECK_INTERVAL_MS_MAX, autoCompaction.retentionMs / SAMPLES_PER_RETENTION)
+      : CHECK_INTERVAL_MS_MAX;
+    this.#cancelTimer = this.#clock.every(interval, () => void this.tick());
   }
 
-  /** Ends; a compaction that is under way may still take effect. */
+  /** Stops the timer. A compaction in flight may still be applied. */
   stop(): void {
-    this.#endLooks();
+    this.#cancelTimer();
   }
 
-  /** Compacts what need not be kept any more, if this member leads. It does so by itself as well. */
-  async look(): Promise<void> {
+  /** Compacts history beyond the retention limit if this member is the leader. */
+  async tick(): Promise<void> {
     const { node, store, logger } = this.#options;
     const revision = this.#target();
-    if (termLed(node) === 0 || this.#isCompacting) return;
+    if (termAsLeader(node) === 0 || this.#isCompacting) return;
     if (revision <= Math.max(1, store.compactedRevision)) return;
     this.#isCompacting = true;
     try {
@@ -72,14 +72,14 @@ export class AutoCompaction {
         withCaller(encodeCommand("compact", { revision }), MEMBER),
       );
     } catch (error) {
-      // The next look tries again.
-      logger.debug(`the history is not compacted up to revision ${revision}: ${error}`);
+      // The next tick retries the compaction.
+      logger.debug(`auto-compaction to revision ${revision} failed: ${error}`);
     } finally {
       this.#isCompacting = false;
     }
   }
 
-  /** The first revision that must be kept; 0 for all. */
+  /** Returns the oldest revision to retain. A value of 0 or less retains all revisions. */
   #target(): number {
     const { autoCompaction, store } = this.#options;
     if (autoCompaction?.mode !== "periodic") {
@@ -87,7 +87,7 @@ export class AutoCompaction {
     }
     const [now, { retentionMs }] = [this.#clock.now(), autoCompaction];
     const last = this.#samples.at(-1);
-    if (last === undefined || now - last.at >= retentionMs / PARTS) {
+    if (last === undefined || now - last.at >= retentionMs / SAMPLES_PER_RETENTION) {
       this.#samples.push({ at: now, revision: store.revision });
     }
     const kept = this.#samples.findIndex(({ at }) => now - at < retentionMs);

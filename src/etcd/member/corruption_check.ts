@@ -1,7 +1,7 @@
 /**
- * Notices members that hold different data. The leader hashes its history now and then, and the log tells
- * all members what to compare theirs with. Who finds another hash raises the alarm, for which all refuse
- * writes: the difference must not spread before somebody has looked.
+ * Detects data divergence between members. The leader periodically hashes its key history and
+ * replicates the hash. A member whose own hash differs raises the CORRUPT alarm, which blocks
+ * writes on all members until an operator intervenes.
  *
  * @module
  */
@@ -16,12 +16,12 @@ import {
   MEMBER,
   withCaller,
 } from "../../kv/mod.ts";
-import { termLed } from "./leader_lookup.ts";
+import { termAsLeader } from "./leader_lookup.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { CheckedServerOptions } from "./options.ts";
 
-/** Compares the data of the members. */
-export class DataCheck {
+/** Compares this member's key history with the leader's. */
+export class CorruptionCheck {
   readonly #options: CheckedServerOptions;
   #timer: ReturnType<typeof setInterval> | undefined;
   #isHashing = false;
@@ -30,29 +30,29 @@ export class DataCheck {
     this.#options = options;
   }
 
-  /** Begins to compare, and to ask the others to, if that is asked for. */
+  /** Starts verifying replicated hashes and, if `corruptCheckMs` is set, proposing them. */
   start(): void {
     const { store, corruptCheckMs } = this.#options;
     store.onHash = (expected) => void this.#compare(expected);
     if (corruptCheckMs === 0) return;
-    this.#timer = setInterval(() => void this.look(), corruptCheckMs);
+    this.#timer = setInterval(() => void this.tick(), corruptCheckMs);
   }
 
-  /** Ends it. */
+  /** Stops proposing and verifying hashes. */
   stop(): void {
     this.#options.store.onHash = undefined;
     clearInterval(this.#timer);
   }
 
-  /** Has all members compare their data with this one's, if it leads. */
-  async look(): Promise<void> {
+  /** If this member is the leader, replicates its hash for all members to verify. */
+  async tick(): Promise<void> {
     const { node, store, logger } = this.#options;
-    if (termLed(node) === 0 || this.#isHashing) return;
+    if (termAsLeader(node) === 0 || this.#isHashing) return;
     this.#isHashing = true;
     try {
       await node.propose(encodeCommand("hash", await store.as(MEMBER).hashKv()));
     } catch (error) {
-      logger.debug(`the members do not compare their data this time: ${error}`);
+      logger.debug(`skipped the periodic corruption check: ${error}`);
     } finally {
       this.#isHashing = false;
     }
@@ -63,10 +63,12 @@ export class DataCheck {
     const { revision, compactedRevision } = expected;
     try {
       const found = await store.as(MEMBER).hashKv(revision);
-      // Compacted further meanwhile, it cannot be compared any more.
+      // Hashes are comparable only if they have the same compacted revision.
       if (found.compactedRevision !== compactedRevision || found.hash === expected.hash) return;
       const memberId = memberIdOf(clusterId, node.status().nodeId);
-      logger.error(`the data differs from the leader's up to revision ${revision}`);
+      logger.error(
+        `corruption detected: the KV hash at revision ${revision} differs from the leader's`,
+      );
       const command = encodeCommand("alarm", {
         action: AlarmAction.activate,
         memberId,
@@ -75,7 +77,7 @@ export class DataCheck {
       await node.propose(withCaller(command, MEMBER));
     } catch (error) {
       if (!(error instanceof KvReadError)) {
-        logger.warn(`the data could not be compared with the leader's: ${error}`);
+        logger.warn(`could not compare the KV hash with the leader's: ${error}`);
       }
     }
   }

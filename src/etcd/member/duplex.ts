@@ -1,6 +1,6 @@
 /**
- * Streams in both directions, as the handlers of watches and keep-alives see them: they know nothing of
- * what carries them.
+ * Transport-independent interface of bidirectional streams, used by the watch and lease keep-alive
+ * handlers.
  *
  * @module
  */
@@ -8,13 +8,13 @@
 import type { StatusError } from "../../grpc/status.ts";
 import type { Caller } from "../../kv/mod.ts";
 
-/** A call whose two sides stream. */
+/** A bidirectional streaming call. */
 export interface DuplexCall {
-  /** Whether the client does not take what was sent, so that more would collect in memory. */
+  /** Backpressure signal: true while further messages would accumulate in memory. */
   readonly isFull: boolean;
-  /** Whose it is. */
+  /** The authenticated user of the stream. */
   readonly caller: Caller;
-  /** What the client sent under this name before its first message. */
+  /** Returns the value of a request metadata header. */
   metadata(name: string): string | undefined;
   /** Sends a message. Does nothing once the call has ended. */
   send(message: Uint8Array): void;
@@ -22,17 +22,17 @@ export interface DuplexCall {
   end(status?: StatusError): void;
 }
 
-/** What a handler does with a call. */
+/** Callbacks for the events of a bidirectional stream. */
 export interface DuplexHandler {
-  /** A message has arrived. What it throws ends the call. */
+  /** Handles a request message. An exception ends the call. */
   message(bytes: Uint8Array): void;
-  /** There is room again, after `isFull` was true. */
+  /** Called when backpressure ends, after `isFull` was true. */
   drained(): void;
-  /** The client sends no more; it may still listen. */
+  /** Called when the client has finished sending. It may still receive. */
   halfClosed(): void;
-  /** The call has ended, whoever ended it. Told once. */
+  /** Called once when either side ends the call. */
   closed(): void;
 }
 
-/** Begins to serve a call. */
+/** Creates the handler for a new bidirectional stream. */
 export type ServeDuplex = (call: DuplexCall) => DuplexHandler;

@@ -1,5 +1,5 @@
 /**
- * Methods of the etcd API as the gRPC server takes them, with the codecs of this room on either side.
+ * Adapters that turn etcd API handlers and codecs into gRPC server methods.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../grpc/mod.ts";
-import type { Callers } from "../auth/authenticator.ts";
+import type { Authenticator } from "../auth/authenticator.ts";
 import type { Encoded } from "../api/codec.ts";
 import type { DuplexHandler, ServeDuplex } from "./duplex.ts";
 import type { ApiMethod, MessageCodec } from "../api/methods.ts";
@@ -26,13 +26,13 @@ export interface ResponseEncoder<Response> {
 /** Pass-through encoder for handlers that encode their own responses. */
 export const ENCODED: ResponseEncoder<Encoded> = { encode: (chunks) => chunks };
 
-/** Registers a method whose handler answers with {@linkcode Encoded} responses. */
+/** Registers a method whose handler produces {@linkcode Encoded} responses. */
 export type AddMethod = <Request>(
   method: Pick<ApiMethod<Request, unknown>, "path" | "request">,
   handle: (request: Request, call: Call, respond: Respond<Encoded>) => void,
 ) => void;
 
-/** A method that takes one message and answers with one. */
+/** Creates a unary gRPC method. */
 export function unaryMethod<Request, Response>(
   request: MessageCodec<Request>,
   response: ResponseEncoder<Response>,
@@ -46,7 +46,11 @@ export function unaryMethod<Request, Response>(
   };
 }
 
-/** Reads what a client sent on a stream. @throws CallRejection when it is no such message. */
+/**
+ * Decodes a request from a stream.
+ *
+ * @throws CallRejection if the message is malformed.
+ */
 export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8Array): Message {
   try {
     return codec.decode(bytes);
@@ -58,18 +62,18 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
 
 const sameBytes = (message: Uint8Array): Uint8Array => message;
 
-/** A method whose two sides stream, served by a handler that is told what happens. */
+/** Creates a bidirectional streaming method from a callback-based handler. */
 export function duplexMethod(
   serve: ServeDuplex,
-  callers: Callers,
+  authenticator: Authenticator,
 ): StreamMethod<Uint8Array, Uint8Array> {
   return { kind: "stream", decode: sameBytes, encode: sameBytes, handle: serveDuplex };
 
   function serveDuplex(call: StreamCall<Uint8Array, Uint8Array>): Promise<void> {
     return new Promise((resolve, reject) => {
       let isOver = false;
-      /** Resolves when there is room; undefined while there is. */
-      let room: Promise<void> | undefined;
+      /** Resolves when backpressure ends. Undefined while the stream is writable. */
+      let drain: Promise<void> | undefined;
       let handler: DuplexHandler | undefined = undefined;
       const end = (error?: unknown): void => {
         if (isOver) return;
@@ -80,17 +84,17 @@ export function duplexMethod(
       };
       handler = serve({
         get caller() {
-          return callers.ofStream(call);
+          return authenticator.ofStream(call);
         },
         get isFull() {
-          return room !== undefined;
+          return drain !== undefined;
         },
         metadata: (name) => call.metadata[name]?.toString(),
         send(message) {
           const sent = call.send(message);
           if (sent === undefined) return;
-          room ??= sent.then(() => {
-            room = undefined;
+          drain ??= sent.then(() => {
+            drain = undefined;
             if (!isOver) handler?.drained();
           });
         },
@@ -99,8 +103,8 @@ export function duplexMethod(
       call.signal.addEventListener("abort", () => end());
       const readAll = async (handler: DuplexHandler): Promise<void> => {
         for await (const message of call.requests) {
-          // Who does not take its responses is not asked for more requests: each has a response.
-          while (room !== undefined) await room;
+          // Each request produces a response, so stop reading requests under backpressure.
+          while (drain !== undefined) await drain;
           if (isOver) return;
           handler.message(message);
         }
@@ -111,9 +115,9 @@ export function duplexMethod(
   }
 }
 
-/** A method that is not served yet, and says so at once. */
+/** Creates a method that immediately fails with `UNIMPLEMENTED`. */
 export function unimplementedMethod(path: string): StreamMethod<undefined, Uint8Array> {
-  const details = `flaredb does not serve ${path} yet`;
+  const details = `flaredb does not implement ${path}`;
   return {
     kind: "stream",
     decode: () => undefined,

@@ -1,14 +1,14 @@
 /**
- * Who leads, for what looks by itself now and then. The node may have stopped, as one does that was removed
- * from its cluster, while the server over it still closes: it then leads no more, and knows no leader.
+ * Leader lookup for periodic background tasks. The node may stop before the server closes, for
+ * example after its removal from the cluster; these functions then report no leader.
  *
  * @module
  */
 
 import type { ReplicatedNode } from "./options.ts";
 
-/** The term in which this member leads; 0 while another one does, or nobody. */
-export function termLed(node: ReplicatedNode): number {
+/** Returns the current term if this member is the leader, and 0 otherwise. */
+export function termAsLeader(node: ReplicatedNode): number {
   try {
     const { nodeId, leaderNodeId, term } = node.status();
     return nodeId === leaderNodeId ? term : 0;

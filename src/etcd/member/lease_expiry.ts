@@ -1,13 +1,13 @@
 /**
- * The time of leases. Each member counts it for itself, from the moment it has applied that a lease was
- * granted or renewed; only the leader acts on it, and the log tells all.
+ * Lease expiry and renewal. Each member times a lease from the moment it applies the grant or
+ * renewal. Only the leader proposes expiries, which reach all members through the Raft log.
  *
- * No lease ends early. Whoever begins to lead gives every lease its whole time anew. What a member was
- * stopped for does not count, as keep-alives may have come meanwhile. And a lease that is renewed while
- * its end is on the way to the log goes on: see `lease-expire` in `src/kv/model/types.ts`.
+ * A lease never expires early:
+ * - A new leader restarts every lease with its full TTL.
+ * - Process pauses do not count, because keep-alives may have arrived during the pause.
+ * - A renewal overrides an expiry in flight; see `lease-expire` in `src/kv/model/types.ts`.
  *
- * Leases that rest cost nothing: they lie in a set for each tick, and the set of a tick is looked at when
- * it has come.
+ * Leases are bucketed by expiry tick, so idle leases cost no CPU time.
  *
  * @module
  */
@@ -16,67 +16,67 @@ import { CallRejection } from "../../grpc/mod.ts";
 import { encodeCommand, type Reading } from "../../kv/mod.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
-import { termLed } from "./leader_lookup.ts";
+import { termAsLeader } from "./leader_lookup.ts";
 import type { ReadableStore, ReplicatedNode } from "./options.ts";
 
-/** How often it is looked for leases whose time is over, in milliseconds. */
+/** Interval between checks for expired leases. */
 const TICK_MS = 500;
 
-/** Most time that counts between two looks: this process was stopped, or kept from running, for more. */
+/** Maximum time charged to leases per tick. A longer gap means that the process was paused. */
 const TICK_MS_MAX = 2 * TICK_MS;
 
-/** Milliseconds that leases get on top when another member begins to lead: responses are on their way. */
+/** Time added to every lease after a leader change, to cover keep-alive responses in flight. */
 const GRACE_MS = 1_000;
 
-/** Leases that end at the same time, as the client of many has gone. */
-const ENDING_AT_ONCE = 100;
+/** Maximum number of concurrent lease expiry proposals. */
+const EXPIRY_BATCH_SIZE = 100;
 
-/** Most leases that are renewed by one log entry. */
-const RENEWED_AT_ONCE = 10_000;
+/** Maximum number of leases renewed by one log entry. */
+const RENEWAL_BATCH_SIZE = 10_000;
 
-/** Leases that are put in order in one piece. */
-const LISTED_AT_ONCE = 1_000;
+/** Number of leases processed between yields when listing leases. */
+const LIST_CHUNK_SIZE = 1_000;
 
-/** Most keep-alives that wait for the log at a member; further ones are refused. */
+/** Maximum number of queued keep-alives per member. Further keep-alives are rejected. */
 export const RENEWALS_MAX = 100_000;
 
-/** How long the log may take to end or renew leases, in milliseconds. */
+/** Timeout of lease expiry and renewal proposals. */
 const DEADLINE_MS = 7_000;
 
 /**
- * The longest that renewals wait for the log entry before theirs, in milliseconds: it may be lost on its
- * way to the leader, and a client gives a lease up that gets no answer for its time to live.
+ * Maximum time that a renewal batch waits for the previous batch. The previous proposal may have
+ * been lost, and clients abandon a lease after one TTL without a response.
  */
-const APART_MS_MAX = 500;
+const BATCH_WAIT_MS_MAX = 500;
 
-/** Who waits for a lease to be renewed. */
+/** A queued keep-alive request. */
 interface Renewal {
   readonly id: bigint;
   readonly resolve: (ttl: number) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Counts the time of the leases of one member. */
+/** Tracks lease deadlines on one member, batches renewals and proposes expiries. */
 export class Lessor {
   readonly #node: ReplicatedNode;
   readonly #store: Pick<ReadableStore, "leases" | "lastApplied" | "onLeaseChange">;
-  /** When each lease ends, by the clock below. */
-  readonly #ends = new Map<bigint, number>();
-  /** The leases that end within a tick, by that tick. */
+  /** Expiry time of each lease on the `#now()` clock. */
+  readonly #deadlines = new Map<bigint, number>();
+  /** Lease IDs, bucketed by the tick in which they expire. */
   readonly #ticks = new Map<number, Set<bigint>>();
-  /** The tick that was looked at last. */
+  /** The last tick whose expired leases were collected. */
   #lastTick = 0;
-  /** Those whose time is over. */
-  readonly #over = new Set<bigint>();
-  #isEnding = false;
-  /** The term that this member leads in, as far as it knows; 0 while it does not. */
-  #ledTerm = 0;
+  /** Leases that have expired but are not yet revoked. */
+  readonly #expired = new Set<bigint>();
+  #isExpiring = false;
+  /** The term in which this member was leader at the last check, or 0 if it was not leader. */
+  #leaderTerm = 0;
   #clockMs = 0;
   #tickedAt: number;
-  /** Ends the ticks, while there are any. */
-  #endTicks: (() => void) | undefined;
+  /** Cancels the tick timer. Undefined while the timer is not running. */
+  #cancelTimer: (() => void) | undefined;
   #renewals: Renewal[] = [];
-  /** Resolves when those that wait now may go to the log. */
+  /** Resolves when the next renewal batch may be proposed. */
   #renewing = Promise.resolve();
 
   readonly #clock: Clock;
@@ -92,49 +92,50 @@ export class Lessor {
     this.#tickedAt = clock.now();
   }
 
-  /** Begins to count. */
+  /** Starts tracking lease deadlines. */
   start(): void {
-    this.#store.onLeaseChange = (id) => id === undefined ? this.#beginAll(0) : this.#begin(id, 0);
-    this.#beginAll(0);
+    this.#store.onLeaseChange = (id) =>
+      id === undefined ? this.#resetDeadlines(0) : this.#resetDeadline(id, 0);
+    this.#resetDeadlines(0);
   }
 
-  /** Counts no more. */
+  /** Stops tracking lease deadlines. */
   stop(): void {
     this.#store.onLeaseChange = undefined;
-    this.#rest();
+    this.#stopTimer();
   }
 
-  /** The leases as of the first piece, the one that ends next first: to half a second. */
+  /** Lists the leases that exist when the read starts, ordered by expiry to within 500 ms. */
   *inOrder(): Reading<bigint[]> {
-    const [ids, ends] = [[...this.#ends.keys()], [...this.#ends.values()]];
+    const [ids, deadlines] = [[...this.#deadlines.keys()], [...this.#deadlines.values()]];
     const ticks = new Map<number, bigint[]>();
     for (let at = 0; at < ids.length; at++) {
-      const tick = tickOf(ends[at]!);
-      const others = ticks.get(tick);
-      if (others === undefined) ticks.set(tick, [ids[at]!]);
-      else others.push(ids[at]!);
-      if (at % LISTED_AT_ONCE === 0) yield;
+      const tick = tickOf(deadlines[at]!);
+      const bucket = ticks.get(tick);
+      if (bucket === undefined) ticks.set(tick, [ids[at]!]);
+      else bucket.push(ids[at]!);
+      if (at % LIST_CHUNK_SIZE === 0) yield;
     }
     const inOrder: bigint[] = [];
     for (const tick of Float64Array.from(ticks.keys()).sort()) {
       for (const id of ticks.get(tick)!) {
-        if (inOrder.push(id) % LISTED_AT_ONCE === 0) yield;
+        if (inOrder.push(id) % LIST_CHUNK_SIZE === 0) yield;
       }
     }
     return inOrder;
   }
 
-  /** For how many seconds a lease still lives, unless it is renewed; undefined when there is none. */
+  /** Returns a lease's remaining TTL in seconds, or undefined if the lease does not exist. */
   remaining(id: bigint): number | undefined {
-    const end = this.#ends.get(id);
+    const end = this.#deadlines.get(id);
     return end === undefined ? undefined : Math.max(0, Math.floor((end - this.#now()) / 1000));
   }
 
   /**
-   * Renews a lease. Resolves with its time to live in seconds, or with 0 when there is none. Those that
-   * wait together share a log entry.
+   * Renews a lease and resolves with its TTL in seconds, or with 0 if it does not exist. Concurrent
+   * renewals share a log entry.
    *
-   * @throws the errors of the node by rejection; the lease may have been renewed nevertheless
+   * @throws the node's error if the proposal fails. The lease may still have been renewed.
    */
   renew(id: bigint): Promise<number> {
     if (this.#renewals.length === RENEWALS_MAX) {
@@ -142,36 +143,38 @@ export class Lessor {
     }
     return new Promise((resolve, reject) => {
       const count = this.#renewals.push({ id, resolve, reject });
-      // The first of each log entry begins it, so that the entry belongs to the trace of that call.
-      if (count % RENEWED_AT_ONCE !== 1) return;
+      // The first renewal of a batch schedules the proposal, which thus joins that call's trace.
+      if (count % RENEWAL_BATCH_SIZE !== 1) return;
       this.#renewing = this.#renewing.then(() =>
         new Promise((resolve) => {
-          const cancel = this.#clock.after(APART_MS_MAX, resolve);
+          const cancel = this.#clock.after(BATCH_WAIT_MS_MAX, resolve);
           void this.#renewWaiting().then(cancel).then(resolve);
         })
       );
     });
   }
 
-  /** Looks for leases whose time is over. It does so by itself as well, twice a second. */
+  /** Checks for expired leases. A timer calls this twice a second while any lease exists. */
   tick(): void {
     this.#clockMs = this.#now();
     this.#tickedAt = this.#clock.now();
-    if (this.#ends.size === 0) {
-      return this.#rest();
+    if (this.#deadlines.size === 0) {
+      return this.#stopTimer();
     }
-    const ledTerm = termLed(this.#node);
-    if (ledTerm !== this.#ledTerm) {
-      this.#ledTerm = ledTerm;
-      if (ledTerm !== 0) this.#beginAll(GRACE_MS);
+    const leaderTerm = termAsLeader(this.#node);
+    if (leaderTerm !== this.#leaderTerm) {
+      this.#leaderTerm = leaderTerm;
+      if (leaderTerm !== 0) this.#resetDeadlines(GRACE_MS);
     }
     this.#collect();
-    if (ledTerm !== 0 && this.#over.size > 0 && !this.#isEnding) void this.#endAll();
+    if (leaderTerm !== 0 && this.#expired.size > 0 && !this.#isExpiring) {
+      void this.#proposeExpiries();
+    }
   }
 
   async #renewWaiting(): Promise<void> {
     await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
-    const renewals = this.#renewals.splice(0, RENEWED_AT_ONCE);
+    const renewals = this.#renewals.splice(0, RENEWAL_BATCH_SIZE);
     const ids = new Set(renewals.map(({ id }) => id));
     try {
       const command = encodeCommand("lease-renew", { ids: [...ids] });
@@ -182,79 +185,79 @@ export class Lessor {
     }
   }
 
-  #rest(): void {
-    this.#endTicks?.();
-    this.#endTicks = undefined;
+  #stopTimer(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
-  /** A monotonic clock that does not count while this process stands still. */
+  /** A monotonic clock that excludes process pauses. */
   #now(): number {
     return this.#clockMs + Math.min(TICK_MS_MAX, this.#clock.now() - this.#tickedAt);
   }
 
-  #beginAll(graceMs: number): void {
-    this.#ends.clear();
+  #resetDeadlines(graceMs: number): void {
+    this.#deadlines.clear();
     this.#ticks.clear();
-    this.#over.clear();
-    for (const id of this.#store.leases.keys()) this.#begin(id, graceMs);
+    this.#expired.clear();
+    for (const id of this.#store.leases.keys()) this.#resetDeadline(id, graceMs);
   }
 
-  /** Begins the time of a lease anew, or forgets it when it has ended. */
-  #begin(id: bigint, graceMs: number): void {
+  /** Restarts a lease's TTL, or stops tracking the lease if it no longer exists. */
+  #resetDeadline(id: bigint, graceMs: number): void {
     this.#forget(id);
     const lease = this.#store.leases.get(id);
     if (lease === undefined) return;
-    if (this.#endTicks === undefined) {
+    if (this.#cancelTimer === undefined) {
       this.#tickedAt = this.#clock.now();
-      this.#ledTerm = termLed(this.#node);
-      this.#endTicks = this.#clock.every(TICK_MS, () => this.tick());
+      this.#leaderTerm = termAsLeader(this.#node);
+      this.#cancelTimer = this.#clock.every(TICK_MS, () => this.tick());
     }
     const end = this.#now() + lease.ttl * 1000 + graceMs;
-    this.#ends.set(id, end);
+    this.#deadlines.set(id, end);
     const tick = tickOf(end);
-    const others = this.#ticks.get(tick);
-    if (others === undefined) this.#ticks.set(tick, new Set([id]));
-    else others.add(id);
+    const bucket = this.#ticks.get(tick);
+    if (bucket === undefined) this.#ticks.set(tick, new Set([id]));
+    else bucket.add(id);
   }
 
   #forget(id: bigint): void {
-    const end = this.#ends.get(id);
+    const end = this.#deadlines.get(id);
     if (end === undefined) return;
-    this.#ends.delete(id);
-    this.#over.delete(id);
-    const others = this.#ticks.get(tickOf(end));
-    others?.delete(id);
-    if (others?.size === 0) this.#ticks.delete(tickOf(end));
+    this.#deadlines.delete(id);
+    this.#expired.delete(id);
+    const bucket = this.#ticks.get(tickOf(end));
+    bucket?.delete(id);
+    if (bucket?.size === 0) this.#ticks.delete(tickOf(end));
   }
 
-  /** Finds the leases whose tick has passed. */
+  /** Marks the leases of all elapsed ticks as expired. */
   #collect(): void {
     const now = Math.floor(this.#clockMs / TICK_MS);
     while (this.#lastTick < now) {
       this.#lastTick++;
-      for (const id of this.#ticks.get(this.#lastTick) ?? []) this.#over.add(id);
+      for (const id of this.#ticks.get(this.#lastTick) ?? []) this.#expired.add(id);
       this.#ticks.delete(this.#lastTick);
     }
   }
 
-  async #endAll(): Promise<void> {
-    this.#isEnding = true;
-    const [term, index] = [this.#ledTerm, this.#store.lastApplied()];
-    const ids = [...this.#over];
-    for (let at = 0; at < ids.length && term === this.#ledTerm; at += ENDING_AT_ONCE) {
-      // One that was renewed since is over no more.
-      const ending = ids.slice(at, at + ENDING_AT_ONCE).filter((id) => this.#over.has(id));
-      // What fails is tried again at the next tick.
+  async #proposeExpiries(): Promise<void> {
+    this.#isExpiring = true;
+    const [term, index] = [this.#leaderTerm, this.#store.lastApplied()];
+    const ids = [...this.#expired];
+    for (let at = 0; at < ids.length && term === this.#leaderTerm; at += EXPIRY_BATCH_SIZE) {
+      // Skip leases that have been renewed in the meantime.
+      const ending = ids.slice(at, at + EXPIRY_BATCH_SIZE).filter((id) => this.#expired.has(id));
+      // Failed expiries are retried on the next tick.
       await Promise.allSettled(ending.map((id) => {
         const command = encodeCommand("lease-expire", { id, term, index });
         return this.#node.propose(command, { deadlineMs: DEADLINE_MS });
       }));
     }
-    this.#isEnding = false;
+    this.#isExpiring = false;
   }
 }
 
-/** The tick at which a moment has passed. */
+/** Returns the first tick at or after a time. */
 function tickOf(ms: number): number {
   return Math.ceil(ms / TICK_MS);
 }

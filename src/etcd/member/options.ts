@@ -1,6 +1,5 @@
 /**
- * What an etcd server is made of, and what it asks of the node and of the store: small enough for a
- * test to stand in for either.
+ * Options of `EtcdServer`, and the narrow node and store interfaces that it depends on.
  *
  * @module
  */
@@ -10,69 +9,69 @@ import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts
 import type { KvOutcome, KvStore } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
-import type { CallTimes } from "./request_latency.ts";
+import type { RequestLatency } from "./request_latency.ts";
 import type { Counters } from "../api/messages.ts";
 import type { JwtOptions } from "../auth/jwt.ts";
 import type { Tracing } from "./tracing.ts";
 
-/** What the server reads of a node's state. */
+/** The node status fields that the server uses. */
 export interface ReplicatedNodeStatus {
-  /** Whom the node waits for before it takes part in its cluster; undefined once it does. */
+  /** Describes the members that bootstrap is waiting for. Undefined after bootstrap. */
   readonly waitsFor?: string;
-  /** Why the node can never catch up with its leader; undefined when it can. */
+  /** The reason why the node can never catch up with its leader, if there is one. */
   readonly problem?: string;
-  /** The node. */
+  /** ID of this node. */
   readonly nodeId: number;
-  /** Its replica. */
+  /** Raft peer ID of this node's replica. */
   readonly peerId: number;
-  /** The node of the leader, or 0 when none is known. */
+  /** Node ID of the leader, or 0 if unknown. */
   readonly leaderNodeId: number;
-  /** Its term. */
+  /** Current Raft term. */
   readonly term: number;
-  /** The highest index it knows to be committed. */
+  /** Highest log index known to be committed. */
   readonly commitIndex: number;
-  /** The last index its store has applied. */
+  /** Last log index applied to the store. */
   readonly lastApplied: number;
-  /** The peers without a vote. */
+  /** Peer IDs of the learners. */
   readonly learners: readonly number[];
-  /** Proposals that are not settled. Default: unknown. */
+  /** Number of proposals in flight, if known. */
   readonly pendingProposals?: number;
 }
 
-/** How long a call on the node may take. */
+/** Options common to all calls on the node. */
 export interface ReplicatedNodeCall {
-  /** How long it may take, in milliseconds. */
+  /** Timeout in milliseconds. */
   readonly deadlineMs?: number;
 }
 
-/** A node that replicates the store's commands; `Node` is one. */
+/** A node that replicates the store's commands. `Node` implements this interface. */
 export interface ReplicatedNode {
   /** Replicates a command and resolves once the local store has applied it. */
   propose(
     command: Uint8Array,
     options?: ReplicatedNodeCall & { readonly session?: SessionPosition },
   ): Promise<{ readonly index?: number; readonly term: number; readonly result: KvOutcome }>;
-  /** Resolves once the local store holds everything acknowledged before the call. */
+  /** Resolves once the local store has applied all writes acknowledged before this call. */
   read(options?: ReplicatedNodeCall): Promise<unknown>;
   /**
-   * Hands leadership to a node and resolves once this one sees it lead; without it
-   * `Maintenance.MoveLeader` is not served.
+   * Transfers leadership and resolves once this node sees the target as leader. If absent,
+   * `Maintenance.MoveLeader` returns `UNIMPLEMENTED`.
    */
   transferLeader?(nodeId: number, options?: ReplicatedNodeCall): Promise<void>;
-  /** The node's state. */
+  /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
-  /** Opens a client session of the client `owner`; without it sessions are not served. */
+  /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
   openSessionId?(
     options?: ReplicatedNodeCall & { readonly timeoutMs?: number; readonly owner?: number },
   ): Promise<string>;
-  /** Closes a client session, if it is of the client `owner`. */
+  /** Closes a client session if it belongs to `owner`. */
   closeSessionId?(
     id: string,
     options?: ReplicatedNodeCall & { readonly owner?: number },
   ): Promise<void>;
 }
 
-/** What a server asks of the local store; `KvStore` is one. Keys and values are behind `as`. */
+/** The part of `KvStore` that the server uses. Keys are accessible only through `as(caller)`. */
 export type ReadableStore = Pick<
   KvStore,
   | "as"
@@ -91,187 +90,264 @@ export type ReadableStore = Pick<
   | "onHash"
 >;
 
-/** A member, from which the API makes what it shows. */
+/** A cluster member, as input to `MemberList` responses. */
 export interface ClusterMember {
-  /** The node. */
+  /** The member's node ID. */
   readonly nodeId: number;
-  /** Its name for people. */
+  /** Human-readable member name. */
   readonly name: string;
-  /** Where it listens for other members. */
+  /** URLs on which the member accepts peer connections. */
   readonly peerUrls: readonly string[];
-  /** Where it listens for clients. */
+  /** URLs on which the member accepts client connections. */
   readonly clientUrls: readonly string[];
-  /** Whether it receives the log without a vote. Default false. */
+  /**
+   * Whether the member is a non-voting learner.
+   *
+   * @default false
+   */
   readonly isLearner?: boolean;
-  /** See `Member.votesOnlyAmong`. */
+  /** Set during joint consensus if the member votes in only the old or the new configuration. */
   readonly votesOnlyAmong?: "old" | "new";
 }
 
-/** A member that shall be added. */
+/** A member to add to the cluster. */
 export interface NewMember {
-  /** Where it will listen for other members, `host:port`. */
+  /** The new member's peer address, as `host:port`. */
   readonly peerAddress: string;
-  /** It stays a learner until it is promoted; otherwise it becomes a voter once it has caught up. */
+  /** Whether promotion is manual. If false, the member becomes a voter once it has caught up. */
   readonly isLearner: boolean;
-  /** The node whose place it takes once it has caught up; undefined: of none. */
+  /** ID of the node that the new member replaces once it has caught up, if any. */
   readonly replaces: number | undefined;
 }
 
 /**
- * Changes the members, called on any member. Each resolves once the change is in force, or rejects
- * with the error of the node, whose code decides what the caller is told.
+ * Membership changes, callable on any member. Each resolves once the change is in effect, or
+ * rejects with a node error whose code determines the client's gRPC status.
  */
 export interface ClusterMembership {
-  /** Adds a member, and resolves with the id chosen for it: one that was never used. */
+  /** Adds a member and resolves with its node ID, which has never been used before. */
   add(member: NewMember, call: ReplicatedNodeCall): Promise<number>;
-  /** Makes a learner a voter. */
+  /** Promotes a learner to a voter. */
   promote(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
   /** Removes a member. */
   remove(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
-  /** Says where a member listens for others from now on, `host:port`. */
+  /** Changes a member's peer address (`host:port`). */
   update(nodeId: number, peerAddress: string, call: ReplicatedNodeCall): Promise<unknown>;
-  /** Why a member must not listen there; undefined when it may. */
+  /** Validates a peer address. Returns the reason to reject it, or undefined if it is allowed. */
   rejectPeer(scheme: "http" | "https", peerAddress: string): string | undefined;
 }
 
-/** How a server serves over TLS. */
+/** TLS settings of the client port. */
 export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
   /**
-   * The names that clients' certificates may have where they are required, among their alternative ones
-   * of type DNS: in lower case, where `*.` at the beginning stands for any one label. Default: those of
-   * the cluster's clients, `client-<name>.<clusterId>.flaredb`.
+   * DNS subject alternative names to accept when client certificates are required. Names are
+   * lowercase, and a leading `*.` matches exactly one label.
+   *
+   * @default `client-<name>.<clusterId>.flaredb` for any name
    */
   readonly clientNames?: readonly string[];
 }
 
-/** What a node may tell the durations of. */
+/** Names of the duration histograms that a node can export in `/metrics`. */
 export type DurationName =
   | "etcd_disk_wal_fsync_duration_seconds"
   | "etcd_disk_backend_commit_duration_seconds";
 
-/** How much of the history is kept. */
+/** Retention policy for automatic history compaction. */
 export type AutoCompactionOptions =
-  /** What was written within this time, in milliseconds. */
+  /** Retains the revisions written in the last `retentionMs` milliseconds. */
   | { readonly mode: "periodic"; readonly retentionMs: number }
-  /** So many revisions. */
+  /** Retains the latest `retentionRevisions` revisions. */
   | { readonly mode: "revision"; readonly retentionRevisions: number };
 
-/** What an `EtcdServer` is made of. */
+/** Options of `EtcdServer`. */
 export interface EtcdServerOptions {
-  /** What commands and reads go through. */
+  /** The Raft node that replicates writes and orders linearizable reads. */
   readonly node: ReplicatedNode;
-  /** What reads are answered from. */
+  /** The local store that serves reads. */
   readonly store: ReadableStore;
-  /** The cluster's id; the number in response headers is derived from it. */
+  /** Cluster ID, from which the numeric ID in response headers is derived. */
   readonly clusterId: string;
-  /** The members, as they are now. */
+  /** Returns the current cluster members. */
   readonly members: () => readonly ClusterMember[];
-  /** Changes the members; without it such calls answer `UNIMPLEMENTED`. */
+  /** Performs membership changes. If absent, those calls return `UNIMPLEMENTED`. */
   readonly membership?: ClusterMembership;
-  /** `host:port` to listen on; port 0 for any free one. */
+  /** Listen address as `host:port`. Port 0 selects a free port. */
   readonly listen: string;
-  /** Certificates, or plaintext, which must be asked for. */
+  /** TLS settings, or `"insecure"` for plaintext. */
   readonly tls: EtcdServerTls | "insecure";
-  /** The longest request that is replicated, in bytes. Default 1.5 MiB, as etcd. */
+  /**
+   * Maximum size of a write request in bytes.
+   *
+   * @default 1.5 MiB, as in etcd
+   */
   readonly requestBytesMax?: number;
   /**
-   * The most bytes of keys and values in a response that is made in memory. Default 64 MiB. Only a range in
-   * the order of its keys may have more: it is read again while it is sent.
+   * Maximum bytes of keys and values in a response that is built in memory. Only an unfiltered
+   * range in key order may be larger: it is streamed from the store.
+   *
+   * @default 64 MiB
    */
   readonly responseBytesMax?: number;
   /**
-   * How many bytes the store may have before writes are refused, as etcd's option of this name: 0 for
-   * 2 GiB, negative for any number. Default 0.
+   * Database size in bytes at which writes are rejected, like etcd's `--quota-backend-bytes`. 0
+   * means 2 GiB, and a negative value disables the quota.
+   *
+   * @default 0
    */
   readonly quotaBackendBytes?: number;
-  /** How much of the history is kept. Default: all, until a client compacts it. */
+  /**
+   * Retention policy for automatic history compaction.
+   *
+   * @default no automatic compaction
+   */
   readonly autoCompaction?: AutoCompactionOptions;
-  /** Most watches at a time; further ones are refused. Each takes about a kilobyte. Default 250,000. */
+  /**
+   * Maximum number of concurrent watches. Further watches are rejected. Each uses about 1 KB.
+   *
+   * @default 250_000
+   */
   readonly watchesMax?: number;
   /**
-   * How often the members compare their data, in milliseconds; each reads all of it then. At most
-   * 2^31 - 1. Default 0: never, as etcd.
+   * Interval between corruption checks in milliseconds, at most 2^31 - 1. Each check reads the
+   * whole store on every member.
+   *
+   * @default 0 (disabled), as in etcd
    */
   readonly corruptCheckMs?: number;
   /**
-   * How long a request may take when its client sets no earlier deadline, in milliseconds. Reading a large
-   * response is not counted. Default 7,000.
+   * Request timeout in milliseconds, unless the client sets an earlier deadline. Time spent reading
+   * a large response does not count.
+   *
+   * @default 7_000
    */
   readonly requestTimeoutMs?: number;
-  /** How many operations a transaction may have. Default 128, as etcd. */
+  /**
+   * Maximum number of operations in a transaction.
+   *
+   * @default 128, as in etcd
+   */
   readonly txnOperationsMax?: number;
-  /** What clients may take: connections, calls, bytes and time. */
+  /** Limits on client connections, concurrent calls, memory and time. */
   readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
   /**
-   * Names of this server, besides those in the members' client URLs and those of the machine, that
-   * requests of HTTP in plaintext may address it by.
+   * Additional `Host` names to accept in plaintext HTTP requests. The machine's own names and those
+   * in the members' client URLs are always accepted.
+   *
+   * @default []
    */
   readonly hostNames?: readonly string[];
   /**
-   * How long a client of `Maintenance.Snapshot` may take nothing before its call is ended with
-   * `ABORTED`, in milliseconds: until the end of it neither the store nor the log gets smaller. What
-   * counts is half a mebibyte. At most 2^31 - 1. Default 30,000.
+   * Time in milliseconds, at most 2^31 - 1, after which a stalled `Maintenance.Snapshot` stream
+   * fails with `ABORTED`. Progress is measured in units of 512 KiB. While a snapshot is open,
+   * neither the store nor the Raft log can shrink.
+   *
+   * @default 30_000
    */
   readonly snapshotStallMs?: number;
   /**
-   * How often watches that asked for it are told the revision while nothing happens, in milliseconds. At
-   * most 2^31 - 1. Default 600,000, as etcd.
+   * Interval between progress notifications to idle watches that requested them, in milliseconds,
+   * at most 2^31 - 1.
+   *
+   * @default 600_000, as in etcd
    */
   readonly watchProgressMs?: number;
   /**
-   * The shortest time to live of a lease, in seconds; shorter ones become it. It must outlast an election.
-   * Default 2, as etcd.
+   * Minimum lease TTL in seconds; shorter TTLs are raised to it. Must outlast a leader election.
+   *
+   * @default 2, as in etcd
    */
   readonly leaseTtlMin?: number;
   /**
-   * What users get when they log in: a random token that all members know, or a signed one. Default
-   * `"simple"`, as etcd.
+   * Auth token type: `"simple"` for random tokens replicated to all members, or JWT settings.
+   *
+   * @default "simple", as in etcd
    */
   readonly authToken?: "simple" | JwtOptions;
-  /** When a random token ends that is not used, in milliseconds. Default 300,000, as etcd. */
+  /**
+   * Idle time after which a simple token expires, in milliseconds.
+   *
+   * @default 300_000, as in etcd
+   */
   readonly authTokenTtlMs?: number;
-  /** How long calls under way may go on when the server closes. Default 500. */
+  /**
+   * Time in milliseconds that calls in flight may continue after `close()`.
+   *
+   * @default 500
+   */
   readonly closeGraceMs?: number;
-  /** What `Diagnostics.Counters` answers with. Default: nothing. */
+  /**
+   * Returns the counters for `Diagnostics.Counters` and `/metrics`.
+   *
+   * @default no counters
+   */
   readonly counters?: () => Counters;
-  /** How long things took, by the names they have in `/metrics`. Default: nothing. */
+  /**
+   * Returns duration histograms by their names in `/metrics`.
+   *
+   * @default no histograms
+   */
   readonly durations?: () => Partial<Readonly<Record<DurationName, Histogram>>>;
-  /** Traces the calls of clients. Default: nothing is traced. */
+  /**
+   * OpenTelemetry tracing of client calls.
+   *
+   * @default no tracing
+   */
   readonly tracing?: Tracing;
-  /** Answers further paths of HTTP, such as `/`. Default: none. */
+  /**
+   * Handlers for additional HTTP paths, such as `/`.
+   *
+   * @default {}
+   */
   readonly paths?: Readonly<Record<string, HttpHandler>>;
-  /** Times the calls of clients, while somebody looks. Default: nobody does. */
-  readonly callTimes?: CallTimes;
-  /** Where to log. Default: nowhere. */
+  /**
+   * Records the latency of KV requests while it is being polled.
+   *
+   * @default no recording
+   */
+  readonly requestLatency?: RequestLatency;
+  /**
+   * Destination of log messages.
+   *
+   * @default a silent logger
+   */
   readonly logger?: Logger;
-  /** What `Status` reports. Default {@linkcode SERVER_VERSION}. */
+  /**
+   * Version that `Maintenance.Status` reports.
+   *
+   * @default {@linkcode SERVER_VERSION}
+   */
   readonly version?: string;
 }
 
 /**
- * The version of etcd that is served, with our own behind it. Clients decide by it what they may ask for:
- * Kubernetes wants 3.5.13 for progress on request, where `3.7.4-flaredb` would count as less than 3.7.4,
- * and etcd's own client fails on a leading `v`.
+ * The implemented etcd version, with FlareDB's version as semver build metadata. Clients use it to
+ * detect features: Kubernetes requires 3.5.13 for watch progress requests. A prerelease such as
+ * `3.7.4-flaredb` would sort below 3.7.4, and etcd's client rejects a leading `v`.
  */
 export const SERVER_VERSION = "3.7.4+flaredb.0.1.0";
 
-/** The version of etcd whose storage this one is like. */
+/** The etcd storage version reported to clients. */
 export const STORAGE_VERSION = "3.7.0";
 
-/** Frames may be this much longer than the longest request, as in etcd. */
+/** Bytes by which a gRPC message may exceed `requestBytesMax`, as in etcd. */
 export const FRAME_OVERHEAD_BYTES = 512 * 1024;
 
-/** The longest that a timer waits, in milliseconds. */
+/** Maximum delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The options with their defaults. */
+/** Validated server options with defaults applied. */
 export type CheckedServerOptions =
   & Required<
-    Omit<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "callTimes">
+    Omit<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
   >
-  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "callTimes">;
+  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">;
 
-/** Fills in defaults. @throws ConfigError when a limit is not a positive integer */
+/**
+ * Validates server options and applies defaults.
+ *
+ * @throws ConfigError if a limit or the listen address is invalid.
+ */
 export function checkServerOptions(options: EtcdServerOptions): CheckedServerOptions {
   const checked: CheckedServerOptions = {
     ...options,

@@ -1,7 +1,7 @@
 /**
- * The quota of the store, as etcd has it: a write that would pass it is refused before it is proposed, and
- * the member raises the alarm for its space, which every member refuses writes for until it is cleared.
- * Deletions pass, and so does whatever frees space.
+ * The storage quota, as in etcd. A write that would exceed it is rejected before it is proposed,
+ * and the member raises the NOSPACE alarm. Until the alarm is cleared, all members reject writes,
+ * except for deletions and other operations that free space.
  *
  * @module
  */
@@ -10,21 +10,21 @@ import { AlarmAction, AlarmType, encodeCommand, MEMBER, withCaller } from "../..
 import { memberIdOf } from "../api/member_id.ts";
 import type { CheckedServerOptions } from "./options.ts";
 
-/** What a quota of 0 stands for, in bytes. */
+/** Quota in bytes when `quotaBackendBytes` is 0. */
 export const QUOTA_BYTES_DEFAULT: number = 2 * 1024 * 1024 * 1024;
 
-/** What a key takes beside its bytes and those of its value. */
+/** Estimated storage overhead of each key-value pair. */
 const KEY_OVERHEAD_BYTES = 256;
 
-/** For how long the size of the store is taken to be what it was, and what was written since. */
+/** Maximum age of the cached database size. Between reads, writes are added as estimates. */
 const SIZE_AGE_MS_MAX = 100;
 
-/** The part of the quota from which on a warning is logged. */
-const WARNED_PART = 0.8;
+/** Fraction of the quota at which a warning is logged. */
+const WARNING_FRACTION = 0.8;
 
 /** The quota of one member's store. */
 export class Quota {
-  /** How many bytes the store may have; `Infinity` for any. */
+  /** Maximum database size in bytes, or `Infinity` if the quota is disabled. */
   readonly bytesMax: number;
   readonly #options: CheckedServerOptions;
   #bytes = 0;
@@ -38,13 +38,13 @@ export class Quota {
     this.bytesMax = quotaBackendBytes < 0 ? Infinity : quotaBackendBytes || QUOTA_BYTES_DEFAULT;
   }
 
-  /** Whether there is room for a command that writes; if not, the alarm is raised. */
-  hasRoom(commandBytes: number): boolean {
+  /** Returns whether a write fits in the quota, and raises the NOSPACE alarm if it does not. */
+  hasCapacity(commandBytes: number): boolean {
     if (this.bytesMax === Infinity) return true;
     const needed = commandBytes + KEY_OVERHEAD_BYTES;
     const now = Date.now();
     const isOld = Math.abs(now - this.#readAt) > SIZE_AGE_MS_MAX;
-    // Nothing is refused for what the store was: space may just have been given back, and the alarm cleared.
+    // Never reject a write based on the cached size: space may just have been freed.
     if (isOld || this.#bytes + needed >= this.bytesMax) {
       this.#bytes = this.#options.store.size().bytes;
       this.#readAt = now;
@@ -57,27 +57,27 @@ export class Quota {
   }
 
   #warn(): void {
-    const isNear = this.#bytes >= WARNED_PART * this.bytesMax;
+    const isNear = this.#bytes >= WARNING_FRACTION * this.bytesMax;
     if (isNear && !this.#isWarned) {
       this.#options.logger.warn(
-        `the store has ${this.#bytes} of the ${this.bytesMax} bytes that its quota allows`,
+        `the database is near its quota: ${this.#bytes} of ${this.bytesMax} bytes used`,
       );
     }
     this.#isWarned = isNear;
   }
 
-  /** The write is refused whether the others hear of it or not. */
+  /** Proposes the NOSPACE alarm. Best effort: the write is rejected even if the proposal fails. */
   #raiseAlarm(): void {
     const { clusterId, logger, node, requestTimeoutMs, store } = this.#options;
     const memberId = memberIdOf(clusterId, node.status().nodeId);
     const alarm = { memberId, type: AlarmType.noSpace };
-    const isRaised = store.alarms.some((one) =>
-      one.memberId === memberId && one.type === AlarmType.noSpace
+    const isRaised = store.alarms.some((active) =>
+      active.memberId === memberId && active.type === AlarmType.noSpace
     );
     if (isRaised || this.#isRaising) return;
     this.#isRaising = true;
     logger.warn(
-      `writes are refused as the store would pass its quota of ${this.bytesMax} bytes: compact old ` +
+      `rejecting writes that would exceed the quota of ${this.bytesMax} bytes: compact old ` +
         "revisions, defragment, and clear the alarm",
     );
     const command = withCaller(

@@ -1,7 +1,6 @@
 /**
- * Reads that take longer share the event loop with everything else. Each is read in pieces; between
- * them others are served, heartbeats go out, and the store is written. Short reads, which are most,
- * are answered at once.
+ * Cooperative scheduling of long reads. They run in chunks, so that other requests, heartbeats and
+ * writes can use the event loop in between. Short reads complete immediately.
  *
  * @module
  */
@@ -10,51 +9,51 @@ import { setImmediate, setTimeout } from "node:timers";
 import type { Call } from "../../grpc/mod.ts";
 import type { Reading } from "../../kv/mod.ts";
 
-/** For how long pieces are read in one tick of the event loop, in milliseconds. */
+/** Time budget for reading chunks in one event loop tick. */
 const TICK_MS = 3;
 
-/** The longest rest between two such ticks, in milliseconds. */
-const REST_MS_MAX = 50;
+/** Maximum pause between two ticks of the read scheduler. */
+const PAUSE_MS_MAX = 50;
 
-/** Reads that begin at once in a tick though they do not end at once; further ones wait for the next. */
+/** Maximum number of multi-chunk reads started immediately per tick. Further reads are queued. */
 const BEGUN_PER_TICK_MAX = 2;
 
-/** Long reads that go on side by side. Further ones wait, so that few responses are in memory. */
+/** Maximum number of concurrent long reads, which bounds the memory of partial responses. */
 export const LONG_READS_MAX = 4;
 
-/** A read and who waits for it. */
-interface Waiting {
+/** A scheduled read and the call that waits for it. */
+interface ScheduledRead {
   readonly reading: Reading<unknown>;
   readonly call: ReadingCall;
   readonly settle: (error: unknown, result?: unknown) => void;
-  /** As of `Date.now()`. */
+  /** Deadline on the `Date.now()` clock. */
   readonly deadline: number;
   readonly isSingle: boolean;
 }
 
-/** What is asked of the call that a read is for. */
-export type ReadingCall = Pick<Call, "isOver" | "whenRoom">;
+/** The cancellation and backpressure state of the call that requested a read. */
+export type ReadingCall = Pick<Call, "isOver" | "whenCapacity">;
 
-/** A read took longer than its caller waits. */
+/** Thrown when a read exceeds its deadline. */
 export class ReadTimeout extends Error {}
 
-/** The reads of one server. */
+/** Interleaves the reads of one server. */
 export class ReadScheduler {
-  /** Those that have not begun. */
-  readonly #new: Waiting[] = [];
-  /** Those that have, and wait to be long ones. */
-  readonly #begun: Waiting[] = [];
-  /** Those that go on in turn. */
-  readonly #long: Waiting[] = [];
+  /** Reads that have not started. */
+  readonly #new: ScheduledRead[] = [];
+  /** Reads that have finished their first chunk and wait for a long-read slot. */
+  readonly #begun: ScheduledRead[] = [];
+  /** Long reads that run round-robin. */
+  readonly #long: ScheduledRead[] = [];
   #next = 0;
   #begunInTick = 0;
   #isTickDue = false;
 
   /**
-   * Reads, and settles with the result or with what was thrown.
+   * Runs a read and passes its result or error to `settle`.
    *
-   * @param deadline until when the caller waits, as of `Date.now()`.
-   * @param isSingle whether it is about one key at most: it never waits for longer ones.
+   * @param deadline a time on the `Date.now()` clock.
+   * @param isSingle whether the read covers at most one key. Such reads bypass the queue.
    */
   read<Result>(
     reading: Reading<Result>,
@@ -63,14 +62,20 @@ export class ReadScheduler {
     isSingle: boolean,
     settle: (error: unknown, result?: Result) => void,
   ): void {
-    const waiting = { reading, call, deadline, isSingle, settle: settle as Waiting["settle"] };
-    // Short responses add up as well, where a client takes none of them.
-    call.whenRoom(() => this.#begin(waiting));
+    const waiting = {
+      reading,
+      call,
+      deadline,
+      isSingle,
+      settle: settle as ScheduledRead["settle"],
+    };
+    // Backpressure applies to short reads too, because unread responses accumulate.
+    call.whenCapacity(() => this.#begin(waiting));
   }
 
-  #begin(waiting: Waiting): void {
+  #begin(waiting: ScheduledRead): void {
     if (this.#begunInTick === BEGUN_PER_TICK_MAX && !waiting.isSingle) this.#new.push(waiting);
-    else if (isSettled(waiting)) return;
+    else if (readChunk(waiting)) return;
     else {
       this.#begun.push(waiting);
       this.#begunInTick++;
@@ -78,12 +83,12 @@ export class ReadScheduler {
     this.#requestTick();
   }
 
-  /** @param restMs for how long others have the event loop before, in milliseconds. */
-  #requestTick(restMs = 0): void {
+  /** Schedules the next tick, after leaving the event loop to other work for `pauseMs`. */
+  #requestTick(pauseMs = 0): void {
     if (this.#isTickDue) return;
     this.#isTickDue = true;
-    if (restMs < 1) setImmediate(() => this.#tick());
-    else setTimeout(() => this.#tick(), restMs);
+    if (pauseMs < 1) setImmediate(() => this.#tick());
+    else setTimeout(() => this.#tick(), pauseMs);
   }
 
   #tick(): void {
@@ -93,50 +98,50 @@ export class ReadScheduler {
     const end = start + TICK_MS;
     do {
       const first = this.#new.shift();
-      if (first !== undefined && !isSettled(first)) this.#begun.push(first);
+      if (first !== undefined && !readChunk(first)) this.#begun.push(first);
       if (this.#long.length < LONG_READS_MAX) this.#admitOne();
-      this.#goOnWithOne();
+      this.#advanceNext();
     } while (performance.now() < end && this.#isBusy);
-    // Half of the time is for others. Where the processor is scarce, both halves get longer.
-    if (this.#isBusy) this.#requestTick(Math.min(performance.now() - start, REST_MS_MAX));
+    // Pause for as long as this tick ran, so that long reads use at most half of the time.
+    if (this.#isBusy) this.#requestTick(Math.min(performance.now() - start, PAUSE_MS_MAX));
   }
 
   get #isBusy(): boolean {
     return this.#new.length + this.#begun.length + this.#long.length > 0;
   }
 
-  /** Lets a read go on, unless its client has too many responses to take: it is asked again then. */
+  /** Gives the next waiting read a slot. Under backpressure, requeues it once the call drains. */
   #admitOne(): void {
     const waiting = this.#begun.shift();
     if (waiting === undefined) return;
-    let isAskedNow = true;
-    waiting.call.whenRoom(() => {
-      if (isAskedNow) this.#long.push(waiting);
+    let isSynchronous = true;
+    waiting.call.whenCapacity(() => {
+      if (isSynchronous) this.#long.push(waiting);
       else {
         this.#begun.push(waiting);
         this.#requestTick();
       }
     });
-    isAskedNow = false;
+    isSynchronous = false;
   }
 
-  #goOnWithOne(): void {
+  #advanceNext(): void {
     if (this.#long.length === 0) return;
     this.#next = (this.#next + 1) % this.#long.length;
-    if (isSettled(this.#long[this.#next])) this.#long.splice(this.#next, 1);
+    if (readChunk(this.#long[this.#next])) this.#long.splice(this.#next, 1);
   }
 }
 
-/** Reads a piece. Returns whether nothing is left to do: it was the last, or nobody waits any more. */
-function isSettled({ reading, call, settle, deadline }: Waiting): boolean {
+/** Reads one chunk. Returns true if the read has completed, failed or been cancelled. */
+function readChunk({ reading, call, settle, deadline }: ScheduledRead): boolean {
   if (call.isOver) {
     reading.return(undefined);
     return true;
   }
-  let piece: IteratorResult<undefined, unknown>;
+  let chunk: IteratorResult<undefined, unknown>;
   try {
-    piece = reading.next();
-    if (piece.done !== true && Date.now() > deadline) {
+    chunk = reading.next();
+    if (chunk.done !== true && Date.now() > deadline) {
       reading.return(undefined);
       throw new ReadTimeout();
     }
@@ -144,6 +149,6 @@ function isSettled({ reading, call, settle, deadline }: Waiting): boolean {
     settle(error);
     return true;
   }
-  if (piece.done === true) settle(null, piece.value);
-  return piece.done === true;
+  if (chunk.done === true) settle(null, chunk.value);
+  return chunk.done === true;
 }

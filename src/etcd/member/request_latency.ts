@@ -1,6 +1,6 @@
 /**
- * How long the calls of clients take that read and write keys. They are timed only while somebody looks:
- * otherwise they cost nothing.
+ * Latency histograms of KV requests. Requests are timed only while the histograms are being polled,
+ * so there is no overhead otherwise.
  *
  * @module
  */
@@ -9,16 +9,16 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { Histogram } from "../../base/histogram.ts";
 import type { Method } from "../../grpc/mod.ts";
 
-/** The upper ends of the ranges, in seconds: from 50 microseconds to 13 seconds, in steps of 41 %. */
+/** Upper bucket bounds in seconds: from 50 µs to 13 s, growing by a factor of √2. */
 const BOUNDS: readonly number[] = Array.from(
   { length: 37 },
   (_, i) => Math.round(50 * 2 ** (i / 2)) / 1e6,
 );
 
-/** For how long a look counts, in milliseconds. */
-const LOOK_MS = 10_000;
+/** Time for which latency recording stays enabled after a poll. */
+const RECORDING_MS = 10_000;
 
-/** The methods that are timed; a transaction may write, and counts as if it did. */
+/** The timed methods. Every transaction counts as a write. */
 const KINDS: Readonly<Record<string, "reads" | "writes">> = {
   "/etcdserverpb.KV/Range": "reads",
   "/etcdserverpb.KV/Put": "writes",
@@ -26,20 +26,20 @@ const KINDS: Readonly<Record<string, "reads" | "writes">> = {
   "/etcdserverpb.KV/Txn": "writes",
 };
 
-/** Times the calls of one server; see `EtcdServerOptions.callTimes`. */
-export class CallTimes {
+/** Records the KV request latency of one server. See `EtcdServerOptions.requestLatency`. */
+export class RequestLatency {
   readonly #times = { reads: new Histogram(BOUNDS), writes: new Histogram(BOUNDS) };
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** What was timed so far. From now on calls are timed, for as long as somebody looks again within 10 s. */
-  look(): { readonly reads: Histogram; readonly writes: Histogram } {
+  /** Returns the cumulative latency histograms and enables recording for the next 10 seconds. */
+  poll(): { readonly reads: Histogram; readonly writes: Histogram } {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#timer = undefined, LOOK_MS);
+    this.#timer = setTimeout(() => this.#timer = undefined, RECORDING_MS);
     this.#timer.unref();
     return this.#times;
   }
 
-  /** @internal Has the methods timed that read and write keys. */
+  /** @internal Wraps the KV methods to record their latency. */
   observe(methods: Map<string, Method>): void {
     for (const [path, kind] of Object.entries(KINDS)) {
       const method = methods.get(path);

@@ -1,7 +1,6 @@
 /**
- * Streams that asked for it (`hasleader: true` in their metadata) end when their member knows no leader
- * any more: their clients then go on at another member, instead of waiting for what this one does not
- * learn.
+ * etcd's require-leader option. Streams with `hasleader: true` metadata end when their member has
+ * no leader, so that clients fail over instead of waiting on a partitioned member.
  *
  * @module
  */
@@ -10,13 +9,13 @@ import { clearInterval, setInterval } from "node:timers";
 import type { DuplexCall, DuplexHandler, ServeDuplex } from "./duplex.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
-/** How often it is looked, in milliseconds, and how often in a row there must be none. */
-const LOOK_MS = 500;
-const LOOKS = 3;
+/** Interval between leader checks, and the number of consecutive failures that ends a stream. */
+const CHECK_INTERVAL_MS = 500;
+const MISSED_CHECKS_MAX = 3;
 
 const IDLE: DuplexHandler = { message() {}, drained() {}, halfClosed() {}, closed() {} };
 
-/** Looks for a leader while there are streams that need one. */
+/** Polls for a leader while any stream requires one. */
 export class LeaderGuard {
   readonly #hasLeader: () => boolean;
   readonly #calls = new Set<DuplexCall>();
@@ -27,7 +26,7 @@ export class LeaderGuard {
     this.#hasLeader = hasLeader;
   }
 
-  /** Serves calls with `serve`, and ends those that need a leader while there is none. */
+  /** Wraps a handler so that streams that require a leader end when there is no leader. */
   guard(serve: ServeDuplex): ServeDuplex {
     return (call) => {
       if (call.metadata("hasleader") !== "true") return serve(call);
@@ -37,7 +36,7 @@ export class LeaderGuard {
       }
       const handler = serve(call);
       this.#calls.add(call);
-      this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
+      this.#timer ??= setInterval(() => this.#checkLeader(), CHECK_INTERVAL_MS);
       return {
         message: (bytes) => handler.message(bytes),
         drained: () => handler.drained(),
@@ -50,9 +49,9 @@ export class LeaderGuard {
     };
   }
 
-  #look(): void {
+  #checkLeader(): void {
     this.#missed = this.#hasLeader() ? 0 : this.#missed + 1;
-    if (this.#missed < LOOKS) return;
+    if (this.#missed < MISSED_CHECKS_MAX) return;
     for (const call of this.#calls) call.end(EtcdStatus.noLeader);
   }
 

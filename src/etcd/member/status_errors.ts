@@ -1,6 +1,5 @@
 /**
- * What the server answers when it cannot do what was asked: etcd's texts with etcd's codes, from
- * failures of the store and errors of the node.
+ * Maps store failures and node errors to etcd's gRPC codes and messages.
  *
  * @module
  */
@@ -12,13 +11,13 @@ import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { ReadTimeout } from "./read_scheduler.ts";
 
-/** What a command that the store refused is answered with. */
+/** Returns the gRPC status for a command that the store rejected. */
 export function statusOfFailure(failure: KvFailure): StatusError {
   return FAILURES[failure.reason] ??
     { code: GrpcStatus.INTERNAL, details: `etcdserver: ${failure.message}` };
 }
 
-/** The statuses by the reasons of the store, except where its own text says more. */
+/** gRPC status for each store failure. Unlisted failures use the store's own message. */
 const FAILURES: Readonly<Partial<Record<KvFailure["reason"], StatusError>>> = {
   ...AUTH_STATUS,
   "key-not-provided": EtcdStatus.keyNotProvided,
@@ -29,14 +28,15 @@ const FAILURES: Readonly<Partial<Record<KvFailure["reason"], StatusError>>> = {
   "corrupt": EtcdStatus.corruptCluster,
   "compacted": EtcdStatus.compacted,
   "future-revision": EtcdStatus.futureRevision,
-  "too-many-compared": EtcdStatus.comparesTooMuch,
+  "too-many-compared": EtcdStatus.tooManyComparedKeys,
 };
 
 /**
- * What an error of a proposal, a barrier or a read is answered with; undefined when it is none that a
- * client may know of.
+ * Returns the gRPC status for a failed proposal, read barrier or read. Returns undefined for
+ * internal errors, which must not reach clients.
  *
- * @param knowsLeader whether the member knows a leader: without one, that is why it took too long.
+ * @param knowsLeader whether the member has a leader. If not, a timeout that had no effect is
+ * reported as "no leader".
  */
 export function statusOfError(error: unknown, knowsLeader: () => boolean): StatusError | undefined {
   if (error instanceof ReadTimeout) return EtcdStatus.timedOut;
@@ -57,7 +57,7 @@ export function statusOfError(error: unknown, knowsLeader: () => boolean): Statu
   }
 }
 
-/** The statuses by the codes of errors, where the code says enough. */
+/** gRPC status for each error code that needs no further context. */
 const ERRORS: Readonly<Partial<Record<string, StatusError>>> = {
   KV_COMPACTED: EtcdStatus.compacted,
   KV_FUTURE_REVISION: EtcdStatus.futureRevision,
@@ -92,8 +92,8 @@ function mayHaveTakenEffect(error: RaftError): boolean {
 }
 
 /**
- * Answers for errors that clients are told nothing of, as their texts may hold paths and queries: a number,
- * under which the log has the rest.
+ * Hides internal errors from clients, because their messages may contain paths and SQL. The client
+ * receives only a number that identifies the full error in the server log.
  */
 export class InternalErrors {
   readonly #logger: Logger;
@@ -103,11 +103,11 @@ export class InternalErrors {
     this.#logger = logger;
   }
 
-  /** Logs an error, and returns what to answer. */
+  /** Logs an internal error and returns the redacted status for the client. */
   status(error: unknown): StatusError {
     const name = `internal error ${++this.#count}`;
     this.#logger.error(`${name}: ${error instanceof Error ? error.stack : error}`);
-    const details = `etcdserver: ${name}; the log of this member says more`;
+    const details = `etcdserver: ${name}; see this member's log for details`;
     return { code: GrpcStatus.UNKNOWN, details };
   }
 }

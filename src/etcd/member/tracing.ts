@@ -1,10 +1,10 @@
 /**
- * Traces with OpenTelemetry: a span for each call of a client that takes one message, and within it spans
- * for its commands and reads. A follower forwards these to the leader, which adds a span of its own.
+ * OpenTelemetry tracing. Each unary client call gets a span, with child spans for its proposals and
+ * reads. When a follower forwards a request, the leader adds a span too.
  *
- * The node knows nothing of traces. A command is one byte array from the caller to the transport, and from
- * the transport to the state machine, so its spans are kept by that array. The context of a span travels
- * in fields of the messages that Raft does not use; see `docs/reference/peer-protocol.md`.
+ * The node is unaware of tracing. A command keeps the same byte array from the caller to the
+ * transport, and from the transport to the state machine, so spans are keyed by that array. Trace
+ * contexts travel in message fields that Raft does not use; see `docs/reference/peer-protocol.md`.
  *
  * @module
  */
@@ -20,19 +20,19 @@ import type { NodeOptions, Observer } from "../../node/mod.ts";
 import { type TraceContext, TraceContexts } from "../../proto/generated/raft.ts";
 import { createEntry, createMessage, type Message } from "../../raft/mod.ts";
 
-/** What is used of a span of OpenTelemetry. */
+/** The subset of OpenTelemetry's `Span` that the server uses. */
 export interface Span {
-  /** Adds what is known of it. */
+  /** Sets an attribute on the span. */
   setAttribute(name: string, value: string | number): unknown;
-  /** Says how it went. */
+  /** Sets the span's status. */
   setStatus(status: { code: number; message?: string }): unknown;
-  /** Ends it, now or at a time of `performance.now()`. */
+  /** Ends the span, now or at the given `performance.now()` time. */
   end(time?: number): void;
 }
 
-/** What is used of `@opentelemetry/api`; the module itself is one. */
+/** The subset of `@opentelemetry/api` that the server uses. Pass the module itself. */
 export interface OpenTelemetry {
-  /** Makes spans. */
+  /** The trace API, which creates spans. */
   readonly trace: {
     getTracer(name: string): {
       startSpan(
@@ -44,12 +44,12 @@ export interface OpenTelemetry {
     setSpan(context: unknown, span: Span): unknown;
     getSpanContext(context: unknown): unknown;
   };
-  /** Knows which span is under way. */
+  /** The context API, which tracks the active span. */
   readonly context: {
     active(): unknown;
     with<T>(context: unknown, action: () => T): T;
   };
-  /** Reads the span of a caller from headers, and writes it there. */
+  /** The propagation API, which reads and writes trace headers. */
   readonly propagation: {
     extract(context: unknown, headers: unknown): unknown;
     inject(context: unknown, headers: unknown): void;
@@ -68,7 +68,7 @@ const SERVER = 1;
 /** `SpanStatusCode.ERROR` */
 const ERROR = 2;
 
-/** The statuses that are faults of the server, as OpenTelemetry has them. */
+/** gRPC statuses that OpenTelemetry classifies as server errors. */
 const FAULTS: ReadonlySet<number> = new Set([
   GrpcStatus.UNKNOWN,
   GrpcStatus.DEADLINE_EXCEEDED,
@@ -78,31 +78,31 @@ const FAULTS: ReadonlySet<number> = new Set([
   GrpcStatus.DATA_LOSS,
 ]);
 
-/** How members ask each other; see `proto/raft_service.proto`. */
+/** Span options for requests forwarded by a peer. See `proto/raft_service.proto`. */
 const FROM_MEMBER = servedSpan("flaredb.raft.v1.RaftService/Deliver");
 
 /**
- * Traces the calls of one member: for `EtcdServer`, and its `observer` and `transport` for the member's
- * `Node`.
+ * Traces the calls of one member. Pass the instance to `EtcdServer`, and pass its `observer` and
+ * `transport()` to the member's `Node`.
  */
 export class Tracing {
-  /** Tells it when commands are committed. Without it the span of a command is not divided. */
+  /** Node observer that reports commits. Without it, commit and apply share one span. */
   readonly observer: Pick<Observer, "committed">;
   readonly #api: OpenTelemetry;
   readonly #tracer: ReturnType<OpenTelemetry["trace"]["getTracer"]>;
-  /** The batch that was applied last. */
+  /** First index and commit time of the most recently committed batch. */
   #batch = { first: Infinity, committedAt: 0 };
-  /** The contexts of commands, by their bytes. */
+  /** Trace context of each proposed command, keyed by its byte array. */
   readonly #commands = new WeakMap<Uint8Array, unknown>();
-  /** The contexts of reads that wait for the next message to the leader. */
+  /** Trace contexts of reads that wait for the next ReadIndex message to the leader. */
   readonly #reads = new Set<unknown>();
-  /** The spans of what other members asked for, by the bytes of the command or the read. */
-  readonly #asked = new WeakMap<Uint8Array, Span[]>();
+  /** Open spans of forwarded requests, keyed by the byte array of the command or read. */
+  readonly #forwarded = new WeakMap<Uint8Array, Span[]>();
 
   /**
-   * Traces to the SDK that is registered.
+   * Sends traces to the globally registered OpenTelemetry SDK.
    *
-   * @param api the module `@opentelemetry/api`.
+   * @param api the `@opentelemetry/api` module.
    */
   constructor(api: OpenTelemetry) {
     this.#api = api;
@@ -110,14 +110,14 @@ export class Tracing {
     this.observer = {
       committed: (_peer, commands) => {
         this.#batch = { first: commands[0].index, committedAt: performance.now() };
-        for (const { bytes } of commands) this.#answered(bytes);
+        for (const { bytes } of commands) this.#endForwarded(bytes);
       },
     };
   }
 
   /**
-   * The transport for the member's `Node`: its messages take the context of each call along. Without it a
-   * trace ends at the member that the client has asked.
+   * Wraps a node's transport so that peer messages carry trace contexts. Without the wrapper, a
+   * trace ends at the member that the client called.
    */
   transport<Wrapped extends NodeOptions["transport"]>(transport: Wrapped): Wrapped {
     const start: Wrapped["start"] = (handler) => {
@@ -134,7 +134,7 @@ export class Tracing {
           try {
             return { regionId, message: this.#sent(message) };
           } catch {
-            // An SDK that fails must not keep a message from leaving.
+            // A tracing failure must not prevent the message from being sent.
             return { regionId, message };
           }
         }),
@@ -142,7 +142,7 @@ export class Tracing {
     return withMethods<NodeOptions["transport"]>(transport, { start, send }) as Wrapped;
   }
 
-  /** @internal The method with its calls traced. A stream has no span, as it may last for days. */
+  /** @internal Wraps a method with tracing. Streams get no span, because they may last for days. */
   method(path: string, method: Method): Method {
     const { trace, context, propagation } = this.#api;
     const contextOf = (call: Call) => propagation.extract(context.active(), call.metadata);
@@ -176,11 +176,11 @@ export class Tracing {
     };
   }
 
-  /** @internal The node with its proposals and reads traced. */
+  /** @internal Wraps a node so that its proposals and reads are traced. */
   node<Node extends TracedNode>(node: Node): Node {
     const propose: TracedNode["propose"] = (command, ...options) =>
-      this.#traced("raft commit", (own) => {
-        if (own !== undefined) this.#commands.set(command, own);
+      this.#traced("raft commit", (spanContext) => {
+        if (spanContext !== undefined) this.#commands.set(command, spanContext);
         return node.propose(command, ...options);
       }, ({ index = 0 }, parent) => {
         const { first, committedAt: startTime } = this.#batch;
@@ -189,22 +189,22 @@ export class Tracing {
         return startTime;
       });
     const read: TracedNode["read"] = (...options) =>
-      this.#traced("raft read", (own) => {
-        if (own !== undefined) this.#reads.add(own);
-        return node.read(...options).finally(() => this.#reads.delete(own));
+      this.#traced("raft read", (spanContext) => {
+        if (spanContext !== undefined) this.#reads.add(spanContext);
+        return node.read(...options).finally(() => this.#reads.delete(spanContext));
       });
     return withMethods<TracedNode>(node, { propose, read }) as Node;
   }
 
   /**
-   * Asks the node for something, within a span where that belongs to a trace.
+   * Runs a node operation, in a child span if a trace is active.
    *
-   * @param call takes the context of that span.
-   * @param endOf when the span has ended. Default: now.
+   * @param call receives the context of the child span.
+   * @param endOf returns the span's end time; by default, the time of completion.
    */
   async #traced<Outcome>(
     name: string,
-    call: (own: unknown) => Promise<Outcome>,
+    call: (spanContext: unknown) => Promise<Outcome>,
     endOf?: (outcome: Outcome, parent: unknown) => number | undefined,
   ): Promise<Outcome> {
     const { context, trace } = this.#api;
@@ -224,7 +224,7 @@ export class Tracing {
     }
   }
 
-  /** The message with the contexts of what it asks the leader for. */
+  /** Attaches trace contexts to an outgoing proposal or ReadIndex message. */
   #sent(message: Message): Message {
     const { type, entries } = message;
     if (type === "propose") {
@@ -234,7 +234,7 @@ export class Tracing {
       });
       if (traced.length > 0) return createMessage({ ...message, context: encode(traced) });
     } else if (type === "read-index-response") {
-      this.#answered(entries[0].command);
+      this.#endForwarded(entries[0].command);
     } else if (type === "read-index" && this.#reads.size > 0 && entries[0].context === undefined) {
       const context = encode([...this.#reads].map((read) => this.#headers(read, 0)));
       this.#reads.clear();
@@ -243,7 +243,7 @@ export class Tracing {
     return message;
   }
 
-  /** Begins the spans of what another member asks for. */
+  /** Starts spans for the requests in a forwarded proposal or ReadIndex message. */
   #received({ type, entries, context }: Message): void {
     if (type !== "propose" && type !== "read-index") return;
     const contexts = type === "propose" ? context : entries[0]?.context;
@@ -255,12 +255,12 @@ export class Tracing {
         const carrier = Object.fromEntries(headers.map(({ name, value }) => [name, value]));
         const parent = propagation.extract(ROOT_CONTEXT, carrier);
         if (trace.getSpanContext(parent) === undefined) continue;
-        const spans = this.#asked.get(command) ?? [];
+        const spans = this.#forwarded.get(command) ?? [];
         spans.push(this.#tracer.startSpan(`raft ${type}`, FROM_MEMBER, parent));
-        this.#asked.set(command, spans);
+        this.#forwarded.set(command, spans);
       }
     } catch {
-      // What is damaged is not traced. The message counts all the same.
+      // Ignore a malformed trace context; the Raft message is still delivered.
     }
   }
 
@@ -270,14 +270,14 @@ export class Tracing {
     return { entry, headers: Object.entries(carrier).map(([name, value]) => ({ name, value })) };
   }
 
-  /** Ends the spans of what another member asked for. */
-  #answered(bytes: Uint8Array): void {
-    this.#asked.get(bytes)?.forEach((span) => span.end());
-    this.#asked.delete(bytes);
+  /** Ends the spans of a forwarded request. */
+  #endForwarded(bytes: Uint8Array): void {
+    this.#forwarded.get(bytes)?.forEach((span) => span.end());
+    this.#forwarded.delete(bytes);
   }
 }
 
-/** The options of the span of a call that is served: `package.Service/Method`. */
+/** Returns the server span options for a method named `package.Service/Method`. */
 function servedSpan(name: string) {
   const [service, method] = name.split("/") as [string, string];
   const attributes = { "rpc.system": "grpc", "rpc.service": service, "rpc.method": method };
@@ -288,7 +288,7 @@ function encode(contexts: readonly TraceContext[]): Uint8Array {
   return TraceContexts.encode({ contexts });
 }
 
-/** The object with some methods replaced. */
+/** Returns a proxy of `target` with some methods overridden. */
 function withMethods<Target extends object>(target: Target, methods: Partial<Target>): Target {
   return new Proxy(target, {
     get(_target, name) {

@@ -1,6 +1,6 @@
 /**
- * The Auth service: users, their roles, and logging in. Changes go through the log like any write, with the
- * hash of a password instead of the password.
+ * The Auth service: users, roles and login. Changes are replicated like any write, with passwords
+ * replaced by their hashes.
  *
  * @module
  */
@@ -9,13 +9,13 @@ import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
 import { AUTH_STATUS, NO_PASSWORD_USER } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
-import { hashPassword, isPassword, type ShownPassword } from "../auth/passwords.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import { hashPassword, type LoginCredentials, verifyPassword } from "../auth/passwords.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
 import type { Tokens } from "../auth/tokens.ts";
 
-/** Registers the methods. */
-export function addAuthMethods(methods: RareMethods, store: ReadableStore, tokens: Tokens): void {
+/** Registers the methods of the Auth service. */
+export function addAuthMethods(methods: AsyncMethods, store: ReadableStore, tokens: Tokens): void {
   for (const [name, method] of Object.entries(METHODS.auth)) {
     methods.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
@@ -24,7 +24,7 @@ export function addAuthMethods(methods: RareMethods, store: ReadableStore, token
       };
     });
   }
-  const add: RareMethods["add"] = (method, handle) =>
+  const add: AsyncMethods["add"] = (method, handle) =>
     methods.add(method, async (message, call) => {
       await methods.barrier(call);
       return await handle(message, call);
@@ -55,7 +55,7 @@ export function addAuthMethods(methods: RareMethods, store: ReadableStore, token
   });
 }
 
-/** The change with the hash of a password in its place; what a client calls a hash is none. */
+/** Replaces the password in an auth change with its hash. A client-supplied hash is ignored. */
 async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChange> {
   if (change.method !== "UserAdd" && change.method !== "UserChangePassword") return change;
   const { password } = change.request;
@@ -64,35 +64,38 @@ async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChan
 }
 
 /**
- * Checks a password. Returns a token, once this member knows it.
+ * Verifies a password and returns a token that is already valid on this member.
  *
- * @throws CallRejection when it is wrong
+ * @throws CallRejection if the login fails.
  */
 async function logIn(
-  shown: ShownPassword,
+  credentials: LoginCredentials,
   call: Call,
-  methods: RareMethods,
+  methods: AsyncMethods,
   store: ReadableStore,
   tokens: Tokens,
 ): Promise<string> {
-  const { name } = shown;
+  const { name } = credentials;
   for (;;) {
     const { isEnabled, revision } = store.authState;
     if (!isEnabled) throw new CallRejection(AUTH_STATUS["auth-not-enabled"]);
-    const known = store.as(MEMBER).passwordOf(name);
-    if (known === "") throw new CallRejection(NO_PASSWORD_USER);
-    if (!await isPassword(shown, known, call)) throw new CallRejection(AUTH_STATUS["login-failed"]);
+    const storedHash = store.as(MEMBER).passwordOf(name);
+    if (storedHash === "") throw new CallRejection(NO_PASSWORD_USER);
+    if (!await verifyPassword(credentials, storedHash, call)) {
+      throw new CallRejection(AUTH_STATUS["login-failed"]);
+    }
     try {
       return await tokens.issue(
         name,
         revision,
-        // An old token of the client's does not matter here.
+        // Propose as the member itself, so that a stale token on the call cannot fail the login.
         (login) => methods.propose(encodeCommand("login", login), call, MEMBER),
       );
     } catch (error) {
-      // The password was changed while it was checked: it is checked again.
-      const isLate = error instanceof CallRejection && error.status === AUTH_STATUS["login-failed"];
-      if (!isLate) throw error;
+      // If the password changed during verification, verify it again.
+      const isStale = error instanceof CallRejection &&
+        error.status === AUTH_STATUS["login-failed"];
+      if (!isStale) throw error;
     }
   }
 }

@@ -1,6 +1,5 @@
 /**
- * What the calls that change the members do, without gRPC: in etcd's manner, on any member, with
- * etcd's texts. They are rare, so that here, unlike for keys, promises may cost what they do.
+ * The Cluster service: lists and changes members. Any member accepts these calls.
  *
  * @module
  */
@@ -13,21 +12,21 @@ import { type EtcdHandlers, listMembers } from "./kv.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, MemberAddResponse, MemberListResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import type { CheckedServerOptions, ClusterMembership } from "../member/options.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
-/** How long a change waits before it is tried again while another one is under way. */
+/** Delay before retrying a membership change while another change is in progress. */
 const RETRY_WAIT_MS = 50;
 
-/** How long the response to a change that is in force waits for this member to have it as well. */
+/** Maximum time that a response waits for this member to apply a completed membership change. */
 const CATCH_UP_MS_MAX = 2_000;
 
-/** Most characters of a URL that are given back to whoever sent a wrong one. */
+/** Maximum number of characters of an invalid URL to quote in an error. */
 const URL_LENGTH_SHOWN = 300;
 
-/** Registers the service `Cluster`; without `membership` members can be listed only. */
-export function addClusterMethods(methods: RareMethods, options: CheckedServerOptions): void {
+/** Registers the Cluster service. Without the `membership` option, only `MemberList` is served. */
+export function addClusterMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
   const { handlers } = methods;
   methods.add(METHODS.memberList, async ({ linearizable }, call) => {
     if (linearizable) await methods.barrier(call);
@@ -41,7 +40,7 @@ export function addClusterMethods(methods: RareMethods, options: CheckedServerOp
   methods.add(METHODS.memberRemove, cluster.remove.bind(cluster));
 }
 
-/** The methods of the service `Cluster` that change the members. */
+/** Handlers for the Cluster methods that change membership. */
 class ClusterHandlers {
   readonly #options: CheckedServerOptions;
   readonly #membership: ClusterMembership;
@@ -57,12 +56,12 @@ class ClusterHandlers {
     this.#handlers = handlers;
   }
 
-  /** `Cluster.MemberAdd`: always as a learner at first, which costs the cluster no vote. */
+  /** `Cluster.MemberAdd`. The member always starts as a learner, so the quorum is unaffected. */
   async add(request: RequestOf<"memberAdd">, call: Call): Promise<MemberAddResponse> {
     const peerAddress = this.#peerAddress(request.peerUrls);
     const members = await this.#currentMembers(call);
-    // Whoever takes the place of a member may take its address as well.
-    rejectRepeated(members, request.peerUrls, request.replaces);
+    // A replacement may reuse the address of the member that it replaces.
+    rejectDuplicateUrls(members, request.peerUrls, request.replaces);
     const replaces = request.replaces === 0n ? undefined : nodeIdOf(members, request.replaces);
     const { isLearner } = request;
     const nodeId = await this.#change(
@@ -70,7 +69,7 @@ class ClusterHandlers {
       (limits) => this.#membership.add({ peerAddress, isLearner, replaces }, limits),
     );
     const after = await this.#membersAfter(call);
-    const member = after.find((one) => one.nodeId === nodeId);
+    const member = after.find((candidate) => candidate.nodeId === nodeId);
     const header = this.#handlers.memberHeader();
     if (member !== undefined) return { header, member, members: after };
     const added: Member = {
@@ -85,18 +84,16 @@ class ClusterHandlers {
     return { header, member: added, members: [...after, added] };
   }
 
-  /** `Cluster.MemberPromote`. */
   async promote(request: RequestOf<"memberRemove">, call: Call): Promise<MemberListResponse> {
     const nodeId = nodeIdOf(await this.#currentMembers(call), request.id);
     await this.#change(call, (limits) => this.#membership.promote(nodeId, limits));
     return { header: this.#handlers.memberHeader(), members: await this.#membersAfter(call) };
   }
 
-  /** `Cluster.MemberRemove`. */
   async remove(request: RequestOf<"memberRemove">, call: Call): Promise<MemberListResponse> {
     const nodeId = nodeIdOf(await this.#currentMembers(call), request.id);
     await this.#change(call, (limits) => this.#membership.remove(nodeId, limits));
-    // A member that has removed itself can no longer find out what the others have.
+    // A member that removed itself can no longer perform a linearizable read.
     const members = nodeId === this.#options.node.status().nodeId
       ? listMembers(this.#options)
       : await this.#membersAfter(call);
@@ -106,12 +103,11 @@ class ClusterHandlers {
     };
   }
 
-  /** `Cluster.MemberUpdate`. */
   async update(request: RequestOf<"memberUpdate">, call: Call): Promise<MemberListResponse> {
     const peerAddress = this.#peerAddress(request.peerUrls);
     const members = await this.#currentMembers(call);
     const nodeId = nodeIdOf(members, request.id);
-    rejectRepeated(members, request.peerUrls, request.id);
+    rejectDuplicateUrls(members, request.peerUrls, request.id);
     await this.#change(
       call,
       (limits) => this.#membership.update(nodeId, peerAddress, limits),
@@ -119,11 +115,11 @@ class ClusterHandlers {
     return { header: this.#handlers.memberHeader(), members: await this.#membersAfter(call) };
   }
 
-  /** The one address in the URLs of a request. */
+  /** Validates that there is exactly one peer URL, and returns its `host:port`. */
   #peerAddress(urls: readonly string[]): string {
     const [url, more] = urls;
     if (url === undefined) throw badUrls();
-    if (more !== undefined) throw badUrls("a member has one URL here");
+    if (more !== undefined) throw badUrls("specify exactly one peer URL");
     const match = /^(https?):\/\/(.+:(\d{1,5}))$/.exec(url);
     const port = Number(match?.[3]);
     if (match === null || !isAddress(match[2]) || port < 1 || port > 65_535) {
@@ -131,36 +127,36 @@ class ClusterHandlers {
       throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
     }
     const [, , address] = match;
-    const refusal = this.#membership.rejectPeer(match[1] as "http" | "https", address);
-    if (refusal !== undefined) throw badUrls(refusal);
+    const rejection = this.#membership.rejectPeer(match[1] as "http" | "https", address);
+    if (rejection !== undefined) throw badUrls(rejection);
     return address;
   }
 
   /**
-   * The members, no older than the call.
+   * Lists the members after a read barrier. Also authorizes the caller again, because this member's
+   * auth state may have been stale when the call arrived.
    *
-   * @throws KvAccessError by rejection when its caller may not change them any more: this member may have
-   *   been behind when the call came in
+   * @throws KvAccessError if the caller no longer has the root role.
    */
   async #currentMembers(call: Call): Promise<Member[]> {
     const { node, store } = this.#options;
     await node.read({ deadlineMs: this.#handlers.remaining(call) });
-    store.as(this.#handlers.callers.of(call)).requireStanding("root");
+    store.as(this.#handlers.authenticator.of(call)).requirePrivilege("root");
     return listMembers(this.#options);
   }
 
-  /** The members after a change; older ones where this member cannot learn of it in time. */
+  /** Lists the members after a change. The list is stale if this member cannot catch up in time. */
   async #membersAfter(call: Call): Promise<Member[]> {
     const deadlineMs = Math.min(CATCH_UP_MS_MAX, this.#handlers.remaining(call));
     try {
       await this.#options.node.read({ deadlineMs });
     } catch {
-      // The change is in force all the same.
+      // The membership change has succeeded even if this read fails.
     }
     return listMembers(this.#options);
   }
 
-  /** Makes a change; while another one is under way it waits. */
+  /** Performs a membership change, retrying while another change is in progress. */
   async #change<Result>(
     call: Call,
     change: (limits: { deadlineMs: number }) => Promise<Result>,
@@ -176,9 +172,9 @@ class ClusterHandlers {
   }
 }
 
-/** The node of the member with an id. */
+/** Returns the node ID for a member ID. */
 function nodeIdOf(members: readonly Member[], id: bigint): number {
-  const member = members.find((one) => one.id === id);
+  const member = members.find((candidate) => candidate.id === id);
   if (member === undefined) throw new CallRejection(EtcdStatus.memberNotFound);
   return member.nodeId;
 }
@@ -196,8 +192,8 @@ function badUrls(detail?: string): CallRejection {
   });
 }
 
-/** Refuses a URL that another member than `self` has, whatever its scheme. */
-function rejectRepeated(
+/** Rejects a peer URL that a member other than `self` already uses, ignoring the scheme. */
+function rejectDuplicateUrls(
   members: readonly Member[],
   urls: readonly string[],
   self: bigint,

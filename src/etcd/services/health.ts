@@ -1,6 +1,6 @@
 /**
- * The health service of gRPC, for load balancers and the like. As in etcd the server as a whole is known,
- * by the empty name, and it serves as long as it runs; `/readyz` says more.
+ * The standard gRPC health service. As in etcd, only the empty service name is known, and it
+ * reports `SERVING` while the server runs. `/readyz` provides a real readiness check.
  *
  * @module
  */
@@ -48,7 +48,7 @@ const watch: StreamMethod<string, pb.HealthCheckResponse> = {
   handle: async (call) => {
     for await (const service of call.requests) {
       await call.send(service === "" ? SERVING : SERVICE_UNKNOWN);
-      // There is nothing more to tell before the server ends.
+      // The status never changes, so hold the stream open until it is cancelled.
       await new Promise<void>((resolve) => call.signal.addEventListener("abort", () => resolve()));
     }
   },

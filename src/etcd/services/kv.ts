@@ -1,6 +1,6 @@
 /**
- * What the API's methods do, without gRPC: a request goes in, a response or a status comes out
- * through a callback, so that a call costs no promise beyond the node's own.
+ * The KV service, and the state that all services share. The handlers use callbacks, so that a call
+ * on the hot path allocates no promise beyond the node's own.
  *
  * @module
  */
@@ -9,9 +9,9 @@ import pLimit, { type LimitFunction } from "p-limit";
 import { createHash } from "node:crypto";
 import {
   AlarmType,
+  containsPut,
   type DeleteRangeRequest,
   encodeCommand,
-  holdsPut,
   isPlainRange,
   isReadOnly,
   KvAccessError,
@@ -27,7 +27,7 @@ import {
 import { type Call, CallRejection, type Respond, type StatusError } from "../../grpc/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
-import { Callers } from "../auth/authenticator.ts";
+import { Authenticator } from "../auth/authenticator.ts";
 import { knowsLeader } from "../member/leader_lookup.ts";
 import { measureRange } from "./large_range.ts";
 import { memberIdOf } from "../api/member_id.ts";
@@ -47,23 +47,23 @@ import { InternalErrors, statusOfError, statusOfFailure } from "../member/status
 import { comparesRange, RANGE_COMPARISONS_MAX } from "./range_comparisons.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validation.ts";
 
-/** For how long the term in headers of reads may be out of date. */
+/** Maximum age of the cached Raft term in the headers of read responses. */
 const TERM_AGE_MS_MAX = 100;
 
-/** The methods that are served. */
+/** Handlers for the KV methods and `Maintenance.Status`, with helpers for the other services. */
 export class EtcdHandlers {
   readonly #options: CheckedServerOptions;
   readonly #clusterId: bigint;
   readonly #memberId: bigint;
   readonly #internalErrors: InternalErrors;
-  /** Reads that may take longer. */
+  /** Scheduler that interleaves long reads. */
   readonly reads: ReadScheduler = new ReadScheduler();
   readonly #comparisons = pLimit(RANGE_COMPARISONS_MAX);
-  /** What writes must have room in. */
+  /** Storage quota that is checked before writes. */
   readonly quota: Quota;
-  /** Whose calls are. */
-  readonly callers: Callers;
-  /** How many proposals of clients the node has failed. */
+  /** Identifies the user of each call. */
+  readonly authenticator: Authenticator;
+  /** Number of client proposals that have failed. */
   proposalsFailed = 0;
   #term = 0;
   #termReadAt = Number.NEGATIVE_INFINITY;
@@ -72,80 +72,82 @@ export class EtcdHandlers {
     this.#options = options;
     this.#internalErrors = new InternalErrors(options.logger);
     this.quota = new Quota(options);
-    this.callers = new Callers(options, (error) => this.statusOf(error));
+    this.authenticator = new Authenticator(options, (error) => this.statusOf(error));
     this.#clusterId = clusterIdNumber(options.clusterId);
     this.#memberId = memberIdOf(options.clusterId, options.node.status().nodeId);
   }
 
-  /** `KV.Range`: linearizable, unless the request says otherwise. */
+  /** `KV.Range`: linearizable, unless the request sets `serializable`. */
   range(request: RangeRequest, call: Call, respond: Respond<Encoded>): void {
-    const refused = checkRange(request);
-    if (refused !== undefined) return respond(refused);
+    const rejection = checkRange(request);
+    if (rejection !== undefined) return respond(rejection);
     const { store, responseBytesMax } = this.#options;
     const isSingle = request.rangeEnd.length === 0;
     const read = (): void => {
-      const view = store.as(this.callers.of(call));
-      const answer: Respond<Encoded> = isSingle ? respond : (error, encoded) => {
+      const view = store.as(this.authenticator.of(call));
+      const onResult: Respond<Encoded> = isSingle ? respond : (error, encoded) => {
         const isTooLong = error === EtcdStatus.responseTooLarge;
-        if (isTooLong && isPlainRange(request)) this.#readLong(request, view, call, respond);
+        if (isTooLong && isPlainRange(request)) this.#readLarge(request, view, call, respond);
         else respond(error, encoded);
       };
-      this.#read(view.readRange(request, responseBytesMax), isSingle, call, answer);
+      this.#read(view.readRange(request, responseBytesMax), isSingle, call, onResult);
     };
     if (this.isLocal(request)) read();
     else this.#afterBarrier(call, respond, read);
   }
 
-  /** Answers with what is too large to be in memory, where the call can take it in parts. */
-  #readLong(
+  /** Sends a range that is too large for memory in chunks, if the transport supports that. */
+  #readLarge(
     request: RangeRequest,
     store: StoreView,
     call: Call,
     respond: Respond<Encoded>,
   ): void {
-    if (call.sendParts === undefined) return respond(EtcdStatus.responseTooLarge);
+    if (call.sendChunks === undefined) return respond(EtcdStatus.responseTooLarge);
     const reading = measureRange(request, store, () => this.header());
     this.reads.read(reading, call, call.deadline, false, (error, response) => {
       if (error !== null) return respond(this.statusOf(error));
-      // The length of a message has four bytes.
+      // A gRPC message has a 32-bit length prefix.
       if (response!.bytes >= 2 ** 32) return respond(EtcdStatus.responseTooLarge);
-      call.sendParts!(response!.bytes, response!.parts);
+      call.sendChunks!(response!.bytes, response!.parts);
       respond(null, []);
     });
   }
 
-  /** Whether a read is answered with what this member has, without asking the leader. The store takes note. */
+  /**
+   * Whether a range can be served without a read barrier. If so, tells the store to expect reads.
+   */
   isLocal({ serializable, revision }: RangeRequest): boolean {
     const { store } = this.#options;
-    // Transactional memory of Go and Node reads at the revision that another member has answered with.
+    // The STM clients for Go and Node may request a revision that this member has not applied yet.
     if (!serializable || revision > store.revision) return false;
     store.expectReads();
     return true;
   }
 
-  /** `KV.Put`. */
+  /** `KV.Put`: validates the request, checks the quota and proposes the write. */
   put(
     request: PutRequest,
     call: Call,
     respond: Respond<Encoded>,
     session?: SessionPosition,
   ): void {
-    const refused = checkPut(request);
-    if (refused !== undefined) return respond(refused);
+    const rejection = checkPut(request);
+    if (rejection !== undefined) return respond(rejection);
     const command = encodeCommand("put", request);
-    if (!this.quota.hasRoom(command.length)) return respond(EtcdStatus.noSpace);
+    if (!this.quota.hasCapacity(command.length)) return respond(EtcdStatus.noSpace);
     this.#propose(command, call, respond, session);
   }
 
-  /** `KV.DeleteRange`. */
+  /** `KV.DeleteRange`. Deletions are exempt from the quota. */
   deleteRange(
     request: DeleteRangeRequest,
     call: Call,
     respond: Respond<Encoded>,
     session?: SessionPosition,
   ): void {
-    const refused = checkDeleteRange(request);
-    if (refused !== undefined) return respond(refused);
+    const rejection = checkDeleteRange(request);
+    if (rejection !== undefined) return respond(rejection);
     this.#propose(
       encodeCommand("delete-range", request),
       call,
@@ -154,18 +156,18 @@ export class EtcdHandlers {
     );
   }
 
-  /** `KV.Txn`: through the log, unless it only reads. */
+  /** `KV.Txn`. Read-only transactions bypass the Raft log. */
   txn(
     request: TxnRequest,
     call: Call,
     respond: Respond<Encoded>,
     session?: SessionPosition,
   ): void {
-    const refused = checkTxn(request, this.#options.txnOperationsMax);
-    if (refused !== undefined) return respond(refused);
+    const rejection = checkTxn(request, this.#options.txnOperationsMax);
+    if (rejection !== undefined) return respond(rejection);
     if (isReadOnly(request)) return this.#readTransaction(request, call, respond);
     const command = encodeCommand("txn", request);
-    if (holdsPut(request) && !this.quota.hasRoom(command.length)) {
+    if (containsPut(request) && !this.quota.hasCapacity(command.length)) {
       return respond(EtcdStatus.noSpace);
     }
     const limit = comparesRange(request) ? this.#comparisons : undefined;
@@ -175,12 +177,15 @@ export class EtcdHandlers {
   #readTransaction(request: TxnRequest, call: Call, respond: Respond<Encoded>): void {
     const { store, responseBytesMax } = this.#options;
     this.#afterBarrier(call, respond, () => {
-      const reading = store.as(this.callers.of(call)).readTransaction(request, responseBytesMax);
+      const reading = store.as(this.authenticator.of(call)).readTransaction(
+        request,
+        responseBytesMax,
+      );
       this.#read(reading, false, call, respond);
     });
   }
 
-  /** `Maintenance.Status`: this member's own view. */
+  /** `Maintenance.Status`, from this member's local state. */
   status(): StatusResponse {
     const status = this.#options.node.status();
     const size = this.#options.store.size();
@@ -199,7 +204,7 @@ export class EtcdHandlers {
       errors: [...errorsOf(status), ...alarmsOf(this.#options.store)],
       isLearner: status.learners.includes(status.peerId),
       storageVersion: STORAGE_VERSION,
-      // No downgrade is under way; clients look for the message itself.
+      // Clients expect this field even when no downgrade is in progress.
       downgradeInfo: { enabled: false, targetVersion: "" },
       nodeId: status.nodeId,
       leaderNodeId: status.leaderNodeId,
@@ -207,11 +212,11 @@ export class EtcdHandlers {
   }
 
   /**
-   * Answers with what is read, once all of it is read and encoded: as in etcd that may take as long as the
-   * client waits.
+   * Reads and encodes a result, then responds. As in etcd, only the client's deadline limits the
+   * duration.
    *
    * @param isSingle see {@linkcode ReadScheduler.read}.
-   * @param writtenTerm the term of the write that it is the result of.
+   * @param writtenTerm the term of the write, if this is the result of a write.
    */
   #read(
     reading: Reading<KvResult>,
@@ -229,7 +234,7 @@ export class EtcdHandlers {
     });
   }
 
-  /** @throws CallRejection when the command was refused. */
+  /** @throws CallRejection if the store rejected the command. */
   *#encode(reading: Reading<KvResult>, term?: number): Reading<Encoded> {
     const result = yield* reading;
     if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
@@ -240,7 +245,9 @@ export class EtcdHandlers {
     return yield* encodeResponse(responseOf(header, result));
   }
 
-  /** Answers with what `action` throws: an exception would end the process. */
+  /**
+   * Runs `action` and turns an exception, which would crash the process, into an error response.
+   */
   #guard<Response>(respond: Respond<Response>, action: () => void): void {
     try {
       action();
@@ -269,7 +276,7 @@ export class EtcdHandlers {
   ): void {
     const { node, store, responseBytesMax, requestBytesMax } = this.#options;
     if (command.length > requestBytesMax) return respond(EtcdStatus.requestTooLarge);
-    const caller = this.callers.of(call);
+    const caller = this.authenticator.of(call);
     const called = withCaller(command, caller);
     const until = Date.now() + this.remaining(call);
     const propose = () => {
@@ -293,26 +300,26 @@ export class EtcdHandlers {
     );
   }
 
-  /** A write took effect, and the pairs that it asked for cannot be answered with. */
+  /** Returns the status for a write that was applied but whose result can no longer be read. */
   #statusAfterWrite(error: unknown): StatusError {
     const isGone = error instanceof KvAccessError ||
       error instanceof KvReadError && error.code !== "KV_READ_INTERRUPTED";
     return isGone ? EtcdStatus.resultForgotten : this.statusOf(error);
   }
 
-  /** What a call is answered with that failed with this error. */
+  /** Maps an error to the gRPC status that the client receives. */
   statusOf(error: unknown): StatusError {
     if (error instanceof CallRejection) return error.status;
     return statusOfError(error, () => knowsLeader(this.#options.node)) ??
       this.#internalErrors.status(error);
   }
 
-  /** Milliseconds left for a call, at most the server's own limit. */
+  /** Returns the milliseconds until a call's deadline, capped at `requestTimeoutMs`. */
   remaining({ deadline }: Pick<Call, "deadline">): number {
     return Math.max(0, Math.min(deadline - Date.now(), this.#options.requestTimeoutMs));
   }
 
-  /** The header of a response as of now. */
+  /** Builds a response header, by default with the current term and revision. */
   header(
     raftTerm: number = this.#recentTerm(),
     revision: number = this.#options.store.revision,
@@ -320,12 +327,12 @@ export class EtcdHandlers {
     return { clusterId: this.#clusterId, memberId: this.#memberId, revision, raftTerm };
   }
 
-  /** The header of a response about members: without the revision of the store, as in etcd. */
+  /** Builds the header of a Cluster response, whose revision is 0 as in etcd. */
   memberHeader(): ResponseHeader {
     return this.header(undefined, 0);
   }
 
-  /** A node's whole status is too much to ask for with every read. */
+  /** Returns a cached Raft term, because `node.status()` is too expensive for every read. */
   #recentTerm(): number {
     const now = Date.now();
     if (Math.abs(now - this.#termReadAt) > TERM_AGE_MS_MAX) {
@@ -336,12 +343,12 @@ export class EtcdHandlers {
   }
 }
 
-/** The number a cluster's id has in headers: 53 bits of its SHA-256, the same on every member. */
+/** Derives the numeric cluster ID in response headers: the first 53 bits of the ID's SHA-256. */
 export function clusterIdNumber(clusterId: string): bigint {
   return createHash("sha256").update(clusterId).digest().readBigUInt64BE(0) >> 11n;
 }
 
-/** The members as they are now, by the ascending ids of their nodes. */
+/** Lists the current members in node ID order. */
 export function listMembers({ clusterId, members }: CheckedServerOptions): Member[] {
   return members().map((member) => toMember(clusterId, member)).sort((a, b) => a.nodeId - b.nodeId);
 }
@@ -358,19 +365,19 @@ function toMember(clusterId: string, member: ClusterMember): Member {
   };
 }
 
-/** The alarms, in etcd's words. */
+/** Formats the active alarms as etcd does in `StatusResponse.errors`. */
 function alarmsOf({ alarms }: Pick<ReadableStore, "alarms">): string[] {
   return alarms.map(({ memberId, type }) => `memberID:${memberId} alarm:${alarmName(type)}`);
 }
 
-/** What etcd calls a type of alarm. */
+/** Returns etcd's name for an alarm type. */
 export function alarmName(type: number): string {
   return type === AlarmType.noSpace ? "NOSPACE" : "CORRUPT";
 }
 
-/** What keeps a member from serving, if anything. */
+/** Lists the problems that prevent a member from serving requests. */
 function errorsOf({ waitsFor, problem, leaderNodeId }: ReplicatedNodeStatus) {
-  if (waitsFor !== undefined) return [`flaredb: the cluster is not founded: ${waitsFor}`];
+  if (waitsFor !== undefined) return [`flaredb: the cluster is not bootstrapped: ${waitsFor}`];
   return [
     ...(leaderNodeId === 0 ? [EtcdStatus.noLeader.details] : []),
     ...(problem === undefined ? [] : [`flaredb: ${problem}`]),

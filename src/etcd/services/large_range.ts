@@ -1,7 +1,6 @@
 /**
- * Responses to `KV.Range` that are larger than a member keeps in memory. gRPC sends the length of a message
- * before it, so such a range is read twice: for its length, and then again as its client takes it. Both show
- * one revision.
+ * `KV.Range` responses that are too large for memory. gRPC sends a message's length first, so the
+ * range is read twice at the same revision: once to measure it, and once while sending it.
  *
  * @module
  */
@@ -10,39 +9,39 @@ import { KvReadError, type RangeRequest, type Reading, type StoreView } from "..
 import * as pb from "../../proto/generated/etcd.ts";
 import type { ResponseHeader } from "../api/messages.ts";
 
-/** A response that is made while it is sent. */
-export interface LongResponse {
-  /** The length of all parts. */
+/** A response that is generated while it is sent. */
+export interface LargeResponse {
+  /** Total length of the encoded message. */
   readonly bytes: number;
   /** Chunks of the message. Iteration throws if the revision is compacted. */
   readonly parts: Iterable<Uint8Array>;
 }
 
 /**
- * Reads a range for its length.
+ * Measures the encoded size of a range and returns a lazily generated response.
  *
- * @param request asks for the order of keys, without filters.
- * @param headerOfNow makes the header when the read begins, which may be later.
+ * @param request an unfiltered range in key order.
+ * @param currentHeader builds the header when the scheduled read actually starts.
  */
 export function* measureRange(
   request: RangeRequest,
   store: StoreView,
-  headerOfNow: () => ResponseHeader,
-): Reading<LongResponse> {
-  const header = headerOfNow();
-  const asOfNow = { ...request, revision: request.revision || header.revision };
+  currentHeader: () => ResponseHeader,
+): Reading<LargeResponse> {
+  const header = currentHeader();
+  const pinned = { ...request, revision: request.revision || header.revision };
   let bytes = 0;
   try {
-    for (const part of encodedParts(asOfNow, store, header)) {
+    for (const part of encodedParts(pinned, store, header)) {
       bytes += part.length;
       yield;
     }
   } catch (error) {
-    const isGone = error instanceof KvReadError && error.code === "KV_COMPACTED";
-    // Whoever asked for the newest state can ask again.
-    throw isGone && request.revision === 0 ? new KvReadError("KV_READ_INTERRUPTED") : error;
+    const isCompacted = error instanceof KvReadError && error.code === "KV_COMPACTED";
+    // If a compaction interrupts a read of the latest revision, the client can retry.
+    throw isCompacted && request.revision === 0 ? new KvReadError("KV_READ_INTERRUPTED") : error;
   }
-  return { bytes, parts: encodedParts(asOfNow, store, header) };
+  return { bytes, parts: encodedParts(pinned, store, header) };
 }
 
 function* encodedParts(
@@ -50,7 +49,7 @@ function* encodedParts(
   store: StoreView,
   header: ResponseHeader,
 ): Generator<Uint8Array> {
-  const parts = store.rangeParts(request);
+  const parts = store.rangeChunks(request);
   const limit = request.limit > 0 ? request.limit : Infinity;
   let count = 0;
   while (!parts.isDone && count < limit) {
@@ -59,7 +58,7 @@ function* encodedParts(
     yield pb.RangeResponse.encode({ kvs });
   }
   while (!parts.isDone) {
-    count += parts.countSome();
+    count += parts.skipChunk();
     yield new Uint8Array();
   }
   yield pb.RangeResponse.encode({ header, count, more: count > limit });

@@ -1,6 +1,6 @@
 /**
- * The Lease service: leases are granted and revoked through the log, and renewed through it too, all that
- * wait at a member by one entry.
+ * The Lease service. Grants, revocations and renewals all go through the Raft log; the pending
+ * renewals of a member share one entry.
  *
  * @module
  */
@@ -14,19 +14,19 @@ import { ENCODED, readStreamed } from "../member/grpc_methods.ts";
 import type { LeaseGrantResponse } from "../api/messages.ts";
 import type { Lessor } from "../member/lease_expiry.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
-/** The longest time to live, in seconds, as in etcd. */
+/** Maximum lease TTL in seconds, as in etcd. */
 const TTL_MAX = 9_000_000_000;
 
 /** Leases encoded between two yields. */
 const LEASES_PER_CHUNK = 1_000;
 
-/** Registers the methods that take one message. @param ttlMin shorter times to live become it, in seconds. */
+/** Registers the unary Lease methods. TTLs below `ttlMin` seconds are raised to it. */
 export function addLeaseMethods(
-  methods: RareMethods,
+  methods: AsyncMethods,
   store: ReadableStore,
   lessor: Lessor,
   ttlMin: number,
@@ -52,10 +52,10 @@ export function addLeaseMethods(
   });
 }
 
-function* listLeases(methods: RareMethods, lessor: Lessor, call: Call): Reading<Encoded> {
+function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): Reading<Encoded> {
   const header = methods.handlers.header();
   const ids = yield* lessor.inOrder();
-  // As in etcd, who may not read all keys of all leases is told of none.
+  // As in etcd, listing leases requires read permission on every attached key.
   yield* methods.storeOf(call).requireAttachedKeys();
   const chunks = [pb.LeaseLeasesResponse.encode({ header })];
   for (let start = 0; start < ids.length; start += LEASES_PER_CHUNK) {
@@ -66,16 +66,20 @@ function* listLeases(methods: RareMethods, lessor: Lessor, call: Call): Reading<
   return chunks;
 }
 
-/** Grants a lease. @throws CallRejection by rejection */
+/**
+ * Grants a lease, with a random ID if the requested ID is 0.
+ *
+ * @throws CallRejection if the TTL is too large, the quota is exceeded or the ID is in use.
+ */
 export async function grantLease(
-  methods: RareMethods,
-  { id: asked, ttl }: RequestOf<"leaseGrant">,
+  methods: AsyncMethods,
+  { id: requestedId, ttl }: RequestOf<"leaseGrant">,
   call: Call,
 ): Promise<LeaseGrantResponse> {
   if (ttl > TTL_MAX) throw new CallRejection(EtcdStatus.leaseTtlTooLarge);
-  if (!methods.handlers.quota.hasRoom(0)) throw new CallRejection(EtcdStatus.noSpace);
+  if (!methods.handlers.quota.hasCapacity(0)) throw new CallRejection(EtcdStatus.noSpace);
   for (;;) {
-    const id = asked === 0n ? randomId() : asked;
+    const id = requestedId === 0n ? randomId() : requestedId;
     try {
       const header = await methods.propose(
         encodeCommand("lease-grant", { id, ttl }),
@@ -84,20 +88,20 @@ export async function grantLease(
       return { header, id, ttl, error: "" };
     } catch (error) {
       const isTaken = error instanceof CallRejection && error.status === EtcdStatus.leaseExists;
-      if (asked !== 0n || !isTaken) throw error;
+      if (requestedId !== 0n || !isTaken) throw error;
     }
   }
 }
 
-/** Positive and below 2^53, so that JavaScript and `jq` read it exactly. */
+/** Returns a positive lease ID below 2^53, which JavaScript and `jq` read exactly. */
 function randomId(): bigint {
   const [high, low] = crypto.getRandomValues(new Uint32Array(2));
   return (BigInt(high) << 32n | BigInt(low)) >> 11n || 1n;
 }
 
 /**
- * Renews a lease, if the caller may write its keys. Else it is as good as gone for that caller, whose other
- * leases live on: etcd ends the whole stream instead, and with it the Go client's keep-alives of them all.
+ * Renews a lease if the caller may write its keys, and otherwise reports TTL 0. etcd ends the whole
+ * stream instead, which stops the Go client's keep-alives for its other leases too.
  */
 async function renew(
   id: bigint,
@@ -108,10 +112,10 @@ async function renew(
   return store.as(caller).mayRenew(id) ? await lessor.renew(id) : 0;
 }
 
-/** Serves `LeaseKeepAlive`: each request is answered with the time to live, 0 for a lease that is gone. */
+/** Serves `LeaseKeepAlive`. Each response carries the TTL, or 0 if the lease does not exist. */
 export function serveKeepAlive(
   call: DuplexCall,
-  methods: RareMethods,
+  methods: AsyncMethods,
   store: ReadableStore,
   lessor: Lessor,
 ): DuplexHandler {

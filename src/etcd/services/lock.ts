@@ -1,6 +1,6 @@
 /**
- * The services Lock and Election. Both wait in queues of keys (`../api/lock_queue.ts`), so that their clients and
- * those who use etcd's Go package `concurrency` exclude each other.
+ * The Lock and Election services. Both use the key queue in `../api/lock_queue.ts`, so they
+ * interoperate with the `concurrency` package of etcd's Go client.
  *
  * @module
  */
@@ -22,56 +22,55 @@ import {
   type Entry,
   leaveQueue,
   observeFirst,
-  type Place,
   proclaim,
+  type QueueSlot,
   readFirst,
   stopWaiting,
 } from "../api/lock_queue.ts";
 import { grantLease } from "./lease.ts";
 import { type ApiMethod, type LeaderKey, METHODS, type RequestOf } from "../api/methods.ts";
 import type { ResponseHeader } from "../api/messages.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
-import { detached, ServedQueue } from "./lock_backend.ts";
+import { detached, ServerQueueStore } from "./lock_backend.ts";
 
-/** The time to live of the lease of who brings none, in seconds, as in etcd. */
+/** TTL in seconds of the lease granted to a caller that supplies no lease, as in etcd. */
 const LEASE_TTL = 60;
 
-/** How often it is tried to give up the place of a client that is gone, and the pause between, in ms. */
+/** Number of attempts to delete a disconnected client's lock key, and the delay between them. */
 const LEAVE_ATTEMPTS = 10;
 const LEAVE_PAUSE_MS = 1_000;
 
-/** A call, whatever its messages are. */
 type AnyCall = StreamCall<unknown, unknown>;
 
-/** Serves a request of a call, which it may answer more than once. */
+/** Handles one request and sends one or more responses. */
 type Serve<Request, Response> = (
   request: Request,
   call: StreamCall<Request, Response>,
-  queue: ServedQueue,
+  queue: ServerQueueStore,
 ) => Promise<void>;
 
-/** A turn that has come. */
+/** A slot that has reached the head of its lock queue. */
 interface Turn extends Entry {
-  /** That of the response that told so. */
+  /** Header of the response that showed the slot at the head of the queue. */
   readonly turnHeader: ResponseHeader;
   /** The lease that the key is attached to. */
   readonly lease: bigint;
 }
 
-/** Serves the two services. */
+/** Handlers for the Lock and Election services. */
 export class LockHandlers {
-  readonly #methods: RareMethods;
+  readonly #methods: AsyncMethods;
   readonly #store: ReadableStore;
-  /** How many calls are about each place, by name and lease. */
+  /** Number of calls in flight for each queue slot, keyed by lock name and lease. */
   readonly #calls = new Map<string, number>();
 
-  constructor(methods: RareMethods, store: ReadableStore) {
+  constructor(methods: AsyncMethods, store: ReadableStore) {
     this.#methods = methods;
     this.#store = store;
   }
 
-  /** Registers the methods. */
+  /** Registers the Lock and Election methods. */
   addTo(served: Map<string, Method>): void {
     const add = <Request, Response>(
       method: ApiMethod<Request, Response>,
@@ -91,7 +90,7 @@ export class LockHandlers {
     });
     add(METHODS.proclaim, async (request, call, queue) => {
       const header = await proclaim(queue, checkLeader(request.leader), request.value);
-      if (header === undefined) throw refusal(NOT_LEADER);
+      if (header === undefined) throw rejection(NOT_LEADER);
       call.send({ header });
     });
     add(METHODS.resign, async ({ leader }, call, queue) => {
@@ -99,7 +98,7 @@ export class LockHandlers {
     });
     add(METHODS.leader, async ({ name }, call, queue) => {
       const { header, kvs: [kv] } = await readFirst(queue, name);
-      if (kv === undefined) throw refusal("election: no leader");
+      if (kv === undefined) throw rejection("election: no leader");
       call.send({ header, kv });
     });
     add(METHODS.observe, async ({ name }, call, queue) => {
@@ -123,12 +122,12 @@ export class LockHandlers {
             return await serve(
               message,
               call,
-              new ServedQueue(this.#methods.handlers, this.#store, call),
+              new ServerQueueStore(this.#methods.handlers, this.#store, call),
             );
           } catch (error) {
             if (call.signal.aborted) return;
-            // As in etcd, where these services are clients of the others and do not pass codes on.
-            throw refusal(this.#methods.handlers.statusOf(error).details);
+            // As in etcd, these services report every error with code UNKNOWN.
+            throw rejection(this.#methods.handlers.statusOf(error).details);
           }
         }
       },
@@ -136,24 +135,25 @@ export class LockHandlers {
   }
 
   /**
-   * Takes a place in a queue and waits for its turn. A client that is gone before gives up its place; one
-   * with a lease of its own keeps it once its turn has come, as it may have asked elsewhere meanwhile.
+   * Joins a lock queue and waits to reach its head. A client that disconnects loses its slot,
+   * unless it supplied the lease and the slot is already at the head: the client may have retried
+   * on another member.
    *
-   * @param value what the key is to hold; undefined for nothing, or what it holds already.
-   * @param lost what the client is told when the place is lost.
+   * @param value the value for the key, or undefined to keep the existing value.
+   * @param lostMessage the error message to return if the slot is lost.
    */
   async #awaitTurn(
     { name, lease: given }: RequestOf<"lock">,
     value: Uint8Array | undefined,
     call: AnyCall,
-    lost: string,
+    lostMessage: string,
   ): Promise<Turn> {
     const lease = given || await this.#grantLease(call);
-    const queue = new ServedQueue(this.#methods.handlers, this.#store, call);
+    const queue = new ServerQueueStore(this.#methods.handlers, this.#store, call);
     const id = `${Buffer.from(name).toString("latin1")}/${lease}`;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     let entry: Entry | undefined;
-    let isTold = false;
+    let isAcquired = false;
     try {
       entry = await enterQueue(queue, name, lease, value ?? NO_BYTES);
       if (value !== undefined && Buffer.compare(entry.value, value) !== 0) {
@@ -163,19 +163,20 @@ export class LockHandlers {
         ? entry.header
         : await awaitTurn(queue, name, entry, call.signal);
       call.signal.throwIfAborted();
-      if (turnHeader === undefined) throw refusal(lost);
-      isTold = true;
+      if (turnHeader === undefined) throw rejection(lostMessage);
+      isAcquired = true;
       return { ...entry, turnHeader, lease };
     } finally {
       const others = this.#calls.get(id)! - 1;
       if (others === 0) this.#calls.delete(id);
       else this.#calls.set(id, others);
-      // The client of a member that stops asks another one for the same place.
-      const isSentAway = call.signal.reason instanceof CallRejection;
-      if (!isTold && given === 0n) void this.#insist(() => this.#revokeLease(lease, call));
-      // A place that others wait for stays.
-      else if (!isTold && !isSentAway && others === 0 && entry?.isFirst === false) {
-        void this.#insist(() => stopWaiting(queue, name, entry!));
+      // Keep the slot when this member shuts down: the client retries on another member.
+      const isShuttingDown = call.signal.reason instanceof CallRejection;
+      if (!isAcquired && given === 0n) {
+        void this.#retryCleanup(() => this.#revokeLease(lease, call));
+      } // Keep the slot while other calls wait on it.
+      else if (!isAcquired && !isShuttingDown && others === 0 && entry?.isFirst === false) {
+        void this.#retryCleanup(() => stopWaiting(queue, name, entry!));
       }
     }
   }
@@ -184,8 +185,8 @@ export class LockHandlers {
     return (await grantLease(this.#methods, { id: 0n, ttl: LEASE_TTL }, detached(call))).id;
   }
 
-  /** Others would wait for a place that nobody wants: to give it up is worth more than one attempt. */
-  async #insist(leave: () => Promise<unknown>): Promise<void> {
+  /** Retries the removal of an abandoned slot, which would otherwise block the other waiters. */
+  async #retryCleanup(leave: () => Promise<unknown>): Promise<void> {
     for (let attempt = 0; attempt < LEAVE_ATTEMPTS; attempt++) {
       try {
         return void await leave();
@@ -197,7 +198,7 @@ export class LockHandlers {
     }
   }
 
-  /** Ends a lease that nobody was told of, and with it its place. */
+  /** Revokes a lease that was never returned to the client, which also deletes its lock key. */
   #revokeLease(lease: bigint, call: AnyCall): Promise<unknown> {
     return this.#methods.propose(
       encodeCommand("lease-revoke", { id: lease }),
@@ -209,11 +210,11 @@ export class LockHandlers {
 const SESSION_EXPIRED = "mutex: session is expired";
 const NOT_LEADER = "election: not leader";
 
-function refusal(details: string): CallRejection {
+function rejection(details: string): CallRejection {
   return new CallRejection({ code: GrpcStatus.UNKNOWN, details });
 }
 
-function checkLeader(leader: LeaderKey | undefined): Place {
-  if (leader === undefined) throw refusal('"leader" field must be provided');
+function checkLeader(leader: LeaderKey | undefined): QueueSlot {
+  if (leader === undefined) throw rejection('"leader" field must be provided');
   return leader;
 }

@@ -1,6 +1,6 @@
 /**
- * The way from a call to the store for whoever serves locks and elections: the methods of keys, with the
- * same checks, limits and permissions as if the client had called them.
+ * Store access for the Lock and Election services. It goes through the KV handlers, so the same
+ * validation, limits and permissions apply as for a direct client call.
  *
  * @module
  */
@@ -21,16 +21,16 @@ import type { RangeResponse, ResponseHeader, TxnResponse } from "../api/messages
 import type { ReadableStore } from "../member/options.ts";
 
 /**
- * A call for a client that may be gone before it is answered: what it began must come to an end, or
- * nobody would know what to undo.
+ * Copies a call without its deadline and cancellation. A lock operation must complete even if the
+ * client disconnects, or the server would not know what to undo.
  */
 export function detached({ peer, metadata, certificate }: Call): Call {
-  const whenRoom = (read: () => void): void => read();
-  return { peer, metadata, certificate, deadline: Infinity, isOver: false, whenRoom };
+  const whenCapacity = (read: () => void): void => read();
+  return { peer, metadata, certificate, deadline: Infinity, isOver: false, whenCapacity };
 }
 
-/** The store as the client of one call may use it. */
-export class ServedQueue implements QueueStore {
+/** A `QueueStore` that acts with the permissions of one call. */
+export class ServerQueueStore implements QueueStore {
   readonly #handlers: EtcdHandlers;
   readonly #store: ReadableStore;
   readonly #call: Call;
@@ -42,14 +42,14 @@ export class ServedQueue implements QueueStore {
   }
 
   txn(request: TxnRequest): Promise<TxnResponse> {
-    return answered(
+    return callHandler(
       METHODS.txn.response,
       (respond) => this.#handlers.txn(request, this.#call, respond),
     );
   }
 
   range(request: RangeRequest): Promise<RangeResponse> {
-    return answered(
+    return callHandler(
       METHODS.range.response,
       (respond) => this.#handlers.range(request, this.#call, respond),
     );
@@ -58,7 +58,7 @@ export class ServedQueue implements QueueStore {
   /** Deletes a key. */
   async delete(key: Uint8Array): Promise<ResponseHeader> {
     const request = deleteRangeRequest({ key });
-    const { header } = await answered(
+    const { header } = await callHandler(
       METHODS.deleteRange.response,
       (respond) => this.#handlers.deleteRange(request, this.#call, respond),
     );
@@ -78,7 +78,7 @@ export class ServedQueue implements QueueStore {
       wake();
     };
     const request = { key, rangeEnd, startRevision, prevKv: false, noPut: false, noDelete: false };
-    const caller = this.#handlers.callers.of(this.#call);
+    const caller = this.#handlers.authenticator.of(this.#call);
     const watch = this.#store.as(caller).watch(request, {
       get isFull() {
         return events.length > 0;
@@ -107,8 +107,8 @@ export class ServedQueue implements QueueStore {
   }
 }
 
-/** Calls a method of keys, and reads its response. @throws CallRejection by rejection */
-function answered<Response>(
+/** Calls a KV handler and decodes its response. Rejects with a `CallRejection` on failure. */
+function callHandler<Response>(
   codec: MessageCodec<Response>,
   call: (respond: Respond<Encoded>) => void,
 ): Promise<Response> {

@@ -1,6 +1,6 @@
 /**
- * What looks after the store: `KV.Compact`, and `Maintenance.Alarm`, `Defragment`, `Downgrade`,
- * `Hash`, `HashKV` and `MoveLeader`.
+ * Maintenance methods: `KV.Compact`, and `Maintenance.Alarm`, `Defragment`, `Downgrade`, `Hash`,
+ * `HashKV` and `MoveLeader`.
  *
  * @module
  */
@@ -11,15 +11,15 @@ import { EtcdStatus } from "../api/statuses.ts";
 import { listMembers } from "./kv.ts";
 import type { AlarmResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import {
   type CheckedServerOptions,
   type ReadableStore,
   SERVER_VERSION,
 } from "../member/options.ts";
 
-/** Registers the methods. */
-export function addMaintenanceMethods(methods: RareMethods, options: CheckedServerOptions): void {
+/** Registers `KV.Compact` and the unary Maintenance methods other than `Status`. */
+export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
   const { store } = options;
   methods.add(METHODS.compact, async (request, call) => {
     const header = await methods.propose(
@@ -57,10 +57,10 @@ export function addMaintenanceMethods(methods: RareMethods, options: CheckedServ
 }
 
 /**
- * Resolves once this member sees the new leader. Unlike etcd, whose clients look for the leader first, any
- * member may be asked.
+ * Transfers leadership and resolves once this member sees the new leader. Unlike in etcd, any
+ * member accepts the call. After a node error, the transfer may still complete.
  *
- * @throws CallRejection, and the errors of the node: leadership may still pass then
+ * @throws CallRejection if the target is not a voter or transfers are unsupported.
  */
 async function moveLeader(
   options: CheckedServerOptions,
@@ -69,7 +69,7 @@ async function moveLeader(
 ): Promise<void> {
   const { node } = options;
   if (node.transferLeader === undefined) {
-    const details = "flaredb: this node cannot hand leadership over";
+    const details = "flaredb: this node does not support leadership transfer";
     throw new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
   }
   const target = listMembers(options).find(({ id }) => id === targetId);
@@ -82,7 +82,7 @@ async function moveLeader(
 /** Actions of a `DowngradeRequest`. */
 const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];
 
-/** What a request for a downgrade is answered with: the version that is served. */
+/** Validates a downgrade request and returns the current cluster version. */
 function checkDowngrade(action: number, version: string): string {
   const [major, minor] = SERVER_VERSION.split(".").map(Number);
   const current = `${major}.${minor}`;
@@ -101,18 +101,18 @@ function checkDowngrade(action: number, version: string): string {
 }
 
 async function handleAlarm(
-  methods: RareMethods,
+  methods: AsyncMethods,
   store: ReadableStore,
   { action, memberId, type }: RequestOf<"alarm">,
   call: Call,
 ): Promise<AlarmResponse> {
-  const isRaised = store.alarms.some((one) => one.memberId === memberId && one.type === type);
+  const isRaised = store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
   if (action !== AlarmAction.activate && action !== AlarmAction.deactivate) {
-    const alarms = store.alarms.filter((one) => type === AlarmType.none || one.type === type);
+    const alarms = store.alarms.filter((alarm) => type === AlarmType.none || alarm.type === type);
     return { header: methods.handlers.header(), alarms };
   }
-  methods.storeOf(call).requireStanding("root");
-  // As etcd, which does nothing then and says no more.
+  methods.storeOf(call).requirePrivilege("root");
+  // As in etcd, an unknown alarm type or clearing an inactive alarm is a silent no-op.
   const isKnown = type === AlarmType.noSpace || type === AlarmType.corrupt;
   if (!isKnown || action === AlarmAction.deactivate && !isRaised) {
     return { header: methods.handlers.header(), alarms: [] };

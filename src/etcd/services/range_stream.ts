@@ -1,7 +1,7 @@
 /**
- * `KV.RangeStream`: a range in parts, all of one revision. The next part is read when the client has
- * taken enough of those before, and others have their turn in between, so that a range of any size
- * neither fills the memory nor holds up the node.
+ * `KV.RangeStream`: streams a range in chunks, all at one revision. The stream respects
+ * backpressure and yields between chunks, so a range of any size neither exhausts memory nor blocks
+ * the node.
  *
  * @module
  */
@@ -16,30 +16,30 @@ import {
   SortTarget,
   type StoreView,
 } from "../../kv/mod.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
 import { checkRange } from "./validation.ts";
 
-/** Pairs of the first part. Later ones have more while they stay small, as in etcd. */
+/** Number of pairs in the first chunk. Later chunks grow while they stay small, as in etcd. */
 const PAIRS_FIRST = 10;
 
-/** A part is followed by one of twice as many pairs as long as that has about so many bytes at most. */
-const BYTES_WANTED = 1.5 * 1024 * 1024;
+/** Target chunk size. The pair count doubles if the next chunk would still fit. */
+const TARGET_BYTES = 1.5 * 1024 * 1024;
 
-/** A part is followed by one of half as many pairs when it has more bytes than that. */
-const BYTES_MANY = 2 * 1024 * 1024;
+/** Chunk size above which the pair count of the next chunk is halved. */
+const SHRINK_BYTES = 2 * 1024 * 1024;
 
-/** A part has no more pairs once it has so many bytes: long values may follow many short ones. */
+/** Size at which a chunk ends early, in case large values follow many small ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
 
-/** Part of a range. Only the last has `header`, `count` and `more`. */
-type RangePart = Partial<pb.RangeResponse>;
+/** A chunk of a range. Only the last chunk has `header`, `count` and `more`. */
+type RangeChunk = Partial<pb.RangeResponse>;
 
-/** The method. */
+/** Creates the `KV.RangeStream` method. */
 export function rangeStreamMethod(
-  methods: RareMethods,
+  methods: AsyncMethods,
   { responseBytesMax }: CheckedServerOptions,
-): StreamMethod<RangeRequest, RangePart> {
+): StreamMethod<RangeRequest, RangeChunk> {
   return {
     kind: "stream",
     decode: (bytes) => pb.RangeRequest.decode(bytes),
@@ -54,16 +54,16 @@ export function rangeStreamMethod(
 
 async function serve(
   request: RangeRequest,
-  call: StreamCall<RangeRequest, RangePart>,
-  methods: RareMethods,
+  call: StreamCall<RangeRequest, RangeChunk>,
+  methods: AsyncMethods,
   responseBytesMax: number,
 ): Promise<void> {
   rejectUnsupported(request);
   const store = methods.storeOf(call);
   if (!methods.handlers.isLocal(request)) await methods.barrier(call);
   const source = request.sortTarget === SortTarget.key && !request.countOnly
-    ? partsOf(request, store)
-    : partsOfWhole(request, store, responseBytesMax);
+    ? chunksInKeyOrder(request, store)
+    : bufferedChunks(request, store, responseBytesMax);
   let last: readonly KeyValue[] | undefined;
   for (const step of source) {
     if (call.signal.aborted) return;
@@ -82,8 +82,8 @@ async function serve(
 }
 
 function rejectUnsupported(request: RangeRequest): void {
-  const refused = checkRange(request);
-  if (refused !== undefined) throw new CallRejection(refused);
+  const rejection = checkRange(request);
+  if (rejection !== undefined) throw new CallRejection(rejection);
   const { sortOrder, sortTarget } = request;
   if (
     sortOrder === SortOrder.descend || sortOrder !== SortOrder.none && sortTarget !== SortTarget.key
@@ -96,22 +96,22 @@ function rejectUnsupported(request: RangeRequest): void {
   }
 }
 
-function unsupported(what: string): CallRejection {
-  const details = `RangeStream does not support ${what}`;
+function unsupported(feature: string): CallRejection {
+  const details = `RangeStream does not support ${feature}`;
   return new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
 }
 
-/** What is read of a range in one turn: some pairs, nothing to be sent, or the end. */
+/** Result of one read step: pairs to send, progress without output, or the final totals. */
 type Step =
   | { readonly pairs: readonly KeyValue[] }
   | { readonly counted: number }
   | { readonly count: number; readonly more: boolean; readonly revision: number };
 
-/** Reads a range in the order of its keys, as far as the limit. */
-function* partsOf(request: RangeRequest, store: StoreView): Generator<Step> {
-  // The newest revision is that of the response, also when the range is read at an older one.
+/** Reads a range in key order, up to the request's limit. */
+function* chunksInKeyOrder(request: RangeRequest, store: StoreView): Generator<Step> {
+  // The header carries the current revision, even for a read at an older revision.
   const { revision } = store;
-  const parts = store.rangeParts(request);
+  const parts = store.rangeChunks(request);
   const limit = request.limit > 0 ? request.limit : Infinity;
   let [count, size] = [0, PAIRS_FIRST];
   while (!parts.isDone && count < limit) {
@@ -128,27 +128,27 @@ function* partsOf(request: RangeRequest, store: StoreView): Generator<Step> {
     }
     count += pairs.length;
     if (pairs.length > 0) yield { pairs };
-    if (2 * bytes <= BYTES_WANTED) size *= 2;
-    else if (bytes > BYTES_MANY) size = Math.max(1, Math.floor(size / 2));
+    if (2 * bytes <= TARGET_BYTES) size *= 2;
+    else if (bytes > SHRINK_BYTES) size = Math.max(1, Math.floor(size / 2));
   }
   while (!parts.isDone) {
-    const counted = parts.countSome();
+    const counted = parts.skipChunk();
     count += counted;
     yield { counted };
   }
   yield { count, more: count > limit, revision };
 }
 
-/** Reads a range in another order than that of its keys, which is known only once all has been read. */
-function* partsOfWhole(
+/** Reads a whole range before chunking it, as needed for a count or a sort by another field. */
+function* bufferedChunks(
   request: RangeRequest,
   store: StoreView,
   bytesMax: number,
 ): Generator<Step> {
   const reading = store.readRange(request, bytesMax);
-  let piece = reading.next();
-  for (; piece.done !== true; piece = reading.next()) yield { counted: 0 };
-  const { pairs, count, more, revision } = piece.value;
+  let step = reading.next();
+  for (; step.done !== true; step = reading.next()) yield { counted: 0 };
+  const { pairs, count, more, revision } = step.value;
   for (let start = 0, size = PAIRS_FIRST; start < pairs.length; start += size, size *= 2) {
     yield { pairs: pairs.slice(start, start + size) };
   }

@@ -1,6 +1,5 @@
 /**
- * Registers what goes beyond reading and writing keys: watches, leases, locks, elections,
- * and what looks after the store.
+ * Registers the Watch, Lease, Lock, Election, Auth and Maintenance services, and `KV.RangeStream`.
  *
  * @module
  */
@@ -15,22 +14,22 @@ import type { Lessor } from "../member/lease_expiry.ts";
 import { LockHandlers } from "./lock.ts";
 import { addMaintenanceMethods } from "./maintenance.ts";
 import { rangeStreamMethod } from "./range_stream.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import { type CheckedServerOptions, FRAME_OVERHEAD_BYTES } from "../member/options.ts";
 import type { ServeDuplex } from "../member/duplex.ts";
 import { WatchHandlers } from "./watch.ts";
 
-/** Registers the methods: those that stream in `served`, the others in `methods`. */
-export function addStateMethods(
+/** Registers streaming methods in `served` and unary methods in `methods`. */
+export function registerServices(
   served: Map<string, Method>,
-  methods: RareMethods,
+  methods: AsyncMethods,
   options: CheckedServerOptions,
   lessor: Lessor,
 ): void {
   const { handlers } = methods;
   const { node, store, requestBytesMax, watchProgressMs, watchesMax, leaseTtlMin } = options;
   addMaintenanceMethods(methods, options);
-  addAuthMethods(methods, store, handlers.callers.tokens);
+  addAuthMethods(methods, store, handlers.authenticator.tokens);
   addLeaseMethods(methods, store, lessor, leaseTtlMin);
   served.set("/etcdserverpb.KV/RangeStream", rangeStreamMethod(methods, options));
   new LockHandlers(methods, store).addTo(served);
@@ -43,7 +42,7 @@ export function addStateMethods(
   });
   const leaders = new LeaderGuard(() => knowsLeader(node));
   const addDuplex = (path: string, serve: ServeDuplex): void => {
-    served.set(path, duplexMethod(leaders.guard(serve), handlers.callers));
+    served.set(path, duplexMethod(leaders.guard(serve), handlers.authenticator));
   };
   addDuplex("/etcdserverpb.Watch/Watch", (call) => watches.serve(call));
   addDuplex(

@@ -1,5 +1,5 @@
 /**
- * Results of the store as responses of the API.
+ * Converts store results to etcd API responses.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { KvSuccess } from "../../kv/mod.ts";
 import type { ResponseHeader, ResponseOperation } from "../api/messages.ts";
 
-/** The response to a request, or to an operation of a transaction, that came to this result. */
+/** Builds the response to a request or a transaction operation from its store result. */
 export function responseOf(header: ResponseHeader, result: KvSuccess): ResponseOperation {
   switch (result.kind) {
     case "range": {
@@ -21,7 +21,7 @@ export function responseOf(header: ResponseHeader, result: KvSuccess): ResponseO
       return { kind: "delete-range", response: { header, deleted, prevKvs } };
     }
     case "txn": {
-      const responses = result.results.map((one) => responseOf(innerHeader(one), one));
+      const responses = result.results.map((inner) => responseOf(innerHeader(inner), inner));
       return { kind: "txn", response: { header, succeeded: result.succeeded, responses } };
     }
     case "none":
@@ -29,7 +29,7 @@ export function responseOf(header: ResponseHeader, result: KvSuccess): ResponseO
   }
 }
 
-/** Inside a transaction headers carry a revision only, and those of transactions nothing, as in etcd. */
+/** As in etcd, an operation's header has only a revision, and a nested transaction's is empty. */
 function innerHeader(result: KvSuccess): ResponseHeader {
   const revision = result.kind === "none" || result.kind === "txn" ? 0 : result.revision;
   return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };

@@ -1,6 +1,6 @@
 /**
- * `flaredb.v1.Sessions`: writes of clients that name them by session and sequence number, so that each
- * takes effect once. Clients of etcd know nothing of it and are served as ever.
+ * `flaredb.v1.Sessions`: exactly-once writes, identified by session ID and sequence number. This
+ * extension does not affect standard etcd clients.
  *
  * @module
  */
@@ -13,29 +13,29 @@ import type { Encoded } from "../api/codec.ts";
 import type { AddMethod } from "../member/grpc_methods.ts";
 import { METHODS, type Positioned } from "../api/methods.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
-import type { RareMethods } from "../member/async_methods.ts";
+import type { AsyncMethods } from "../member/async_methods.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { withTxnLimit } from "./validation.ts";
 
-/** Registers the methods of sessions; nothing when the node has none. */
+/** Registers the Sessions service if the node supports sessions. */
 export function addSessionMethods(
   add: AddMethod,
-  methods: RareMethods,
+  methods: AsyncMethods,
   { node, txnOperationsMax }: CheckedServerOptions,
 ): void {
   const { handlers } = methods;
   const { openSessionId, closeSessionId } = node;
   if (openSessionId === undefined || closeSessionId === undefined) return;
-  // Without users a client may come back from another address.
+  // Skip the ownership check for anonymous clients, which may reconnect from another address.
   const userOf = (call: Call): number | undefined => {
-    const caller = handlers.callers.of(call);
+    const caller = handlers.authenticator.of(call);
     return caller.user === "" ? undefined : ownerOf(call, caller);
   };
   methods.add(METHODS.sessionOpen, async (request, call) => {
     const timeout = request.timeoutMs === 0 ? {} : { timeoutMs: request.timeoutMs };
     const limits = {
       deadlineMs: handlers.remaining(call),
-      owner: ownerOf(call, handlers.callers.of(call)),
+      owner: ownerOf(call, handlers.authenticator.of(call)),
       ...timeout,
     };
     return { id: await openSessionId.call(node, limits) };
@@ -62,8 +62,8 @@ type Write<Request> = (
   session?: SessionPosition,
 ) => void;
 
-/** A number for a client: by its user, its certificate, or else its address. */
+/** Derives a session owner ID from the user name, else the certificate, else the address. */
 function ownerOf({ certificate, peer }: Call, { user }: Caller): number {
-  const who = user || (certificate ?? addressKey(peer.slice(0, peer.lastIndexOf(":"))));
-  return createHash("sha256").update(who).digest().readUIntBE(0, 6);
+  const identity = user || (certificate ?? addressKey(peer.slice(0, peer.lastIndexOf(":"))));
+  return createHash("sha256").update(identity).digest().readUIntBE(0, 6);
 }

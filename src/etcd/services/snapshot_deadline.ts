@@ -1,63 +1,63 @@
 /**
- * When a client of `Maintenance.Snapshot` is too slow. Until it has all of it, the store's write-ahead log
- * grows by everything written, and the node's log cannot shrink.
+ * Limits for slow `Maintenance.Snapshot` clients. While a snapshot is open, the store's write-ahead
+ * log grows with every write and the Raft log cannot be compacted.
  *
  * @module
  */
 
-/** Snapshots that clients read at a time; further ones are refused. */
+/** Maximum number of concurrent client snapshots. Further requests are rejected. */
 export const CLIENT_SNAPSHOTS_MAX = 2;
 
-/** The least that a client must take in each window, in bytes a second. */
+/** Minimum download rate of a snapshot client, averaged over each window. */
 export const SNAPSHOT_BYTES_PER_SECOND_MIN: number = 1024 * 1024;
 
-/** The length of a window, in milliseconds. */
+/** Length of the window over which the download rate is measured. */
 const WINDOW_MS = 60_000;
 
 /**
- * How large the write-ahead log of the store may get for the sake of a client, in bytes. The checkpoint
- * afterwards holds the event loop for 2 to 5 ms a MiB of it.
+ * Maximum size of the store's write-ahead log during a client snapshot. The checkpoint that follows
+ * blocks the event loop for 2 to 5 ms per MiB.
  */
 export const SNAPSHOT_LOG_BYTES_MAX: number = 256 * 1024 * 1024;
 
-/** How often the size of that log is looked at, in milliseconds. */
-const LOOK_MS = 1_000;
+/** Interval between checks of the write-ahead log size. */
+const CHECK_INTERVAL_MS = 1_000;
 
-/** How one client gets on. */
-export class SnapshotPace {
+/** Monitors the download rate and write-ahead log growth of one snapshot stream. */
+export class SnapshotMonitor {
   readonly #logBytes: () => number;
   readonly #logBytesBefore: number;
   #windowStart: number;
   #windowBytes = 0;
-  #lookedAt: number;
+  #checkedAt: number;
 
   /**
-   * @param logBytes tells how large the write-ahead log is.
-   * @param now milliseconds of a clock that never goes back, also below.
+   * @param logBytes returns the size of the write-ahead log.
+   * @param now the current time in milliseconds on a monotonic clock.
    */
   constructor(logBytes: () => number, now: number) {
     this.#logBytes = logBytes;
     this.#logBytesBefore = logBytes();
-    this.#windowStart = this.#lookedAt = now;
+    this.#windowStart = this.#checkedAt = now;
   }
 
-  /** The client has taken so many bytes in all. Returns why it is given up, if it is. */
-  took(bytes: number, now: number): string | undefined {
+  /** Records the total bytes sent so far. Returns the reason to abort the stream, if any. */
+  record(bytes: number, now: number): string | undefined {
     const elapsedMs = now - this.#windowStart;
     if (elapsedMs >= WINDOW_MS) {
       const perSecond = (bytes - this.#windowBytes) * 1000 / elapsedMs;
       if (perSecond < SNAPSHOT_BYTES_PER_SECOND_MIN) {
-        return `its client took ${Math.floor(perSecond / 1024)} KiB a second, which is less than ` +
-          `${SNAPSHOT_BYTES_PER_SECOND_MIN / 1024}`;
+        return `the client read ${Math.floor(perSecond / 1024)} KiB/s, below the minimum of ` +
+          `${SNAPSHOT_BYTES_PER_SECOND_MIN / 1024} KiB/s`;
       }
       this.#windowStart = now;
       this.#windowBytes = bytes;
     }
-    if (now - this.#lookedAt < LOOK_MS) return undefined;
-    this.#lookedAt = now;
+    if (now - this.#checkedAt < CHECK_INTERVAL_MS) return undefined;
+    this.#checkedAt = now;
     const logBytes = this.#logBytes();
-    // One that was long before shrinks with the next writes.
+    // Tolerate a write-ahead log that was already this large: later writes shrink it.
     if (logBytes <= Math.max(SNAPSHOT_LOG_BYTES_MAX, this.#logBytesBefore)) return undefined;
-    return `the write-ahead log grew to ${Math.floor(logBytes / 2 ** 20)} MiB meanwhile`;
+    return `the write-ahead log grew to ${Math.floor(logBytes / 2 ** 20)} MiB during the transfer`;
   }
 }

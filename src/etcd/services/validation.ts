@@ -1,5 +1,5 @@
 /**
- * What is refused before it reaches the log, in etcd's order and with etcd's texts.
+ * Validates KV requests before they are proposed, with etcd's order of checks and error messages.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import { WireError } from "../../proto/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import type { ApiMethod } from "../api/methods.ts";
 
-/** Refuses a range request without a key or with a sort option that does not exist. */
+/** Rejects a range request with an empty key or an unknown sort option. */
 export function checkRange(request: RangeRequest): StatusError | undefined {
   if (request.key.length === 0) return EtcdStatus.keyNotProvided;
   if (!within(request.sortOrder, SortOrder.descend)) return EtcdStatus.invalidSortOption;
@@ -32,7 +32,7 @@ function within(value: number, max: number): boolean {
   return value >= 0 && value <= max;
 }
 
-/** Refuses a put without a key, or with something it asks to keep. */
+/** Rejects a put with an empty key, or with a value or lease as well as its ignore flag. */
 export function checkPut(request: PutRequest): StatusError | undefined {
   if (request.key.length === 0) return EtcdStatus.keyNotProvided;
   if (request.ignoreValue && request.value.length > 0) return EtcdStatus.valueProvided;
@@ -40,14 +40,14 @@ export function checkPut(request: PutRequest): StatusError | undefined {
   return undefined;
 }
 
-/** Refuses a deletion without a key. */
+/** Rejects a deletion with an empty key. */
 export function checkDeleteRange(request: DeleteRangeRequest): StatusError | undefined {
   return request.key.length === 0 ? EtcdStatus.keyNotProvided : undefined;
 }
 
 /**
- * How often a whole transaction may have as many comparisons and operations as one list of it: once for
- * the comparisons and once for each branch, as a transaction that etcd takes without nested ones.
+ * Number of lists in a transaction: compare, success and failure. Including nested transactions,
+ * the total size is limited to that of the largest flat transaction that etcd accepts.
  */
 const LISTS = 3;
 
@@ -69,12 +69,11 @@ export function withTxnLimit<Request, Response>(
 }
 
 /**
- * Refuses a transaction with too many operations, with one that is malformed, or with writes of one
- * branch that meet the same key.
+ * Rejects a transaction with too many operations, a malformed operation, or conflicting writes to
+ * one key in the same branch.
  *
- * @param operationsMax how many comparisons, and operations a branch, there may be; nested ones count
- *   with those around them. All comparisons and operations together, whatever branch they are on, may
- *   be three times as many.
+ * @param operationsMax maximum length of the comparison list and of each branch. Nested operations
+ * count together with their ancestors. The total over all lists may be three times this limit.
  */
 export function checkTxn(request: TxnRequest, operationsMax: number): StatusError | undefined {
   if (countAll(request, LISTS * operationsMax) > LISTS * operationsMax) {
@@ -86,7 +85,7 @@ export function checkTxn(request: TxnRequest, operationsMax: number): StatusErro
   return branches.includes(undefined) ? EtcdStatus.duplicateKey : undefined;
 }
 
-/** Counts comparisons and operations, nested ones too, until there are more than `max`. */
+/** Counts comparisons and operations recursively, stopping once the count exceeds `max`. */
 function countAll({ compare, success, failure }: TxnRequest, max: number): number {
   let count = compare.length + success.length + failure.length;
   for (const operations of [success, failure]) {
@@ -125,15 +124,15 @@ function checkOperation(operation: TxnOperation, operationsMax: number): StatusE
   }
 }
 
-/** Keys as text, one character a byte: ordered as bytes are. */
+/** The keys that a branch writes, as Latin-1 strings, which sort in byte order. */
 interface Writes {
   readonly puts: Set<string>;
   readonly deletes: DeletedRanges;
 }
 
 /**
- * The writes of a branch and of those nested in it, or undefined when two of them meet: a key put
- * twice, or put and deleted. The two branches of a nested transaction may meet each other.
+ * Collects the writes of a branch recursively. Returns undefined if a key is put twice, or both put
+ * and deleted. The two branches of a nested transaction do not conflict with each other.
  */
 function collectWrites(operations: readonly TxnOperation[]): Writes | undefined {
   const writes: Writes = { puts: new Set(), deletes: new DeletedRanges() };
@@ -164,13 +163,13 @@ function addPuts(writes: Writes, puts: Iterable<string>): boolean {
   return true;
 }
 
-/** Keys from one up to but without another. */
+/** The half-open key range `[from, end)`. */
 interface DeletedRange {
   readonly from: string;
   readonly end: string;
 }
 
-/** Ranges that are deleted. They are sorted when a key is looked for, and overlap no more then. */
+/** A set of deleted key ranges, sorted and merged lazily on lookup. */
 class DeletedRanges {
   #ranges: DeletedRange[] = [];
   #isSorted = true;
@@ -185,7 +184,7 @@ class DeletedRanges {
     for (const range of other.#ranges) this.add(range);
   }
 
-  /** Whether a key is in any of them. */
+  /** Whether any deleted range contains the key. */
   has(key: string): boolean {
     if (!this.#isSorted) this.#sort();
     let [low, high] = [0, this.#ranges.length];
@@ -216,7 +215,7 @@ class DeletedRanges {
 function deletion({ key, rangeEnd }: DeleteRangeRequest): DeletedRange {
   const from = latin1(key);
   if (rangeEnd.length === 0) return { from, end: from + "\0" };
-  // A range without bound ends before it begins here, as in etcd: it may meet any put.
+  // As in etcd, an unbounded range counts as empty here, so it never conflicts with a put.
   return { from, end: latin1(rangeEnd) };
 }
 

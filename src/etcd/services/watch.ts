@@ -1,8 +1,8 @@
 /**
- * `Watch.Watch`: any number of watches on one stream, served from the local store.
+ * `Watch.Watch`: multiplexes watches on one stream and serves them from the local store.
  *
- * What a client does not take is not kept: its stream is full then, and the store reads the history
- * again for it once there is room. See `src/kv/watch/dispatcher.ts`.
+ * Events are not buffered for slow clients. Delivery pauses under backpressure and later catches up
+ * from the store's history. See `src/kv/watch/dispatcher.ts`.
  *
  * @module
  */
@@ -26,29 +26,29 @@ import {
   type WatchResponseHead,
 } from "../api/watch_codec.ts";
 
-/** The id of responses that concern the whole stream, or a watch that was refused. */
+/** Watch ID of stream-wide responses and of rejected create requests. */
 const NO_WATCH = -1n;
 
-/** The smallest key there can be, which an empty one stands for here, as in etcd. */
+/** The smallest possible key. As in etcd, it replaces an empty key in a watch request. */
 const SMALLEST_KEY = Uint8Array.of(0);
 
-/** What watches are served with. */
+/** Dependencies and limits of the Watch service. */
 export interface WatchOptions {
   readonly store: ReadableStore;
-  /** The header of a response as of now, or as of a revision. */
+  /** Builds a response header for the given revision, or for the current revision. */
   readonly header: (revision?: number) => ResponseHeader;
-  /** Responses longer than this are cut where the client allows it, in bytes. */
+  /** Size in bytes above which a response is fragmented, if the client allows fragments. */
   readonly fragmentBytesMax: number;
-  /** How often a watch that asked for it is told the revision while nothing happens. */
+  /** Interval between progress notifications to idle watches that requested them. */
   readonly progressIntervalMs: number;
-  /** Most watches at a time; further ones are refused. */
+  /** Maximum number of concurrent watches. Further watches are rejected. */
   readonly watchesMax: number;
 }
 
-/** What all streams have in common. */
-interface Common {
+/** State shared by all watch streams. */
+interface SharedState {
   readonly response: SharedResponse;
-  /** How many watches there are. */
+  /** Number of watches across all streams. */
   watches: number;
 }
 
@@ -56,16 +56,16 @@ interface Common {
 export class WatchHandlers {
   readonly #options: WatchOptions;
   readonly #streams = new Set<WatchStream>();
-  readonly #common: Common = { response: new SharedResponse(), watches: 0 };
+  readonly #shared: SharedState = { response: new SharedResponse(), watches: 0 };
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(options: WatchOptions) {
     this.#options = options;
   }
 
-  /** Serves a stream. */
+  /** Creates the handler for a new watch stream. */
   serve(call: DuplexCall): DuplexHandler {
-    const stream = new WatchStream(call, this.#options, this.#common, () => {
+    const stream = new WatchStream(call, this.#options, this.#shared, () => {
       this.#streams.delete(stream);
       if (this.#streams.size > 0) return;
       clearInterval(this.#timer);
@@ -73,13 +73,13 @@ export class WatchHandlers {
     });
     this.#streams.add(stream);
     this.#timer ??= setInterval(() => {
-      for (const one of this.#streams) one.tellProgress();
+      for (const active of this.#streams) active.notifyProgress();
     }, this.#options.progressIntervalMs);
     return stream;
   }
 }
 
-/** A response with one event, which many streams may need at the same time: it is encoded once. */
+/** Caches the last single-event response, so that fan-out to many streams encodes it once. */
 class SharedResponse {
   #event: KvEvent | undefined;
   #withPrevious = false;
@@ -101,32 +101,32 @@ class SharedResponse {
 /** One watch of a stream. */
 interface StreamWatch {
   readonly request: WatchCreateRequest;
-  /** Undefined once its revisions were compacted; it then only waits to be cancelled, as in etcd. */
+  /** Undefined after a compaction error. As in etcd, the ID stays in use until it is cancelled. */
   watch: Watch | undefined;
-  /** Whether it was told nothing since the last interval. */
-  isQuiet: boolean;
+  /** Whether the watch has received no events in the current progress interval. */
+  isIdle: boolean;
 }
 
 /** One stream with its watches. */
 class WatchStream implements DuplexHandler {
   readonly #call: DuplexCall;
   readonly #options: WatchOptions;
-  readonly #common: Common;
+  readonly #shared: SharedState;
   readonly #onClose: () => void;
   readonly #watches = new Map<bigint, StreamWatch>();
   #nextId = 0n;
-  /** Whether the client asked for the revision of the stream while a watch was behind. */
-  #owesProgress = false;
+  /** Whether a progress request is waiting for unsynced watches to catch up. */
+  #isProgressPending = false;
 
   constructor(
     call: DuplexCall,
     options: WatchOptions,
-    common: Common,
+    shared: SharedState,
     onClose: () => void,
   ) {
     this.#call = call;
     this.#options = options;
-    this.#common = common;
+    this.#shared = shared;
     this.#onClose = onClose;
   }
 
@@ -141,24 +141,24 @@ class WatchStream implements DuplexHandler {
     for (const { watch } of this.#watches.values()) watch?.resume();
   }
 
-  /** Who sends nothing more may still listen. */
+  /** Watches continue after the client has finished sending. */
   halfClosed(): void {}
 
   closed(): void {
     for (const { watch } of this.#watches.values()) watch?.end();
-    this.#common.watches -= this.#watches.size;
+    this.#shared.watches -= this.#watches.size;
     this.#watches.clear();
     this.#onClose();
   }
 
-  /** Tells the revision to watches that asked for it now and then and were told nothing since. */
-  tellProgress(): void {
+  /** Sends a progress notification to each idle, synced watch that requested them. */
+  notifyProgress(): void {
     for (const [watchId, watch] of this.#watches) {
       if (!watch.request.progressNotify) continue;
-      if (watch.isQuiet && !this.#call.isFull && watch.watch?.isSynced()) {
+      if (watch.isIdle && !this.#call.isFull && watch.watch?.isSynced()) {
         this.#send({ watchId, header: this.#options.header() });
       }
-      watch.isQuiet = true;
+      watch.isIdle = true;
     }
   }
 
@@ -170,20 +170,20 @@ class WatchStream implements DuplexHandler {
     const { store, header } = this.#options;
     const key = given.key.length === 0 ? SMALLEST_KEY : given.key;
     const view = store.as(this.#call.caller);
-    const refusal = this.#rejectionOf({ ...given, key }, view);
-    if (refusal !== undefined) {
-      const cancelReason = refusal;
+    const rejection = this.#rejectionOf({ ...given, key }, view);
+    if (rejection !== undefined) {
+      const cancelReason = rejection;
       const head = { watchId: NO_WATCH, created: true, canceled: true, cancelReason };
       return this.#send({ ...head, header: header() });
     }
     const watchId = given.watchId === 0n ? this.#freeId() : given.watchId;
-    // The request's bytes are a part of a larger buffer.
+    // Copy the keys, so that the watch does not retain the whole receive buffer.
     const request = { ...given, key: key.slice(), rangeEnd: given.rangeEnd.slice() };
-    const watch: StreamWatch = { request, watch: undefined, isQuiet: true };
+    const watch: StreamWatch = { request, watch: undefined, isIdle: true };
     this.#watches.set(watchId, watch);
-    this.#common.watches++;
-    // Clients such as that of Node resume after this revision when they are cut off before the events. So
-    // it is neither that of the store nor, where this member is behind, an older one.
+    this.#shared.watches++;
+    // Some clients, such as etcd3 for Node, resume after this header's revision if they disconnect
+    // before the first event. Using the store's revision would make them skip or repeat events.
     const revision = given.startRevision > 0 ? given.startRevision - 1 : undefined;
     this.#send({ watchId, created: true, header: header(revision) });
     watch.watch = view.watch(request, this.#sinkOf(watchId, watch));
@@ -202,7 +202,7 @@ class WatchStream implements DuplexHandler {
     if (rangeEnd.length > 0 && !isUnbounded && Buffer.compare(rangeEnd, key) <= 0) {
       return "mvcc: watcher range is empty";
     }
-    if (this.#common.watches >= this.#options.watchesMax) return EtcdStatus.tooManyRequests.details;
+    if (this.#shared.watches >= this.#options.watchesMax) return EtcdStatus.tooManyRequests.details;
     if (watchId === 0n || !this.#watches.has(watchId)) return undefined;
     return "mvcc: duplicate watch ID provided on the WatchStream";
   }
@@ -217,31 +217,31 @@ class WatchStream implements DuplexHandler {
     if (watch === undefined) return;
     watch.watch?.end();
     this.#watches.delete(watchId);
-    this.#common.watches--;
+    this.#shared.watches--;
     this.#send({ watchId, canceled: true, header: this.#options.header() });
-    this.#payProgress();
+    this.#flushProgress();
   }
 
   /**
-   * As in etcd, there is no response while there is no watch, or one that has ended or begins later. Who
-   * is behind is waited for.
+   * Responds to a progress request once all watches are synced. As in etcd, there is no response if
+   * the stream has no watches, or if any watch is compacted or starts at a future revision.
    */
   #requestProgress(): void {
     const { revision } = this.#options.store;
     const watches = [...this.#watches.values()];
-    this.#owesProgress = watches.length > 0 &&
+    this.#isProgressPending = watches.length > 0 &&
       watches.every(({ watch, request }) =>
         watch !== undefined && request.startRevision <= revision
       );
-    this.#payProgress();
+    this.#flushProgress();
   }
 
-  #payProgress(): void {
-    if (!this.#owesProgress || this.#watches.size === 0) return;
+  #flushProgress(): void {
+    if (!this.#isProgressPending || this.#watches.size === 0) return;
     for (const { watch } of this.#watches.values()) {
       if (!watch?.isSynced()) return;
     }
-    this.#owesProgress = false;
+    this.#isProgressPending = false;
     this.#send({ watchId: NO_WATCH, header: this.#options.header() });
   }
 
@@ -252,24 +252,24 @@ class WatchStream implements DuplexHandler {
         return call.isFull;
       },
       take: (events: readonly KvEvent[], revision: number) => {
-        watch.isQuiet = false;
+        watch.isIdle = false;
         this.#take(watchId, watch.request, events, revision);
       },
       denied: (error: KvAccessError) => {
-        // Unlike a compacted one it must not keep the others from being told of progress.
+        // Remove a denied watch, so that it does not block progress responses on the stream.
         this.#watches.delete(watchId);
-        this.#common.watches--;
+        this.#shared.watches--;
         const cancelReason = denialOf(error);
         this.#send({ watchId, canceled: true, cancelReason, header: this.#options.header() });
-        this.#payProgress();
+        this.#flushProgress();
       },
       compacted: (compactRevision: number) => {
         watch.watch = undefined;
-        // Its revision is 0, as in etcd.
+        // As in etcd, the header of a compaction response has revision 0.
         const header = { ...this.#options.header(), revision: 0 };
         this.#send({ watchId, canceled: true, compactRevision, header });
       },
-      caughtUp: () => this.#payProgress(),
+      caughtUp: () => this.#flushProgress(),
     };
   }
 
@@ -281,7 +281,7 @@ class WatchStream implements DuplexHandler {
   ): void {
     const header = this.#options.header(revision);
     if (events.length === 1) {
-      return this.#call.send(this.#common.response.encode(header, watchId, events[0], prevKv));
+      return this.#call.send(this.#shared.response.encode(header, watchId, events[0], prevKv));
     }
     const encoded = events.map((event) => encodeEvent(event, prevKv));
     const bytesMax = fragment ? this.#options.fragmentBytesMax : Infinity;
@@ -294,20 +294,20 @@ class WatchStream implements DuplexHandler {
   }
 }
 
-/** Why a watch is refused or ended, as etcd says it: the Go client looks for this text. */
+/** Formats an auth error as etcd's watch cancel reason. The Go client matches on this text. */
 function denialOf({ reason }: KvAccessError): string {
   const { code, details } = AUTH_STATUS[reason];
   return `rpc error: code = ${GO_CODES[code] ?? "Unknown"} desc = ${details}`;
 }
 
-/** What Go calls the statuses that callers are refused with. */
+/** Go's names for the gRPC codes of auth errors. */
 const GO_CODES: Readonly<Record<number, string>> = {
   [GrpcStatus.INVALID_ARGUMENT]: "InvalidArgument",
   [GrpcStatus.PERMISSION_DENIED]: "PermissionDenied",
   [GrpcStatus.UNAUTHENTICATED]: "Unauthenticated",
 };
 
-/** How many events fit into a response, one at least. */
+/** Returns the end index of the next fragment, which contains at least one event. */
 function endOfFragment(encoded: readonly Uint8Array[], start: number, bytesMax: number): number {
   let end = start + 1;
   for (let bytes = encoded[start].length; end < encoded.length; end++) {

@@ -44,7 +44,7 @@ const deleteRangeResponses = record({
   deleted: someNumbers,
   prevKvs: pairs,
 });
-test("RangeResponse is encoded as the .proto says", () =>
+test("RangeResponse encoding matches the .proto", () =>
   checkCodec({
     name: "etcdserverpb.RangeResponse",
     arbitrary: rangeResponses,
@@ -54,7 +54,7 @@ test("RangeResponse is encoded as the .proto says", () =>
     },
   }));
 
-test("a large response is encoded in pieces that are short, and is the same bytes", () => {
+test("a large response is encoded in small chunks that concatenate to the same bytes", () => {
   const pair = (i: number) => ({
     key: new TextEncoder().encode(`key-${i}`),
     value: new Uint8Array(i % 10 === 0 ? 100_000 : 10).fill(i),
@@ -85,7 +85,7 @@ test("a large response is encoded in pieces that are short, and is the same byte
   assert.deepEqual(METHODS.txn.response.decode(joined), txn);
 });
 
-test("PutResponse is encoded as the .proto says", () =>
+test("PutResponse encoding matches the .proto", () =>
   checkCodec({
     name: "etcdserverpb.PutResponse",
     arbitrary: putResponses,
@@ -95,7 +95,7 @@ test("PutResponse is encoded as the .proto says", () =>
     },
   }));
 
-test("DeleteRangeResponse is encoded as the .proto says", () =>
+test("DeleteRangeResponse encoding matches the .proto", () =>
   checkCodec({
     name: "etcdserverpb.DeleteRangeResponse",
     arbitrary: deleteRangeResponses,
@@ -138,7 +138,7 @@ function txnToProto(response: TxnResponse): unknown {
   return { ...response, responses };
 }
 
-test("TxnResponse is encoded as the .proto says", () =>
+test("TxnResponse encoding matches the .proto", () =>
   checkCodec({
     name: "etcdserverpb.TxnResponse",
     arbitrary: txn,
@@ -149,7 +149,7 @@ test("TxnResponse is encoded as the .proto says", () =>
     toProto: txnToProto,
   }));
 
-test("a response without a header reads as one from nobody", () => {
+test("a missing response header decodes as zeros", () => {
   const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
   assert.deepEqual(pb.PutResponse.decode(new Uint8Array(0)).header, header);
 });

@@ -29,10 +29,10 @@ const EXACT = /^(ID|lease|clusterId|memberId|memberID|targetID|leader|replaces)$
 const ALWAYS = /^(header|member|position|request)$/;
 
 for (const [name, codec] of CODECS) {
-  test(`${name} is the message of the .proto`, async () => {
+  test(`${name} encoding matches the .proto`, async () => {
     const type = reflect(name);
     await fc.assert(
-      fc.property(errorMessage(type), (value) => {
+      fc.property(arbitraryMessage(type), (value) => {
         const theirs = type.encode(type.fromObject(value)).finish();
         const ours = codec.encode(codec.decode(theirs));
         const plain = (bytes: Uint8Array) =>
@@ -44,13 +44,13 @@ for (const [name, codec] of CODECS) {
   });
 }
 
-/** Any message of a type, as protobufjs takes it; integers are safe where ours are numbers. */
-function errorMessage(type: protobuf.Type): fc.Arbitrary<Record<string, unknown>> {
+/** Generates protobufjs messages of a type. Fields decoded as `number` get safe integers. */
+function arbitraryMessage(type: protobuf.Type): fc.Arbitrary<Record<string, unknown>> {
   return fc.record(
     Object.fromEntries(
       type.fieldsArray.map((field) => {
-        const one = valueOf(field, EXACT.test(field.name));
-        return [field.name, field.repeated ? fc.array(one, { maxLength: 3 }) : one];
+        const element = valueOf(field, EXACT.test(field.name));
+        return [field.name, field.repeated ? fc.array(element, { maxLength: 3 }) : element];
       }),
     ),
     {
@@ -65,7 +65,7 @@ function valueOf(field: protobuf.Field, isExact: boolean): fc.Arbitrary<unknown>
   if (resolvedType !== null && "values" in resolvedType) {
     return fc.constantFrom(...Object.values(resolvedType.values));
   }
-  if (resolvedType !== null) return errorMessage(resolvedType as protobuf.Type);
+  if (resolvedType !== null) return arbitraryMessage(resolvedType as protobuf.Type);
   if (type === "string") return fc.string({ unit: "grapheme" });
   if (type === "bytes") return fc.uint8Array({ maxLength: 20 });
   if (type === "bool") return fc.boolean();

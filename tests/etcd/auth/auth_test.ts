@@ -1,33 +1,33 @@
-/** Users, roles and permissions: the answers of etcd 3.7.4, and every way around them. */
+/** Users, roles and permissions: responses match etcd 3.7.4, and checks cannot be bypassed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { API_METHODS } from "../../../src/etcd/api/services.ts";
 import { EtcdClient, type EtcdError, memberIdOf } from "../../../src/etcd/mod.ts";
 import { encodeCommand, MEMBER, putRequest, withCaller } from "../../../src/kv/mod.ts";
 import { AttachedKeys } from "../../../src/kv/mvcc/lease_keys.ts";
-import { until } from "../../process/support.ts";
 import { type Plain, ReferenceClient } from "../reference_client.ts";
 import { withServer } from "../support.ts";
 import { permit, withUsers } from "../users.ts";
+import { until } from "../../harness/wait.ts";
 
 const DENIED = { code: 7, text: "etcdserver: permission denied" };
-const NOBODY = { code: 3, text: "etcdserver: user name is empty" };
+const EMPTY_USER = { code: 3, text: "etcdserver: user name is empty" };
 const INVALID_TOKEN = { code: 16, text: "etcdserver: invalid auth token" };
 const DENIED_WATCH = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
-test("users count only with root, who needs the role root that nobody has to add", () =>
+test("enabling authentication requires a root user with the built-in root role", () =>
   withServer(async ({ address }) => {
-    const nobody = new ReferenceClient(address);
-    const enable = () => nobody.refusal("Auth/AuthEnable");
+    const anonymous = new ReferenceClient(address);
+    const enable = () => anonymous.rejection("Auth/AuthEnable");
     assert.deepEqual(await enable(), { code: 9, text: "etcdserver: root user does not exist" });
-    await nobody.call("Auth/UserAdd", { name: "root", password: "" });
+    await anonymous.call("Auth/UserAdd", { name: "root", password: "" });
     const text = "etcdserver: root user does not have root role";
     assert.deepEqual(await enable(), { code: 9, text });
-    await nobody.call("Auth/UserGrantRole", { user: "root", role: "root" });
-    await nobody.call("Auth/AuthEnable");
-    // An empty password is one.
+    await anonymous.call("Auth/UserGrantRole", { user: "root", role: "root" });
+    await anonymous.call("Auth/AuthEnable");
+    // An empty password is valid.
     const logIn = (name: string, password: string) => ({ name, password });
-    const { token } = await nobody.call("Auth/Authenticate", logIn("root", ""));
+    const { token } = await anonymous.call("Auth/Authenticate", logIn("root", ""));
     const root = new ReferenceClient(address, token);
     await root.call("Auth/AuthEnable");
     await root.call("Auth/UserAdd", { name: "cn", options: { noPassword: true } });
@@ -35,64 +35,69 @@ test("users count only with root, who needs the role root that nobody has to add
     for (
       const [name, password, code, details] of [
         ["root", "wrong", 3, failed],
-        ["nobody", "", 3, failed],
+        ["unknown", "", 3, failed],
         ["cn", "x", 2, "auth: authentication failed, password was given for no password user"],
       ] as const
     ) {
-      const refusal = await nobody.refusal("Auth/Authenticate", logIn(name, password));
-      assert.deepEqual(refusal, { code, text: details });
+      const rejection = await anonymous.rejection("Auth/Authenticate", logIn(name, password));
+      assert.deepEqual(rejection, { code, text: details });
     }
-    nobody.close();
+    anonymous.close();
     root.close();
   }));
 
-test("no method is served to nobody, and those of the whole cluster to root alone", () =>
+test("anonymous calls are rejected, and administrative methods require root", () =>
   withUsers({ u: [permit("readWrite", "a")] }, async ({ as, address }) => {
-    const [nobody, u] = [as(""), as("u")];
+    const [anonymous, u] = [as(""), as("u")];
     const isOpen = new Set(["Auth/AuthStatus", "Auth/Authenticate"]);
     const ofRoot = /^(Cluster\/Member(?!List)|Maintenance\/(?!Status|Alarm)|Auth\/|KV\/Compact)/;
     for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\../, ""))) {
       if (isOpen.has(method) || /^(Lock|Election|Watch)/.test(method)) continue;
-      assert.deepEqual(await rejectionOf(nobody, method), NOBODY, method);
+      assert.deepEqual(await rejectionOf(anonymous, method), EMPTY_USER, method);
       if (ofRoot.test(method)) assert.deepEqual(await rejectionOf(u, method), DENIED, method);
     }
     const client = new EtcdClient({ endpoints: [address] });
-    const emptyName = (error: EtcdError) => error.reason === NOBODY.text;
+    const emptyName = (error: EtcdError) => error.reason === EMPTY_USER.text;
     await assert.rejects(client.counters(), emptyName);
     client.close();
   }));
 
-test("a random token ends after the time that the server is told, unless it is used", () =>
+test("an idle simple token expires after authTokenTtlMs", () =>
   withUsers({}, async ({ as }) => {
     const root = as("root");
     await until(
-      "the end of the token",
+      "token expiry",
       () =>
-        root.call("KV/Range", { key: "a" }).then(() => false, (refusal) => {
-          assert.deepEqual([refusal.code, refusal.text], [INVALID_TOKEN.code, INVALID_TOKEN.text]);
+        root.call("KV/Range", { key: "a" }).then(() => false, (rejection) => {
+          assert.deepEqual([rejection.code, rejection.text], [
+            INVALID_TOKEN.code,
+            INVALID_TOKEN.text,
+          ]);
           return true;
         }),
     );
   }, { authTokenTtlMs: 20 }));
 
-/** What a call or a stream is refused with, whatever it is asked for. */
+/** Sends a generic request to a unary or streaming method and returns the error status. */
 async function rejectionOf(client: ReferenceClient, method: string): Promise<Plain> {
   const request = method === "Maintenance/Alarm" ? { action: 0 } : { key: "a", revision: 1 };
-  if (!/KeepAlive|Snapshot|RangeStream/.test(method)) return await client.refusal(method, request);
+  if (!/KeepAlive|Snapshot|RangeStream/.test(method)) {
+    return await client.rejection(method, request);
+  }
   const stream = client.stream(method);
   stream.send(request);
-  return await stream.next().then((response) => ({ response }), (refusal) => refusal);
+  return await stream.next().then((response) => ({ response }), (rejection) => rejection);
 }
 
-test("ranges that are permitted side by side count as one", () => {
+test("permissions on adjacent ranges are merged", () => {
   const permissions = [permit("read", "a", "b"), permit("read", "b", "c")];
   return withUsers({ u: permissions }, async ({ as }) => {
     const u = as("u");
     await u.call("KV/Range", { key: "a", rangeEnd: "c" });
     for (const rangeEnd of ["d", "\0"]) {
-      assert.deepEqual(await u.refusal("KV/Range", { key: "a", rangeEnd }), DENIED);
+      assert.deepEqual(await u.rejection("KV/Range", { key: "a", rangeEnd }), DENIED);
       assert.deepEqual(
-        await u.refusal("KV/Range", { key: "a", rangeEnd, serializable: true }),
+        await u.rejection("KV/Range", { key: "a", rangeEnd, serializable: true }),
         DENIED,
       );
     }
@@ -120,15 +125,15 @@ test("a transaction needs the permissions of its comparisons and of both branche
         { success: [{ requestDeleteRange: { key: "w", prevKv: true } }] },
       ]
     ) {
-      assert.deepEqual(await u.refusal("KV/Txn", request), DENIED, JSON.stringify(request));
+      assert.deepEqual(await u.rejection("KV/Txn", request), DENIED, JSON.stringify(request));
     }
-    assert.deepEqual(await u.refusal("KV/Put", { key: "w", prevKv: true }), DENIED);
+    assert.deepEqual(await u.rejection("KV/Put", { key: "w", prevKv: true }), DENIED);
     await u.call("KV/Put", { key: "w", ignoreValue: true });
     assert.equal((await u.call("KV/DeleteRange", { key: "w" })).deleted, "1");
   });
 });
 
-test("a watch is refused, and ends when its user may not read the keys any more", () =>
+test("a watch requires read permission and is cancelled when that is revoked", () =>
   withUsers({ u: [permit("read", "p"), permit("read", "r")] }, async ({ as, change }) => {
     const [root, u] = [as("root"), as("u")];
     await root.call("KV/Put", { key: "q", value: "secret" });
@@ -137,9 +142,9 @@ test("a watch is refused, and ends when its user may not read the keys any more"
       stream.send({ createRequest: { key, startRevision } });
       return await stream.next();
     };
-    const refused = await create("q", 2);
-    assert.deepEqual([refused.watchId, refused.created, refused.canceled], ["-1", true, true]);
-    assert.equal(refused.cancelReason, DENIED_WATCH);
+    const rejected = await create("q", 2);
+    assert.deepEqual([rejected.watchId, rejected.created, rejected.canceled], ["-1", true, true]);
+    assert.equal(rejected.cancelReason, DENIED_WATCH);
     assert.equal((await create("p")).watchId, undefined);
     assert.equal((await create("r")).watchId, "1");
     const request = { role: "u", ...permit("read", "p") };
@@ -149,16 +154,16 @@ test("a watch is refused, and ends when its user may not read the keys any more"
     assert.deepEqual([ended.watchId, ended.canceled], [undefined, true]);
     assert.equal(ended.cancelReason, DENIED_WATCH);
     assert.deepEqual([event.watchId, event.events[0].kv.key], ["1", "r"]);
-    // Clients do not cancel what has ended, and the others go on.
+    // The denied watch must not block progress responses, although the client never cancels it.
     stream.send({ progressRequest: {} });
     assert.equal((await stream.next()).watchId, "-1");
     stream.cancel();
   }));
 
-test("a watch that began before users counted ends when they do", () =>
+test("enabling authentication cancels anonymous watches", () =>
   withServer(async ({ address, client }) => {
-    const nobody = new ReferenceClient(address);
-    const stream = nobody.stream("Watch/Watch");
+    const anonymous = new ReferenceClient(address);
+    const stream = anonymous.stream("Watch/Watch");
     stream.send({ createRequest: { key: "a" } });
     await stream.next();
     await client.auth.addUser("root", undefined);
@@ -168,21 +173,21 @@ test("a watch that began before users counted ends when they do", () =>
     assert.equal(canceled, true);
     assert.match(cancelReason, /^rpc error: code = InvalidArgument desc = .* user name is empty$/);
     stream.cancel();
-    nobody.close();
+    anonymous.close();
   }));
 
-test("a lease belongs to those who may write all its keys", () =>
+test("using a lease requires permission on all of its keys", () =>
   withUsers({ u: [permit("readWrite", "p")] }, async ({ as }) => {
     const [root, u] = [as("root"), as("u")];
     for (const ID of ["1", "2"]) await u.call("Lease/LeaseGrant", { ID, TTL: 600 });
     await root.call("KV/Put", { key: "q", lease: "1" });
     await u.call("KV/Put", { key: "p", lease: "2" });
-    // It would take the key of root with it when it ends.
-    assert.deepEqual(await u.refusal("KV/Put", { key: "p", lease: "1" }), DENIED);
-    assert.deepEqual(await u.refusal("Lease/LeaseRevoke", { ID: "1" }), DENIED);
-    assert.deepEqual(await u.refusal("Lease/LeaseTimeToLive", { ID: "1", keys: true }), DENIED);
+    // Lease 1 has a key of root's attached, which would be deleted with the lease.
+    assert.deepEqual(await u.rejection("KV/Put", { key: "p", lease: "1" }), DENIED);
+    assert.deepEqual(await u.rejection("Lease/LeaseRevoke", { ID: "1" }), DENIED);
+    assert.deepEqual(await u.rejection("Lease/LeaseTimeToLive", { ID: "1", keys: true }), DENIED);
     assert.equal((await u.call("Lease/LeaseTimeToLive", { ID: "1" })).grantedTTL, "600");
-    assert.deepEqual(await u.refusal("Lease/LeaseLeases"), DENIED);
+    assert.deepEqual(await u.rejection("Lease/LeaseLeases"), DENIED);
     assert.equal((await root.call("KV/Range", { key: "q" })).count, "1");
     const stream = u.stream("Lease/LeaseKeepAlive");
     const keepAlive = async (ID: string) => {
@@ -190,14 +195,14 @@ test("a lease belongs to those who may write all its keys", () =>
       const { TTL } = await stream.next();
       return TTL;
     };
-    // The other lease of the stream lives on.
+    // Denying one lease does not affect the stream's other lease.
     assert.deepEqual([await keepAlive("1"), await keepAlive("2")], [undefined, "600"]);
     stream.cancel();
     await u.call("Lease/LeaseRevoke", { ID: "2" });
     assert.equal((await root.call("KV/Range", { key: "p" })).count, undefined);
   }));
 
-test("others have their turn while a user lists many leases, or the keys of one", () =>
+test("listing many leases or a lease's keys reads in chunks", () =>
   withUsers({ u: [permit("readWrite", "p", "q")] }, async ({ as, node }) => {
     const propose = (command: Uint8Array) => node.propose(withCaller(command, MEMBER));
     const leases = Array.from({ length: 5_000 }, (_, at) => `${at + 1}`);
@@ -232,13 +237,13 @@ test("others have their turn while a user lists many leases, or the keys of one"
     } finally {
       Object.assign(prototype, { ofLease, all });
     }
-    assert.ok(most > 0 && most < keys.length, `${most} keys in one piece`);
+    assert.ok(most > 0 && most < keys.length, `${most} keys in one chunk`);
     const foreign = putRequest({ key: new TextEncoder().encode("q"), lease: 5_000n });
     await propose(encodeCommand("put", foreign));
-    assert.deepEqual(await u.refusal("Lease/LeaseLeases"), DENIED);
+    assert.deepEqual(await u.rejection("Lease/LeaseLeases"), DENIED);
   }));
 
-test("nobody changes the members who may not do so any more, though the member that is asked was behind", () => {
+test("a lagging member rejects a membership change by a user who lost the root role", () => {
   const removed: number[] = [];
   const membership = {
     add: () => Promise.resolve(3),
@@ -257,14 +262,14 @@ test("nobody changes the members who may not do so any more, though the member t
       isBehind = false;
       await change({ method: "UserRevokeRole", request: { name: "u", role: "root" } });
     };
-    assert.deepEqual(await u.refusal("Cluster/MemberRemove", { ID }), DENIED);
+    assert.deepEqual(await u.rejection("Cluster/MemberRemove", { ID }), DENIED);
     assert.deepEqual(removed, []);
     await as("root").call("Cluster/MemberRemove", { ID });
     assert.deepEqual(removed, [1]);
   }, { membership });
 });
 
-test("a login counts also where the member that is asked does not know yet that users do", () =>
+test("a token works on a member that has not yet applied AuthEnable", () =>
   withUsers({ u: [permit("readWrite", "p")] }, async ({ address, change, logIn, node }) => {
     await change({ method: "AuthDisable", request: {} });
     let isBehind = true;
@@ -290,7 +295,7 @@ test("a login counts also where the member that is asked does not know yet that 
     }
   }));
 
-test("nobody is refused by a member that has not heard that users count no more", () =>
+test("an anonymous call succeeds on a member that has not yet applied AuthDisable", () =>
   withUsers({}, async ({ as, change, node }) => {
     let isBehind = true;
     node.read = async () => {
@@ -304,43 +309,43 @@ test("nobody is refused by a member that has not heard that users count no more"
 
 test("locks and elections need the permissions of their keys", () =>
   withUsers({ u: [permit("readWrite", "mine/", "mine0")] }, async ({ as }) => {
-    const [nobody, u] = [as(""), as("u")];
+    const [anonymous, u] = [as(""), as("u")];
     const denied = { code: 2, text: DENIED.text };
     const name = (text: string) => ({ name: Buffer.from(text) });
     const { key } = await u.call("Lock/Lock", name("mine"));
     await u.call("Lock/Unlock", { key });
-    assert.deepEqual(await u.refusal("Lock/Lock", name("other")), denied);
-    assert.deepEqual(await u.refusal("Election/Leader", name("other")), denied);
-    assert.deepEqual(await nobody.refusal("Lock/Lock", name("mine")), {
+    assert.deepEqual(await u.rejection("Lock/Lock", name("other")), denied);
+    assert.deepEqual(await u.rejection("Election/Leader", name("other")), denied);
+    assert.deepEqual(await anonymous.rejection("Lock/Lock", name("mine")), {
       ...denied,
-      text: NOBODY.text,
+      text: EMPTY_USER.text,
     });
   }));
 
-test("a login is void once the password has changed, or the user is gone, and no other change matters", () =>
+test("a password change or user deletion invalidates tokens, but unrelated changes do not", () =>
   withUsers({ u: [permit("readWrite", "p")], v: [] }, async ({ as, change }) => {
     const [u, v] = [as("u"), as("v")];
     const request = { name: "u", password: "", hashedPassword: "other" };
     await change({ method: "RoleAdd", request: { name: "unrelated" } });
     await u.call("KV/Put", { key: "p" });
     await change({ method: "UserChangePassword", request });
-    assert.deepEqual(await u.refusal("KV/Put", { key: "p" }), INVALID_TOKEN);
+    assert.deepEqual(await u.rejection("KV/Put", { key: "p" }), INVALID_TOKEN);
     await as("u").call("KV/Put", { key: "p" });
     await change({ method: "UserDelete", request: { name: "v" } });
     await change({
       method: "UserAdd",
       request: { name: "v", password: "", options: undefined, hashedPassword: "new" },
     });
-    assert.deepEqual(await v.refusal("Auth/UserGet", { name: "v" }), INVALID_TOKEN);
-    // Whoever logged in before users counted no more has to do so again.
+    assert.deepEqual(await v.rejection("Auth/UserGet", { name: "v" }), INVALID_TOKEN);
+    // Disabling authentication invalidates all tokens.
     const again = as("u");
     await change({ method: "AuthDisable", request: {} });
     await again.call("KV/Put", { key: "anything" });
     await change({ method: "AuthEnable", request: {} });
-    assert.deepEqual(await again.refusal("KV/Put", { key: "p" }), INVALID_TOKEN);
+    assert.deepEqual(await again.rejection("KV/Put", { key: "p" }), INVALID_TOKEN);
   }));
 
-test("a client logs in by itself, and again when its login is void", () =>
+test("the client logs in automatically, and again when its token becomes invalid", () =>
   withUsers({}, async ({ as, address, change }) => {
     const root = as("root");
     await root.call("Auth/UserAdd", { name: "ann", password: "secret" });
@@ -349,7 +354,7 @@ test("a client logs in by itself, and again when its login is void", () =>
     const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
     await Promise.all([client.put("a", "1"), client.put("b", "1"), client.status()]);
     const watched = client.watch("a");
-    await watched.begun;
+    await watched.created;
     const watch = watched[Symbol.asyncIterator]();
     await client.put("a", "2");
     assert.equal((await watch.next()).value.kv.modRevision, 4);
@@ -358,7 +363,7 @@ test("a client logs in by itself, and again when its login is void", () =>
     await client.put("a", "3");
     assert.equal((await watch.next()).value.kv.modRevision, 5);
     await watch.return?.();
-    for await (const _ of client.snapshot()) { /* All of it. */ }
+    for await (const _ of client.snapshot()) { /* Drain the stream. */ }
     client.close();
     const wrong = new EtcdClient({
       endpoints: [address],
@@ -368,19 +373,19 @@ test("a client logs in by itself, and again when its login is void", () =>
     wrong.close();
   }));
 
-test("roles and users tell of themselves to those who have them, and of all to root", () =>
+test("users can read only their own user and roles, and root can read all", () =>
   withUsers({ u: [permit("read", "p")], v: [] }, async ({ as }) => {
     const [root, u] = [as("root"), as("u")];
     assert.deepEqual((await u.call("Auth/UserGet", { name: "u" })).roles, ["u"]);
     assert.deepEqual((await u.call("Auth/RoleGet", { role: "u" })).perm, [{ key: "p" }]);
-    assert.deepEqual(await u.refusal("Auth/UserGet", { name: "v" }), DENIED);
-    assert.deepEqual(await u.refusal("Auth/RoleGet", { role: "v" }), DENIED);
+    assert.deepEqual(await u.rejection("Auth/UserGet", { name: "v" }), DENIED);
+    assert.deepEqual(await u.rejection("Auth/RoleGet", { role: "v" }), DENIED);
     assert.deepEqual((await root.call("Auth/UserList")).users, ["root", "u", "v"]);
     const everything = [{ permType: "READWRITE", rangeEnd: "\0" }];
     assert.deepEqual((await root.call("Auth/RoleGet", { role: "root" })).perm, everything);
   }));
 
-test("JSON over HTTP is served with the token of its own caller", () =>
+test("the JSON gateway authorizes each request by its own token", () =>
   withUsers({ u: [permit("readWrite", "p")] }, async ({ address, logIn }) => {
     const put = async (key: string, authorization?: string) => {
       const response = await fetch(`http://${address}/v3/kv/put`, {
@@ -394,6 +399,6 @@ test("JSON over HTTP is served with the token of its own caller", () =>
     assert.deepEqual(await put("p", token), [200, undefined]);
     assert.deepEqual(await put("p", `Bearer ${token}`), [200, undefined]);
     assert.deepEqual(await put("q", token), [403, DENIED.text]);
-    assert.deepEqual(await put("p"), [400, NOBODY.text]);
+    assert.deepEqual(await put("p"), [400, EMPTY_USER.text]);
     assert.deepEqual(await put("p", "wrong"), [401, INVALID_TOKEN.text]);
   }));

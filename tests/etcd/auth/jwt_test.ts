@@ -67,7 +67,7 @@ for (const [signMethod, { privateKey, publicKey }] of Object.entries(KEYS)) {
       const { hash, options } = parameters(signMethod);
       const [content, key] = [Buffer.from(`${header}.${claims}`), { key: publicKey, ...options }];
       assert.ok(verify(hash, content, key, Buffer.from(signature, "base64url")));
-      await assert.rejects(verifier.issue("ann", 7), /no key to sign tokens with/);
+      await assert.rejects(verifier.issue("ann", 7), /has no signing key/);
     }
     assert.equal(verifier.find(token), undefined);
     assert.deepEqual(await issuer.verify(token), ANN);

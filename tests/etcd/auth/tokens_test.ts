@@ -1,4 +1,4 @@
-/** What users show once they have logged in: random tokens, signed ones, and certificates. */
+/** Credentials: passwords, simple tokens, JWTs and client certificates. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
@@ -6,20 +6,20 @@ import { setImmediate } from "node:timers";
 import { type Credentials, EtcdClient, type EtcdError } from "../../../src/etcd/mod.ts";
 import { JwtTokens } from "../../../src/etcd/auth/jwt.ts";
 import {
+  CONCURRENT_HASHES_MAX,
   hashPassword,
-  isPassword,
-  PASSWORDS_AT_ONCE_MAX,
   PASSWORDS_WAITING_MAX,
+  verifyPassword,
 } from "../../../src/etcd/auth/passwords.ts";
 import { SimpleTokens } from "../../../src/etcd/auth/tokens.ts";
 import { issue, newAuthority, trusting } from "../../tls/support.ts";
 import { ReferenceClient } from "../reference_client.ts";
 import { permit, withUsers } from "../users.ts";
 
-/** A call whose client waits. */
+/** A call that is never cancelled and has no deadline. */
 const CALL = { isOver: false, deadline: Infinity };
 
-test("a random token is forgotten when nobody has used it for five minutes", async () => {
+test("a simple token expires after five idle minutes", async () => {
   let now = 0;
   const tokens = new SimpleTokens(300_000, () => now);
   const issued = await Promise.all(
@@ -35,39 +35,39 @@ test("a random token is forgotten when nobody has used it for five minutes", asy
   assert.deepEqual(usersOf(), [undefined, "bob"]);
 });
 
-test("a password is known again by its hash, which no two of them share", async () => {
+test("password hashes are salted and verify only the correct password", async () => {
   const [one, other] = await Promise.all(
     ["secret", "secret"].map((password) => hashPassword(password, CALL)),
   );
   assert.notEqual(one, other);
   assert.deepEqual(
     await Promise.all([
-      isPassword({ name: "ann", password: "secret" }, one!, CALL),
-      isPassword({ name: "ann", password: "Secret" }, one!, CALL),
-      isPassword({ name: "bob", password: "" }, undefined, CALL),
+      verifyPassword({ name: "ann", password: "secret" }, one!, CALL),
+      verifyPassword({ name: "ann", password: "Secret" }, one!, CALL),
+      verifyPassword({ name: "bob", password: "" }, undefined, CALL),
     ]),
     [true, false, false],
   );
 });
 
-test("who came last logs in first", async () => {
+test("queued passwords are hashed in LIFO order", async () => {
   const ended: number[] = [];
   const check = async (number: number): Promise<void> => {
-    await isPassword({ name: "ann", password: `${number}` }, undefined, CALL);
+    await verifyPassword({ name: "ann", password: `${number}` }, undefined, CALL);
     ended.push(number);
   };
-  const busy = Array.from({ length: PASSWORDS_AT_ONCE_MAX }, (_, at) => check(-at));
+  const busy = Array.from({ length: CONCURRENT_HASHES_MAX }, (_, at) => check(-at));
   const [first, ...others] = [1, 2, 3, 4, 5].map((number) => check(number));
   await Promise.all([...busy, first, ...others]);
-  // When it began, all others but one for each place had ended.
+  // The first queued job starts last, so only jobs that run beside it can finish later.
   const before = ended.slice(0, ended.indexOf(1)).filter((number) => number > 1).length;
-  assert.ok(before > others.length - PASSWORDS_AT_ONCE_MAX, `they ended as ${ended}`);
+  assert.ok(before > others.length - CONCURRENT_HASHES_MAX, `completion order: ${ended}`);
 });
 
-test("with one more than may wait the oldest is refused, and nothing is hashed for who gives up", async () => {
+test("a full hash queue rejects its oldest job, and abandoned jobs are not hashed", async () => {
   const check = (password: string, call = CALL) =>
-    isPassword({ name: "ann", password }, undefined, call);
-  const busy = Array.from({ length: PASSWORDS_AT_ONCE_MAX }, (_, at) => check(`busy ${at}`));
+    verifyPassword({ name: "ann", password }, undefined, call);
+  const busy = Array.from({ length: CONCURRENT_HASHES_MAX }, (_, at) => check(`busy ${at}`));
   const call = { ...CALL };
   const waiting = Array.from(
     { length: PASSWORDS_WAITING_MAX + 1 },
@@ -75,7 +75,7 @@ test("with one more than may wait the oldest is refused, and nothing is hashed f
   );
   await assert.rejects(waiting.shift()!, /too many requests/);
   call.isOver = true;
-  // Whoever hashes one of them answers the others in a later turn.
+  // If any job were hashed, the rejections would span several event loop turns.
   let isLater = false;
   await Promise.all(waiting.map(async (one) => {
     await assert.rejects(one, /request timed out/);
@@ -85,16 +85,16 @@ test("with one more than may wait the oldest is refused, and nothing is hashed f
   await Promise.all(busy);
 });
 
-test("equal logins of a moment share a hash, however many there are", async () => {
+test("identical concurrent logins share one hash computation", async () => {
   const hash = await hashPassword("secret", CALL);
   const logins = Array.from(
     { length: 2 * PASSWORDS_WAITING_MAX },
-    () => isPassword({ name: "ann", password: "secret" }, hash, CALL),
+    () => verifyPassword({ name: "ann", password: "secret" }, hash, CALL),
   );
   assert.deepEqual(new Set(await Promise.all(logins)), new Set([true]));
 });
 
-test("with signed tokens a login outlives all changes but those of its own user", () => {
+test("a JWT stays valid until its own user changes", () => {
   const pair = generateKeyPairSync("ed25519");
   const privateKey = pair.privateKey.export({ type: "pkcs8", format: "pem" }) as string;
   const authToken = { signMethod: "EdDSA", privateKey };
@@ -102,7 +102,7 @@ test("with signed tokens a login outlives all changes but those of its own user"
     const makeToken = (ahead: number) =>
       new JwtTokens(authToken).issue("root", store.authState.revision + ahead);
     const root = new ReferenceClient(address, await makeToken(0));
-    // Who knows newer users than this member has it wait for them.
+    // A token with a newer auth revision makes the member catch up first.
     const ahead = new ReferenceClient(address, await makeToken(1));
     const read = node.read;
     let waits = 0;
@@ -122,12 +122,12 @@ test("with signed tokens a login outlives all changes but those of its own user"
     const request = { name: "root", password: "", hashedPassword: "other" };
     await change({ method: "UserChangePassword", request });
     const invalid = { code: 16, text: "etcdserver: invalid auth token" };
-    assert.deepEqual(await root.refusal("KV/Put", { key: "a" }), invalid);
+    assert.deepEqual(await root.rejection("KV/Put", { key: "a" }), invalid);
     root.close();
   }, { authToken });
 });
 
-test("a certificate's common name is its user, unless the call shows a token", async () => {
+test("a certificate's common name identifies the user, unless the call has a token", async () => {
   const authority = await newAuthority();
   const server = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
   const certificateOf = (commonName: string) =>

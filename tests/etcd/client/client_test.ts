@@ -12,7 +12,7 @@ import {
 import { MembershipError, TimedOutError } from "../../../src/node/contract/errors.ts";
 import { withServer } from "../support.ts";
 
-/** An address on which nobody listens. */
+/** Returns an address that refuses connections. */
 async function deadAddress(): Promise<string> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -33,7 +33,7 @@ async function withClient<T>(
   }
 }
 
-test("reads and writes move on from an endpoint where nobody listens", () =>
+test("reads and writes fail over from an unreachable endpoint", () =>
   withServer(async ({ address }) =>
     withClient([await deadAddress(), address], async (client) => {
       await client.put("a", "1");
@@ -44,7 +44,7 @@ test("reads and writes move on from an endpoint where nobody listens", () =>
     })
   ));
 
-test("a transaction does what its comparison decides, and answers what it saw", () =>
+test("txn() executes the branch that its comparison selects and returns the results", () =>
   withServer(async ({ client }) => {
     const key = new TextEncoder().encode("a");
     const takeOver = {
@@ -65,7 +65,7 @@ test("a transaction does what its comparison decides, and answers what it saw", 
     assert.equal(found.response.kvs[0]?.modRevision, first.header.revision);
   }));
 
-test("a write that was certainly not taken is tried elsewhere", () =>
+test("a write that was definitely rejected is retried on another endpoint", () =>
   withServer((first) =>
     withServer((second) =>
       withClient([first.address, second.address], async (client) => {
@@ -77,7 +77,7 @@ test("a write that was certainly not taken is tried elsewhere", () =>
     )
   ));
 
-test("a write whose outcome is unknown is not repeated, and the error says so", () =>
+test("a write with an unknown outcome is not retried and sets mayHaveTakenEffect", () =>
   withServer((first) =>
     withServer((second) =>
       withClient([first.address, second.address], async (client) => {
@@ -95,7 +95,7 @@ test("a write whose outcome is unknown is not repeated, and the error says so", 
     )
   ));
 
-test("a read is tried elsewhere whatever made its endpoint unavailable", () =>
+test("a read is retried on another endpoint after any UNAVAILABLE error", () =>
   withServer((first) =>
     withServer((second) =>
       withClient([first.address, second.address], async (client) => {
@@ -106,7 +106,7 @@ test("a read is tried elsewhere whatever made its endpoint unavailable", () =>
     )
   ));
 
-test("a call to one endpoint stays there", () =>
+test("a call that names an endpoint does not fail over", () =>
   withServer(async ({ address }) => {
     const dead = await deadAddress();
     await withClient([dead, address], async (client) => {
@@ -119,7 +119,7 @@ test("a call to one endpoint stays there", () =>
     });
   }));
 
-test("a write that nobody could take fails within its deadline, certainly without effect", async () => {
+test("a write that reaches no endpoint fails with mayHaveTakenEffect false", async () => {
   await withClient([await deadAddress()], async (client) => {
     await assert.rejects(client.put("a", "1", { deadlineMs: 300 }), (error: EtcdError) => {
       assert.equal(error.mayHaveTakenEffect, false);
@@ -128,7 +128,7 @@ test("a write that nobody could take fails within its deadline, certainly withou
   });
 });
 
-test("endpoints that make no sense are refused", () => {
+test("invalid endpoints and deadlines are rejected", () => {
   for (const endpoints of [[], ["localhost"], ["ftp://a:1"], ["http://a"], [""]]) {
     assert.throws(() => new EtcdClient({ endpoints }), { code: "INVALID_CONFIG" });
   }
@@ -137,7 +137,7 @@ test("endpoints that make no sense are refused", () => {
   });
 });
 
-test("a closed client rejects calls as cancelled, also those that were to be tried again", async () => {
+test("close() cancels pending retries and later calls", async () => {
   const client = new EtcdClient({ endpoints: [await deadAddress()] });
   const trying = client.put("a", "1", { deadlineMs: 60_000 });
   const retried = assert.rejects(trying, { name: "EtcdError" });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError, EtcdSession } from "../../../src/etcd/mod.ts";
-import { attemptOnce } from "../../../src/etcd/client/exactly_once.ts";
+import { writeExactlyOnce } from "../../../src/etcd/client/exactly_once.ts";
 import { GrpcStatus } from "../../../src/grpc/status.ts";
 
 const LATE = new EtcdError({
@@ -12,7 +12,7 @@ const LATE = new EtcdError({
   retryable: false,
 });
 
-test("a write whose time is over calls with the shortest deadline there is, and fails as late", async () => {
+test("a write past its deadline uses a 1 ms timeout and reports the timeout", async () => {
   const deadlines: number[] = [];
   const late = (deadlineMs: number): Promise<never> => {
     deadlines.push(deadlineMs);
@@ -21,13 +21,13 @@ test("a write whose time is over calls with the shortest deadline there is, and 
   const calls = { open: late, plain: late, attempt: () => Promise.reject(LATE), moveOn: () => {} };
   const over = Date.now() - 1_000;
   const isLate = (error: unknown): boolean => error instanceof EtcdError && error.reason === "late";
-  await assert.rejects(attemptOnce(await new EtcdSession().begin(), over, calls), isLate);
+  await assert.rejects(writeExactlyOnce(await new EtcdSession().begin(), over, calls), isLate);
 
   const withoutSessions = {
     ...calls,
     open: () => Promise.reject(new EtcdError({ ...LATE, status: GrpcStatus.UNIMPLEMENTED })),
   };
   const write = await new EtcdSession().begin();
-  await assert.rejects(attemptOnce(write, over, withoutSessions), isLate);
+  await assert.rejects(writeExactlyOnce(write, over, withoutSessions), isLate);
   assert.deepEqual(deadlines, [1, 1]);
 });

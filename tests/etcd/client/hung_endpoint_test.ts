@@ -1,4 +1,4 @@
-/** Endpoints that are not well, of which the first is the worst: it takes connections and says nothing. */
+/** Client failover from unhealthy endpoints, such as those that accept connections and hang. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -11,7 +11,7 @@ import { withServer } from "../support.ts";
 
 const hang = (): void => {};
 
-/** Makes each kind of call, writes also through a session. */
+/** Makes each kind of call, including a session write. */
 async function useAll(endpoints: string[], deadlineMs: number): Promise<void> {
   const session = new EtcdSession();
   const [plain, once] = [undefined, session].map((session) =>
@@ -33,14 +33,14 @@ async function useAll(endpoints: string[], deadlineMs: number): Promise<void> {
   }
 }
 
-test("an endpoint that takes connections and never answers stops no call", () =>
+test("calls succeed although the first endpoint accepts connections and never responds", () =>
   withListener(hang, (hung) =>
     withServer(async ({ address }) => {
       await useAll([hung, address], 5_000);
       await useAll([hung, hung.replace("127.0.0.1", "localhost"), address], 5_000);
     })));
 
-test("an endpoint that hangs after it was well takes a part of a read's time only", () =>
+test("an endpoint that hangs after connecting uses only part of a read's timeout", () =>
   withServer(async ({ address }) => {
     const proxy = await LoopbackProxy.start(address);
     const client = new EtcdClient({ endpoints: [proxy.address, address], deadlineMs: 3_000 });
@@ -48,7 +48,7 @@ test("an endpoint that hangs after it was well takes a part of a read's time onl
       await client.put("a", "1");
       proxy.backward.hold();
       assert.equal((await client.get("a")).count, 1);
-      // From now on the other one is asked.
+      // The client now uses the second endpoint.
       await client.put("a", "2", { deadlineMs: 1_000 });
     } finally {
       client.close();
@@ -56,7 +56,7 @@ test("an endpoint that hangs after it was well takes a part of a read's time onl
     }
   }));
 
-test("a client that reaches nobody tells for each endpoint what is wrong there", () =>
+test("a client that reaches no endpoint reports the cause for each", () =>
   withListener(hang, (hung) =>
     withListener((socket) => socket.destroy(), async (full) => {
       const [port] = await reservePorts(1);
@@ -64,7 +64,7 @@ test("a client that reaches nobody tells for each endpoint what is wrong there",
       const client = new EtcdClient({ endpoints, deadlineMs: 1_000 });
       try {
         await assert.rejects(client.put("a", "1"), (error: EtcdError) => {
-          const found = error.unreached.map(({ endpoint, kind }) => [endpoint, kind]);
+          const found = error.unreachable.map(({ endpoint, kind }) => [endpoint, kind]);
           const kinds = ["refused", "silent", "closed"];
           assert.deepEqual(found.sort(), endpoints.map((name, at) => [name, kinds[at]]).sort());
           assert.deepEqual([error.code, error.mayHaveTakenEffect], ["UNAVAILABLE", false]);
@@ -76,7 +76,7 @@ test("a client that reaches nobody tells for each endpoint what is wrong there",
       }
     })));
 
-test("a call ends in time also when the clock of the machine is set back meanwhile", {
+test("a call times out even if the system clock is set back", {
   timeout: 120_000,
 }, async () => {
   const { now } = Date;

@@ -4,25 +4,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HeldLease } from "../../../src/etcd/client/lease.ts";
 import { type EtcdClient, EtcdError, GrpcStatus } from "../../../src/etcd/mod.ts";
-import { until } from "../../process/support.ts";
 import { withServer } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const NO_HEADER = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
 const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes);
 
-/** Waits until there are so many places in the queue `m`. */
-function untilPlaces(client: EtcdClient, count: number): Promise<true> {
-  return until(`${count} places`, async () => {
+/** Waits until the lock queue `m` has `count` keys. */
+function untilQueueLength(client: EtcdClient, count: number): Promise<true> {
+  return until(`${count} lock keys`, async () => {
     return (await client.get("m/", { prefix: true })).count === count;
   });
 }
 
-test("a lock is held by one at a time, and each holder has a greater revision", () =>
+test("a lock is exclusive, and each holder has a greater revision", () =>
   withServer(async ({ client }) => {
     const first = await client.lock("m");
     const waiting = client.lock("m");
-    await untilPlaces(client, 2);
+    await untilQueueLength(client, 2);
     await first.release();
     const second = await waiting;
     assert.ok(second.revision > first.revision);
@@ -33,12 +33,12 @@ test("a lock is held by one at a time, and each holder has a greater revision", 
     assert.equal(first.lost.aborted || second.lost.aborted, false);
   }));
 
-test("who gives up waiting leaves nothing behind", () =>
+test("aborting lock() leaves no lease behind", () =>
   withServer(async ({ client }) => {
     const lock = await client.lock("m");
     const controller = new AbortController();
     const waiting = client.lock("m", { signal: controller.signal });
-    await untilPlaces(client, 2);
+    await untilQueueLength(client, 2);
     controller.abort(new Error("no time"));
     await assert.rejects(waiting, /no time/);
     assert.equal((await client.leases()).length, 1);
@@ -46,43 +46,43 @@ test("who gives up waiting leaves nothing behind", () =>
     await lock.release();
   }));
 
-test("who holds a lock learns that it is lost", () =>
+test("lock.lost aborts when the lock's lease is revoked", () =>
   withServer(async ({ client }) => {
     const lock = await client.lock("m", { ttl: 2 });
     const [lease] = await client.leases();
     await client.leaseRevoke(lease!);
-    await until("the loss", () => lock.lost.aborted);
+    await until("loss of the lock", () => lock.lost.aborted);
     assert.match(String(lock.lost.reason), /requested lease not found/);
     await lock.release();
   }));
 
 const LATE = new EtcdError({
   status: GrpcStatus.UNAVAILABLE,
-  reason: "no answer",
+  reason: "no response",
   endpoint: "a:1",
   mayHaveTakenEffect: false,
   retryable: true,
 });
 
-test("a lease is held through renewals that fail, until it may have ended", async () => {
-  const isAnswered = [false, true, false, false, true];
+test("a lease survives failed renewals until its TTL has elapsed", async () => {
+  const succeeds = [false, true, false, false, true];
   let [renewals, now] = [0, 0];
   const client = {
     leaseGrant: (ttl: number) => Promise.resolve({ header: NO_HEADER, id: 5n, ttl, error: "" }),
     leaseKeepAlive: () => {
-      return isAnswered[renewals++] === true ? Promise.resolve(0.01) : Promise.reject(LATE);
+      return succeeds[renewals++] === true ? Promise.resolve(0.01) : Promise.reject(LATE);
     },
     leaseRevoke: () => Promise.resolve(),
   };
   const lease = await HeldLease.grant(client, 0.01, () => now);
-  await until("some renewals", () => renewals > isAnswered.length);
+  await until("some renewals", () => renewals > succeeds.length);
   assert.equal(lease.lost.aborted, false);
   now = 10;
-  await until("the loss", () => lease.lost.aborted);
+  await until("loss of the lease", () => lease.lost.aborted);
   assert.equal(lease.lost.reason, LATE);
 });
 
-test("a lease is lost as soon as the renewal has failed for which its time was enough", async () => {
+test("a lease is lost immediately if a renewal fails after the TTL has elapsed", async () => {
   let now = 0;
   let fail = (_error: EtcdError): void => {};
   const client = {
@@ -100,7 +100,7 @@ test("a lease is lost as soon as the renewal has failed for which its time was e
   assert.equal(lease.lost.aborted, true);
 });
 
-test("an election has one leader, whom observers follow", () =>
+test("an election has one leader, and observers see each change", () =>
   withServer(async ({ client }) => {
     assert.equal(await client.leader("m"), undefined);
     const controller = new AbortController();
@@ -113,15 +113,15 @@ test("an election has one leader, whom observers follow", () =>
     const first = await client.campaign("m", "a");
     await until("the first leader", () => seen.length === 1);
     const waiting = client.campaign("m", "b");
-    await untilPlaces(client, 2);
+    await untilQueueLength(client, 2);
     await first.proclaim("a2");
-    await until("what it proclaims", () => seen.length === 2);
+    await until("the proclaimed value", () => seen.length === 2);
     assert.equal(text((await client.leader("m"))?.value), "a2");
     await first.release();
     const second = await waiting;
     await until("the second leader", () => seen.length === 3);
     assert.deepEqual(seen, ["a", "a2", "b"]);
-    await assert.rejects(first.proclaim("a3"), /another one leads/);
+    await assert.rejects(first.proclaim("a3"), /no longer the election leader/);
     controller.abort();
     await observing;
     await second.release();

@@ -23,11 +23,11 @@ async function take(watch: EtcdWatch, count: number): Promise<string[]> {
   return taken;
 }
 
-test("events come from the call on, whenever they are read", () =>
+test("a watch starts at the watch() call, not at the first iteration", () =>
   withServer(async ({ client }) => {
     await client.put("a/1", "0");
     const watch = client.watch("a/", { prefix: true, prevKv: true });
-    assert.equal(await watch.begun, 2);
+    assert.equal(await watch.created, 2);
     await client.put("a/1", "1");
     await client.put("b", "1");
     await client.delete("a/1");
@@ -43,32 +43,32 @@ test("a watch ends when its signal is aborted, or the iteration is left", () =>
   withServer(async ({ client }) => {
     const controller = new AbortController();
     const watch = client.watch("a", { signal: controller.signal });
-    await watch.begun;
+    await watch.created;
     const reading = take(watch, 1);
     controller.abort();
     assert.deepEqual(await reading, []);
     assert.deepEqual(await take(client.watch("a", { signal: controller.signal }), 1), []);
   }));
 
-test("a watch of compacted revisions says so", () =>
+test("a watch on a compacted revision fails with OUT_OF_RANGE", () =>
   withServer(async ({ client }) => {
     for (let i = 0; i < 5; i++) await client.put("a", `${i}`);
     await client.compact(4);
     await assert.rejects(take(client.watch("a", { startRevision: 2 }), 1), {
       code: "OUT_OF_RANGE",
-      message: /what is before revision 4 is gone/,
+      message: /the oldest available revision is 4/,
     });
   }));
 
-test("a watch that no server begins fails in time, to whoever waits for it", async () => {
+test("a watch that reaches no server rejects both its creation promise and its iterator", async () => {
   const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], deadlineMs: 300 });
   const watch = client.watch("a");
-  await assert.rejects(watch.begun, { code: "UNAVAILABLE" });
+  await assert.rejects(watch.created, { code: "UNAVAILABLE" });
   await assert.rejects(take(watch, 1), { code: "UNAVAILABLE" });
   client.close();
 });
 
-test("a watch goes on at another server, from where the last one ended", () =>
+test("a watch resumes on another server without gaps or duplicates", () =>
   withServer(async ({ node, store, address, server }) => {
     const other = new EtcdServer({
       node,
@@ -82,14 +82,14 @@ test("a watch goes on at another server, from where the last one ended", () =>
     const client = new EtcdClient({ endpoints, deadlineMs: 5_000 });
     try {
       const watch = client.watch("a");
-      await watch.begun;
+      await watch.created;
       const writer = new EtcdClient({ endpoints: endpoints.slice(1) });
       const taken: string[] = [];
       await writer.put("a", "0");
       for await (const event of watch) {
         taken.push(describe(event));
         if (taken.length === 20) break;
-        // The one that serves the watch goes down in the middle.
+        // Stop the server of the watch halfway through.
         if (taken.length === 10) await server.close();
         await writer.put("a", `${taken.length}`);
       }
@@ -101,7 +101,7 @@ test("a watch goes on at another server, from where the last one ended", () =>
     }
   }));
 
-test("a watch outlasts a login that breaks off", async () => {
+test("a watch survives a transient login failure", async () => {
   const logins: string[] = [];
   const methods = {
     "/etcdserverpb.Auth/Authenticate": unary((_request, _call, respond) => {
@@ -123,7 +123,7 @@ test("a watch outlasts a login that breaks off", async () => {
     const credentials = { user: "ann", password: "secret" };
     const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
     try {
-      await client.watch("a").begun;
+      await client.watch("a").created;
       assert.equal(logins.length, 3);
     } finally {
       client.close();

@@ -1,4 +1,4 @@
-/** The API as JSON over HTTP. */
+/** The JSON gateway. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -16,9 +16,9 @@ import {
 import { ROUTES } from "../../../src/etcd/http/json_gateway.ts";
 import * as pb from "../../../src/proto/generated/etcd.ts";
 import { Codec } from "../../../src/proto/mod.ts";
-import { until } from "../../process/support.ts";
 import { withServer } from "../support.ts";
 import { withUsers } from "../users.ts";
+import { until } from "../../harness/wait.ts";
 
 function post(address: string, path: string, body: unknown, init: RequestInit = {}) {
   const text = typeof body === "string" ? body : JSON.stringify(body);
@@ -27,19 +27,19 @@ function post(address: string, path: string, body: unknown, init: RequestInit = 
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-test("every method has its path, but the one that has none in etcd", () => {
+test("every method except RangeStream has an HTTP route, as in etcd", () => {
   const routed = new Set(Object.values(ROUTES));
   const others = [...API_METHODS.keys()].filter((path) => !routed.has(path.slice(1)));
   assert.deepEqual(others, ["/etcdserverpb.KV/RangeStream"]);
 });
 
-test("requests are answered as etcd answers them", () =>
+test("responses match those recorded from etcd", () =>
   withServer(async ({ address }) => {
     const file = readFileSync(new URL("json_responses.txt", import.meta.url), "utf8");
     const cases = file.split("\n\n").filter((part) => part.startsWith("> "));
     assert.ok(cases.length > 30);
-    for (const one of cases) {
-      const [, path, body, expected] = /^> (\S+) ?(.*)\n([^]*)$/.exec(one.trim())!;
+    for (const item of cases) {
+      const [, path, body, expected] = /^> (\S+) ?(.*)\n([^]*)$/.exec(item.trim())!;
       const response = await post(address, path!, body);
       const text = (await response.text()).trim()
         .replaceAll(/"cluster_id":"\d+","member_id":"\d+",?/g, "")
@@ -48,7 +48,7 @@ test("requests are answered as etcd answers them", () =>
     }
   }));
 
-test("what is no JSON of its message is refused", () =>
+test("malformed and mistyped JSON requests are rejected", () =>
   withServer(async ({ address }) => {
     const bodies = [
       '{"key":',
@@ -76,7 +76,7 @@ test("what is no JSON of its message is refused", () =>
     assert.equal((await post(address, "kv/txn", twice)).status, 400);
   }));
 
-test("a watch is a line for each response, until its client leaves", () =>
+test("a watch streams one line per response until the client disconnects", () =>
   withServer(async ({ address, client, store }) => {
     const leaving = new AbortController();
     const request = { create_request: { key: base64("a") } };
@@ -99,47 +99,47 @@ test("a watch is a line for each response, until its client leaves", () =>
     leaving.abort();
   }, { watchesMax: 1 }));
 
-test("a stream that fails has its error where the others have their results", () =>
+test("a failed stream returns an error object instead of a result", () =>
   withUsers({}, async ({ address }) => {
     for (const path of ["lease/keepalive", "maintenance/snapshot"]) {
-      const answer = await post(address, path, { ID: "5" });
+      const response = await post(address, path, { ID: "5" });
       const error = { code: 3, message: "etcdserver: user name is empty" };
-      assert.deepEqual([answer.status, await answer.json()], [400, { error }], path);
+      assert.deepEqual([response.status, await response.json()], [400, { error }], path);
     }
   }));
 
-test("who waits for a lock gives up its place when it leaves, or when its time is over", () =>
+test("a lock waiter leaves the queue when it disconnects or times out", () =>
   withServer(async ({ address, client }) => {
     await client.leaseGrant(600, { id: 1n });
     await client.leaseGrant(600, { id: 2n });
     const lock = (lease: string, init?: RequestInit) =>
       post(address, "lock/lock", { name: base64("m"), lease }, init);
-    const places = async () => (await client.get("m/", { prefix: true })).count;
+    const queueLength = async () => (await client.get("m/", { prefix: true })).count;
     assert.equal((await lock("1")).status, 200);
     const leaving = new AbortController();
     const left = lock("2", { signal: leaving.signal });
-    await until("a place in the queue", async () => await places() === 2);
+    await until("the waiter to join the queue", async () => await queueLength() === 2);
     leaving.abort();
     await assert.rejects(left);
-    await until("a place less", async () => await places() === 1);
+    await until("the waiter to leave the queue", async () => await queueLength() === 1);
     const late = await lock("2", { headers: { "grpc-timeout": "300m" } });
     const message = "context deadline exceeded";
     assert.deepEqual([late.status, await late.json()], [504, { code: 4, message }]);
-    await until("a place less", async () => await places() === 1);
+    await until("the waiter to leave the queue", async () => await queueLength() === 1);
   }));
 
-test("a large answer is whole", () =>
+test("large requests and responses are not truncated", () =>
   withServer(async ({ address, client }) => {
     const value = "x".repeat(1_000_000);
     for (const key of ["a", "b", "c"]) await client.put(key, value);
-    const answer = await post(address, "kv/range", { key: "YQ==", range_end: "AA==" });
-    const { kvs } = await answer.json();
+    const response = await post(address, "kv/range", { key: "YQ==", range_end: "AA==" });
+    const { kvs } = await response.json();
     assert.deepEqual(kvs.map((kv: { value: string }) => kv.value === base64(value)), [
       true,
       true,
       true,
     ]);
-    // A request may be as long as one of gRPC, though its bytes are longer in JSON.
+    // The request limit applies to the protobuf size, not to the larger JSON size.
     const put = { key: "YQ==", value: base64("x".repeat(1_500_000)) };
     assert.equal((await post(address, "kv/put", put)).status, 200);
   }));
@@ -151,7 +151,7 @@ for (const name of ["rpc", "lock", "election"]) {
 }
 root.resolveAll();
 
-/** What fields of a scalar type hold in JSON, their defaults left out. */
+/** Generators of non-default JSON values for each scalar type. */
 const SCALARS: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
   bytes: fc.uint8Array({ minLength: 1, maxLength: 9 }).map((it) =>
     Buffer.from(it).toString("base64")
@@ -165,7 +165,7 @@ const SCALARS: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
   uint32: fc.integer({ min: 1, max: 2 ** 32 - 1 }),
 };
 
-/** Messages of a type as JSON, as deep as that. */
+/** Generates JSON messages of a type, nested up to `depth` levels. */
 function jsonOf(type: protobuf.Type, depth: number): fc.Arbitrary<Record<string, unknown>> {
   const own = type.fieldsArray.filter((field) => field.id < 1000);
   const fields = own.filter(({ resolvedType }) =>
@@ -193,8 +193,8 @@ function jsonOf(type: protobuf.Type, depth: number): fc.Arbitrary<Record<string,
   });
 }
 
-test("JSON becomes the bytes of its message, and those of a response the same JSON", async () => {
-  const codecs = (Object.values(pb) as unknown[]).filter((one) => one instanceof Codec)
+test("JSON converts to the matching protobuf, and responses round-trip", async () => {
+  const codecs = (Object.values(pb) as unknown[]).filter((item) => item instanceof Codec)
     .filter(({ type }) => root.lookup(type.fullName) !== null);
   assert.ok(codecs.length > 100);
   for (const codec of codecs) {

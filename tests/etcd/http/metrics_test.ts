@@ -9,10 +9,10 @@ import { hasProgram } from "../../process/support.ts";
 import { withServer } from "../support.ts";
 
 /**
- * What the dashboard and the alerts of etcd's mixin (3.7) ask for, by metric and labels. `up` is made by
- * Prometheus itself.
+ * Metrics and labels that the dashboard and alerts of etcd's 3.7 mixin query. `up` is omitted
+ * because Prometheus generates it.
  */
-const ASKED = [
+const MIXIN_METRICS = [
   "etcd_disk_backend_commit_duration_seconds_bucket le",
   "etcd_disk_wal_fsync_duration_seconds_bucket le",
   "etcd_mvcc_db_total_size_in_bytes",
@@ -33,7 +33,7 @@ const ASKED = [
   "process_resident_memory_bytes",
 ];
 
-/** Those that are not counted here, by the table of the page. */
+/** etcd metrics that the compatibility reference lists as not exported. */
 const ABSENT = [
   ...readSource("docs/reference/etcd-compatibility.md").matchAll(
     /^\| `(\w+_seconds)_bucket` +\|/gm,
@@ -41,7 +41,7 @@ const ABSENT = [
 ]
   .map(([, name]) => `${name}_bucket le`);
 
-/** The values by metric and labels. @throws AssertionError when a line is malformed */
+/** Parses Prometheus text into values by metric and labels. Throws on a malformed line. */
 function parse(text: string): Map<string, number> {
   const values = new Map<string, number>();
   let name = "";
@@ -55,7 +55,7 @@ function parse(text: string): Map<string, number> {
     const sample = /^([a-z0-9_]+)(\{(?:[a-z_]+="[^"\\]*",?)+\})? (-?[0-9.e+-]+)$/.exec(line);
     assert.ok(sample !== null && sample[1]!.startsWith(name), line);
     const key = `${sample[1]}${sample[2] ?? ""}`;
-    assert.ok(!values.has(key), `${key} is there twice`);
+    assert.ok(!values.has(key), `duplicate sample ${key}`);
     values.set(key, Number(sample[3]));
   }
   return values;
@@ -71,7 +71,7 @@ const counted = {
   "node.diskPercentLeft": 7,
 };
 
-test("what etcd's dashboard and alerts ask for is there, or listed as absent", async () => {
+test("every metric in etcd's dashboard and alerts is exported or documented as absent", async () => {
   const durations = new Histogram();
   for (const seconds of [0.0005, 0.003, 0.0031, 100]) durations.observe(seconds);
   const options = {
@@ -92,8 +92,8 @@ test("what etcd's dashboard and alerts ask for is there, or listed as absent", a
       const labels = [...key.matchAll(/([a-z_]+)="/g)].map(([, label]) => label);
       return [key.split("{")[0], ...labels].join(" ");
     }));
-    assert.deepEqual(ASKED.filter((name) => !names.has(name)), ABSENT);
-    // Streams that are open are those that began, less those that have ended.
+    assert.deepEqual(MIXIN_METRICS.filter((name) => !names.has(name)), ABSENT);
+    // Dashboards compute open streams as started minus handled, so both series must exist.
     for (const service of ["Watch", "Lease"]) {
       const method = service === "Watch" ? "Watch" : "LeaseKeepAlive";
       const labels = `grpc_method="${method}",grpc_service="etcdserverpb.${service}"`;
@@ -120,7 +120,7 @@ test("what etcd's dashboard and alerts ask for is there, or listed as absent", a
   }, options);
 });
 
-test("promtool has nothing to object to", {
+test("the output passes promtool check metrics", {
   skip: hasProgram("promtool") ? false : "promtool is not installed",
 }, () =>
   withServer(async ({ address }) => {
@@ -130,14 +130,14 @@ test("promtool has nothing to object to", {
     assert.deepEqual([status, stdout, stderr], [0, "", ""]);
   }, { counters: () => counted }));
 
-test("how long something takes now is told by the latest durations, whatever was before", () => {
+test("latestMedian reflects only recent durations", () => {
   const durations = new Histogram();
   const observe = (times: number, seconds: number): void => {
     for (let time = 0; time < times; time++) durations.observe(seconds);
   };
   observe(99, 0.001);
   assert.equal(durations.latestMedian, undefined);
-  // As of a machine that stood still.
+  // An outlier, as after a machine pause.
   observe(1, 600);
   assert.equal(durations.latestMedian, 0.001);
   observe(10_000, 0.001);

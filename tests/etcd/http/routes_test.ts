@@ -1,4 +1,4 @@
-/** What the port of the clients answers to requests of HTTP, and whom it refuses. */
+/** HTTP routes on the client port, and their Host and Origin checks. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -11,23 +11,23 @@ import { EtcdClient } from "../../../src/etcd/mod.ts";
 import { TimedOutError } from "../../../src/node/contract/errors.ts";
 import { BareClient, framed, outcomeOf } from "../../grpc/support.ts";
 import { issue, newAuthority } from "../../tls/support.ts";
-import { until } from "../../process/support.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../../src/kv/mod.ts";
 import { withServer } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-interface Answer {
+interface HttpResult {
   readonly status: number;
   readonly body: string;
   readonly headers: Readonly<Record<string, unknown>>;
 }
 
-/** A request of HTTP/1, over TLS where there is an authority to trust. */
-function ask(
+/** Sends an HTTP/1.1 request, over TLS if `ca` is given. */
+function send(
   address: string,
   path: string,
   headers: Record<string, string> = {},
   { method = "GET", ca }: { method?: string; ca?: string | Uint8Array } = {},
-): Promise<Answer> {
+): Promise<HttpResult> {
   return new Promise((resolve, reject) => {
     const [host, port] = address.split(":");
     const options = { host, port, path, method, headers, agent: false as const };
@@ -46,7 +46,7 @@ function ask(
   });
 }
 
-test("health, readiness and version are told as etcd tells them, beside gRPC on one port", () =>
+test("health, readiness and version endpoints match etcd and share the gRPC port", () =>
   withServer(async ({ address, client }) => {
     await client.put("a", "1");
     const cases: [string, number, string][] = [
@@ -71,39 +71,39 @@ test("health, readiness and version are told as etcd tells them, beside gRPC on 
       ["/etcdserverpb.KV/Range", 404, "404 page not found\n"],
     ];
     for (const [path, status, body] of cases) {
-      const answer = await ask(address, path);
-      assert.deepEqual([answer.status, answer.body], [status, body], path);
+      const result = await send(address, path);
+      assert.deepEqual([result.status, result.body], [status, body], path);
     }
-    const posted = await ask(address, "/health", {}, { method: "POST" });
+    const posted = await send(address, "/health", {}, { method: "POST" });
     assert.deepEqual([posted.status, posted.headers.allow], [405, "GET"]);
   }, { version: "3.7.4+flaredb.0.1.0" }));
 
-test("a member without a leader is alive, and not ready", () =>
+test("a member without a leader is live but not ready", () =>
   withServer(async ({ address, node }) => {
     node.leaderNodeId = 0;
     node.failure = new TimedOutError("read", false);
-    assert.deepEqual((await ask(address, "/livez")).status, 200);
-    const health = await ask(address, "/health");
+    assert.deepEqual((await send(address, "/livez")).status, 200);
+    const health = await send(address, "/health");
     assert.deepEqual([health.status, health.body], [
       503,
       '{"health":"false","reason":"RAFT NO LEADER"}',
     ]);
-    const ready = await ask(address, "/readyz?exclude=data_corruption&exclude=non_learner");
+    const ready = await send(address, "/readyz?exclude=data_corruption&exclude=non_learner");
     assert.deepEqual([ready.status, ready.body], [
       503,
       "[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: no leader\n",
     ]);
   }));
 
-test("pages of other sites cannot ask a server on the machine of their readers", () =>
+test("requests with a foreign Host or Origin are rejected", () =>
   withServer(async ({ address }) => {
     const port = address.split(":")[1]!;
     const statusFor = async (headers: Record<string, string>) =>
-      (await ask(address, "/version", headers)).status;
+      (await send(address, "/version", headers)).status;
     for (const host of ["localhost", `localhost:${port}`, "10.1.2.3:2379", "[::1]:2379"]) {
       assert.equal(await statusFor({ host }), 200, host);
     }
-    assert.equal(await statusFor({ host: "db.example:2379" }), 200, "a name of its own");
+    assert.equal(await statusFor({ host: "db.example:2379" }), 200, "a name in hostNames");
     assert.equal(await statusFor({ host: "DB1.internal" }), 200, "a name in a member's URL");
     for (
       const host of ["evil.example", "localhost.evil.example", "127.0.0.1.evil.example", "a b"]
@@ -125,12 +125,12 @@ test("pages of other sites cannot ask a server on the machine of their readers",
     }],
   }));
 
-test("over TLS both versions of HTTP are served, under any name of the certificate", async () => {
+test("HTTP/1.1 and HTTP/2 work over TLS with any name in the certificate", async () => {
   const authority = await newAuthority();
   const certificates = await issue(authority, ["db.example"], { ipAddresses: ["127.0.0.1"] });
   const ca = authority.keyPair.certificate;
   await withServer(async ({ address }) => {
-    const first = await ask(address, "/livez", { host: "db.example" }, { ca });
+    const first = await send(address, "/livez", { host: "db.example" }, { ca });
     assert.deepEqual([first.status, first.body], [200, "ok\n"]);
     const session = connect(`https://${address}`, { ca: Buffer.from(ca) });
     const headers: OutgoingHttpHeaders = { ":path": "/livez", ":authority": "db.example" };
@@ -143,23 +143,23 @@ test("over TLS both versions of HTTP are served, under any name of the certifica
   }, { tls: { certificates, clientCertificates: "none" } });
 });
 
-test("over TLS a place is free again when its connection has ended, came to nothing or is silent", async () => {
+test("a TLS connection slot is freed after a close, a failed handshake or an idle timeout", async () => {
   const authority = await newAuthority();
   const certificates = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
   const ca = authority.keyPair.certificate;
   await withServer(async ({ address }) => {
     const served = () =>
-      until("a place", async () => {
-        const answer = await ask(address, "/livez", {}, { ca }).catch(() => undefined);
-        return answer?.status === 200;
+      until("a free connection slot", async () => {
+        const result = await send(address, "/livez", {}, { ca }).catch(() => undefined);
+        return result?.status === 200;
       });
     const silent = connectSocket(Number(address.split(":")[1]), "127.0.0.1");
     silent.on("error", () => {});
     await new Promise<void>((resolve) => silent.once("connect", resolve));
     await served();
     silent.destroy();
-    // It speaks no TLS.
-    await ask(address, "/livez").catch(() => {});
+    // A plaintext request fails the TLS handshake.
+    await send(address, "/livez").catch(() => {});
     await served();
     const client = new EtcdClient({ endpoints: [address], tls: { ca } });
     await client.put("a", "1");
@@ -171,7 +171,7 @@ test("over TLS a place is free again when its connection has ended, came to noth
   });
 });
 
-test("the health service of gRPC knows the server as a whole", () =>
+test("the gRPC health service knows only the empty service name", () =>
   withServer(async ({ address }) => {
     const client = new BareClient(address);
     const path = "/grpc.health.v1.Health";
@@ -179,7 +179,7 @@ test("the health service of gRPC knows the server as a whole", () =>
     const serving = framed(Buffer.of(8, 1));
     assert.deepEqual((await client.call(`${path}/Check`, framed(Buffer.alloc(0)))).body, serving);
     assert.equal((await client.call(`${path}/Check`, unknown)).status, "5");
-    // A map from the empty name to the same.
+    // The expected bytes encode a map from the empty name to SERVING.
     assert.deepEqual(
       (await client.call(`${path}/List`, framed(Buffer.alloc(0)))).body,
       framed(Buffer.of(10, 4, 18, 2, 8, 1)),
@@ -191,26 +191,26 @@ test("the health service of gRPC knows the server as a whole", () =>
     client.session.destroy();
   }));
 
-test("alarms make a member unhealthy, and different data makes it unready", () =>
+test("any alarm fails /health, and CORRUPT also fails /readyz", () =>
   withServer(async ({ address, node }) => {
     const raise = (type: number) =>
       node.propose(
         encodeCommand("alarm", { action: AlarmAction.activate, memberId: 7n, type }),
       );
-    const answers = (...paths: string[]) =>
+    const responses = (...paths: string[]) =>
       Promise.all(paths.map(async (path) => {
-        const { status, body } = await ask(address, path);
+        const { status, body } = await send(address, path);
         return `${status} ${body.trim()}`;
       }));
     await raise(AlarmType.noSpace);
-    assert.deepEqual(await answers("/health", "/health?exclude=NOSPACE", "/readyz"), [
+    assert.deepEqual(await responses("/health", "/health?exclude=NOSPACE", "/readyz"), [
       '503 {"health":"false","reason":"ALARM NOSPACE"}',
       '200 {"health":"true","reason":""}',
       "200 ok",
     ]);
     await raise(AlarmType.corrupt);
     assert.deepEqual(
-      await answers("/health?exclude=NOSPACE", "/readyz/data_corruption", "/livez"),
+      await responses("/health?exclude=NOSPACE", "/readyz/data_corruption", "/livez"),
       [
         '503 {"health":"false","reason":"ALARM CORRUPT"}',
         "503 [-]data_corruption failed: alarm activated: CORRUPT",
@@ -219,7 +219,7 @@ test("alarms make a member unhealthy, and different data makes it unready", () =
     );
   }));
 
-test("a connection of HTTP/1 serves one request after the other", () =>
+test("an HTTP/1.1 connection is kept alive across requests", () =>
   withServer(async ({ address }) => {
     const [host, port] = address.split(":");
     const socket = connectSocket(Number(port), host);
@@ -227,9 +227,9 @@ test("a connection of HTTP/1 serves one request after the other", () =>
     socket.setEncoding("utf8").on("data", (text) => received += text);
     const body = '{"key":"YQ=="}';
     const head = `POST /v3/kv/range HTTP/1.1\r\nhost: ${address}\r\ncontent-length: ${body.length}`;
-    for (let answers = 1; answers <= 3; answers++) {
+    for (let responses = 1; responses <= 3; responses++) {
       socket.write(`${head}\r\n\r\n${body}`);
-      await until("an answer", () => received.split('"header"').length === answers + 1);
+      await until("a response", () => received.split('"header"').length === responses + 1);
     }
     assert.doesNotMatch(received, /connection: close/i);
     socket.destroy();

@@ -1,4 +1,4 @@
-/** Compaction by itself, on a clock that the tests turn. */
+/** Automatic compaction, tested with a fake clock. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -13,7 +13,7 @@ import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
 import { SYSTEM_CLOCK } from "../../../src/node/mod.ts";
 import { SingleNode } from "../support.ts";
 
-/** Writes once a second, looks, and returns how many revisions are still kept after each second. */
+/** Writes and compacts once per simulated second. Returns the retained revision counts. */
 async function keptAfter(
   autoCompaction: AutoCompactionOptions,
   seconds: number,
@@ -33,7 +33,7 @@ async function keptAfter(
         encodeCommand("put", putRequest({ key: Buffer.from("a") })),
       );
       prepare(node, second);
-      await compaction.look();
+      await compaction.tick();
       node.failure = undefined;
       kept.push(store.revision - Math.max(1, store.compactedRevision));
     }
@@ -44,18 +44,18 @@ async function keptAfter(
   }
 }
 
-test("so many revisions are kept", async () => {
+test("revision mode retains the configured number of revisions", async () => {
   const kept = await keptAfter({ mode: "revision", retentionRevisions: 5 }, 10);
   assert.deepEqual(kept, [1, 2, 3, 4, 5, 5, 5, 5, 5, 5]);
 });
 
-test("what was written within the time is kept, and hardly more", async () => {
+test("periodic mode retains the configured period and little more", async () => {
   const kept = await keptAfter({ mode: "periodic", retentionMs: 20_000 }, 60);
   assert.deepEqual(kept.slice(0, 20), Array.from({ length: 20 }, (_, i) => i + 1));
   for (const count of kept.slice(20)) assert.ok(count >= 20 && count <= 23, `${kept}`);
 });
 
-test("a member that does not lead compacts nothing, and goes on from what it saw when it leads", async () => {
+test("a follower does not compact, but uses its samples once it becomes leader", async () => {
   const kept = await keptAfter({ mode: "periodic", retentionMs: 10_000 }, 30, (node, second) => {
     node.leaderNodeId = second < 25 ? 1 : 2;
   });
@@ -63,7 +63,7 @@ test("a member that does not lead compacts nothing, and goes on from what it saw
   assert.ok(kept[25] <= 12, `${kept}`);
 });
 
-test("a compaction that fails is tried again", async () => {
+test("a failed compaction is retried", async () => {
   const kept = await keptAfter({ mode: "revision", retentionRevisions: 2 }, 6, (node, second) => {
     if (second < 4) node.failure = new Error("no quorum");
   });

@@ -1,4 +1,4 @@
-/** Members that hold different data are noticed. */
+/** Detection of data divergence between members. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -7,13 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { DataCheck } from "../../../src/etcd/member/corruption_check.ts";
+import { CorruptionCheck } from "../../../src/etcd/member/corruption_check.ts";
 import { memberIdOf } from "../../../src/etcd/mod.ts";
 import type { CheckedServerOptions } from "../../../src/etcd/member/options.ts";
 import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
 import { SingleNode } from "../support.ts";
 
-/** Two stores that apply the same commands, as members 1 and 2 of which the second leads. */
+/** Runs `action` with two members that apply the same commands. Member 2 is the leader. */
 async function withMembers(
   action: (
     members: { store: KvStore; node: SingleNode; errors: string[] }[],
@@ -39,12 +39,12 @@ async function withMembers(
       clusterId: "test",
       corruptCheckMs: 0,
     };
-    return new DataCheck(options as unknown as CheckedServerOptions);
+    return new CorruptionCheck(options as unknown as CheckedServerOptions);
   });
   try {
     for (const check of checks) check.start();
     await action(members, async () => {
-      for (const check of checks) await check.look();
+      for (const check of checks) await check.tick();
       for (let tick = 0; tick < 20; tick++) await setImmediate();
     });
   } finally {
@@ -54,7 +54,7 @@ async function withMembers(
   }
 }
 
-test("members with the same data go on, and one with other data raises the alarm", () =>
+test("only a member whose data differs from the leader's raises the CORRUPT alarm", () =>
   withMembers(async (members, check) => {
     const put = (value: string) =>
       encodeCommand("put", putRequest({ key: Buffer.from("a"), value: Buffer.from(value) }));
@@ -66,7 +66,7 @@ test("members with the same data go on, and one with other data raises the alarm
     await check();
     const alarm = { memberId: memberIdOf("test", 1), type: 2 };
     assert.deepEqual(members.map(({ store }) => store.alarms), [[alarm], [alarm]]);
-    assert.match(members[0]!.errors.join(), /the data differs from the leader's up to revision 3/);
+    assert.match(members[0]!.errors.join(), /the KV hash at revision 3 differs from the leader's/);
     assert.deepEqual(members[1]!.errors, []);
     const outcome = await members[1]!.node.propose(put("more"));
     assert.equal(outcome.result.kind === "failure" && outcome.result.reason, "corrupt");

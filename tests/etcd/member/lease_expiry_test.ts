@@ -1,4 +1,4 @@
-/** The time of leases, on a clock that the tests turn. */
+/** Lease expiry, tested with a fake clock. */
 
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -13,28 +13,28 @@ import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { StoppedError, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
 import { SingleNode } from "../support.ts";
 
-interface World {
+interface Fixture {
   readonly node: SingleNode;
   readonly store: KvStore;
   readonly lessor: Lessor;
   grant(id: bigint, ttl: number): Promise<void>;
-  /** Lets time pass in steps, and everything be done that is due. */
-  pass(seconds: number, stepMs?: number): Promise<void>;
+  /** Advances the clock in steps and runs the work that is due. */
+  advance(seconds: number, stepMs?: number): Promise<void>;
 }
 
-async function withLessor(action: (world: World) => Promise<void>): Promise<void> {
+async function withLessor(action: (fixture: Fixture) => Promise<void>): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-lessor-"));
   const store = KvStore.open({ directory });
   const node = new SingleNode(store);
   let now = 0;
   const lessor = new Lessor(node, store, { ...SYSTEM_CLOCK, now: () => now });
   lessor.start();
-  const world: World = {
+  const fixture: Fixture = {
     node,
     store,
     lessor,
     grant: async (id, ttl) => void await node.propose(encodeCommand("lease-grant", { id, ttl })),
-    async pass(seconds, stepMs = 500) {
+    async advance(seconds, stepMs = 500) {
       for (const end = now + seconds * 1000; now < end;) {
         now += stepMs;
         lessor.tick();
@@ -43,7 +43,7 @@ async function withLessor(action: (world: World) => Promise<void>): Promise<void
     },
   };
   try {
-    await action(world);
+    await action(fixture);
   } finally {
     lessor.stop();
     store.close();
@@ -51,87 +51,90 @@ async function withLessor(action: (world: World) => Promise<void>): Promise<void
   }
 }
 
-const left = ({ store }: World) => [...store.leases.keys()].sort();
+const left = ({ store }: Fixture) => [...store.leases.keys()].sort();
 
-test("a lease ends after its time and not before; a renewal begins it anew", () =>
-  withLessor(async (world) => {
-    const { lessor, grant, pass } = world;
-    await pass(10);
+test("a lease expires only after its TTL, and a renewal restarts the TTL", () =>
+  withLessor(async (fixture) => {
+    const { lessor, grant, advance } = fixture;
+    await advance(10);
     await grant(1n, 10);
     await grant(2n, 10);
-    await pass(9.5);
+    await advance(9.5);
     assert.equal(lessor.remaining(1n), 0);
     assert.equal(await lessor.renew(2n), 10);
-    assert.deepEqual(left(world), [1n, 2n]);
-    await pass(1);
-    assert.deepEqual(left(world), [2n]);
+    assert.deepEqual(left(fixture), [1n, 2n]);
+    await advance(1);
+    assert.deepEqual(left(fixture), [2n]);
     assert.equal(lessor.remaining(1n), undefined);
-    await pass(8);
-    assert.deepEqual(left(world), [2n]);
-    await pass(1.5);
-    assert.deepEqual(left(world), []);
+    await advance(8);
+    assert.deepEqual(left(fixture), [2n]);
+    await advance(1.5);
+    assert.deepEqual(left(fixture), []);
     assert.equal(await lessor.renew(2n), 0);
   }));
 
-test("time in which the process stood still does not count", () =>
-  withLessor(async (world) => {
-    await world.grant(1n, 10);
-    for (let i = 0; i < 8; i++) await world.pass(3600, 3_600_000);
-    assert.deepEqual(left(world), [1n]);
-    await world.pass(3);
-    assert.deepEqual(left(world), []);
+test("process pauses do not count toward a lease's TTL", () =>
+  withLessor(async (fixture) => {
+    await fixture.grant(1n, 10);
+    for (let i = 0; i < 8; i++) await fixture.advance(3600, 3_600_000);
+    assert.deepEqual(left(fixture), [1n]);
+    await fixture.advance(3);
+    assert.deepEqual(left(fixture), []);
   }));
 
-test("a member that does not lead ends nothing, and begins all anew when it leads", () =>
-  withLessor(async (world) => {
-    const { node, grant, pass } = world;
+test("a follower expires no lease, and restarts all TTLs when it becomes leader", () =>
+  withLessor(async (fixture) => {
+    const { node, grant, advance } = fixture;
     node.leaderNodeId = 1;
     await grant(1n, 10);
-    await pass(30);
-    assert.deepEqual(left(world), [1n]);
-    assert.equal(world.lessor.remaining(1n), 0);
+    await advance(30);
+    assert.deepEqual(left(fixture), [1n]);
+    assert.equal(fixture.lessor.remaining(1n), 0);
     node.leaderNodeId = 2;
-    await pass(10);
-    assert.deepEqual(left(world), [1n]);
-    await pass(2);
-    assert.deepEqual(left(world), []);
+    await advance(10);
+    assert.deepEqual(left(fixture), [1n]);
+    await advance(2);
+    assert.deepEqual(left(fixture), []);
   }));
 
-test("a lease whose end fails to reach the log ends later", () =>
-  withLessor(async (world) => {
-    await world.grant(1n, 2);
-    world.node.failure = new Error("no quorum");
-    await world.pass(5);
-    await assert.rejects(world.lessor.renew(1n), /no quorum/);
-    assert.deepEqual(left(world), [1n]);
-    world.node.failure = undefined;
-    await world.pass(0.5);
-    assert.deepEqual(left(world), []);
+test("a failed expiry proposal is retried", () =>
+  withLessor(async (fixture) => {
+    await fixture.grant(1n, 2);
+    fixture.node.failure = new Error("no quorum");
+    await fixture.advance(5);
+    await assert.rejects(fixture.lessor.renew(1n), /no quorum/);
+    assert.deepEqual(left(fixture), [1n]);
+    fixture.node.failure = undefined;
+    await fixture.advance(0.5);
+    assert.deepEqual(left(fixture), []);
   }));
 
-test("leases that a snapshot brings live their whole time here", () =>
-  withLessor(async (world) => {
+test("leases restored from a snapshot get their full TTL", () =>
+  withLessor(async (fixture) => {
     const other = mkdtempSync(join(tmpdir(), "flaredb-lessor-"));
     const store = KvStore.open({ directory: other });
     try {
       await new SingleNode(store).propose(
         encodeCommand("lease-grant", { id: 7n, ttl: 5 }),
       );
-      await world.grant(1n, 5);
-      await world.pass(4);
-      await world.store.restore(store.snapshot(), store.lastApplied());
-      assert.deepEqual([world.lessor.remaining(7n), world.lessor.remaining(1n)], [5, undefined]);
-      await world.pass(4.5);
-      assert.deepEqual(left(world), [7n]);
-      await world.pass(1);
-      assert.deepEqual(left(world), []);
+      await fixture.grant(1n, 5);
+      await fixture.advance(4);
+      await fixture.store.restore(store.snapshot(), store.lastApplied());
+      assert.deepEqual([fixture.lessor.remaining(7n), fixture.lessor.remaining(1n)], [
+        5,
+        undefined,
+      ]);
+      await fixture.advance(4.5);
+      assert.deepEqual(left(fixture), [7n]);
+      await fixture.advance(1);
+      assert.deepEqual(left(fixture), []);
     } finally {
       store.close();
       rmSync(other, { recursive: true, force: true });
     }
   }));
 
-test("after a restart a lease has its whole time again, and its keys", () => {
+test("after a restart a lease has its full TTL and its keys", () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-lessor-"));
   const key = new TextEncoder().encode("a");
   const found: unknown[] = [];
@@ -158,16 +161,16 @@ test("after a restart a lease has its whole time again, and its keys", () => {
   assert.deepEqual(found, [60, [key], 55, 60, [key], 55]);
 });
 
-test("many leases are listed by when they end, and end together", () =>
-  withLessor(async (world) => {
-    for (let id = 1n; id <= 1000n; id++) await world.grant(id, id % 2n === 0n ? 5 : 500);
-    const order = readAll(world.lessor.inOrder());
+test("many leases are listed in expiry order and expire together", () =>
+  withLessor(async (fixture) => {
+    for (let id = 1n; id <= 1000n; id++) await fixture.grant(id, id % 2n === 0n ? 5 : 500);
+    const order = readAll(fixture.lessor.inOrder());
     assert.ok(order.slice(0, 500).every((id) => id % 2n === 0n));
-    await world.pass(10);
-    assert.equal(world.store.leases.size, 500);
+    await fixture.advance(10);
+    assert.equal(fixture.store.leases.size, 500);
   }));
 
-test("a log entry of renewals belongs to the call that has waited longest for it", () =>
+test("a renewal batch is proposed in the async context of its first call", () =>
   withLessor(async ({ node, lessor }) => {
     const calls = new AsyncLocalStorage<string>();
     const proposing: unknown[] = [];
@@ -183,7 +186,7 @@ test("a log entry of renewals belongs to the call that has waited longest for it
     assert.deepEqual(proposing, ["first", "second"]);
   }));
 
-test("renewals do not wait for a log entry that is lost", () =>
+test("renewals are not blocked by a lost proposal", () =>
   withLessor(async ({ node, lessor, grant }) => {
     await grant(1n, 10);
     const propose = node.propose.bind(node);
@@ -197,19 +200,19 @@ test("renewals do not wait for a log entry that is lost", () =>
     await assert.rejects(first, /timed out/);
   }));
 
-test("a keep-alive more than may wait is refused", () =>
+test("keep-alives beyond RENEWALS_MAX are rejected", () =>
   withLessor(async ({ lessor }) => {
     const renewals = Array.from({ length: RENEWALS_MAX }, () => lessor.renew(1n));
     await assert.rejects(lessor.renew(1n), /etcdserver: too many requests/);
     assert.deepEqual(new Set(await Promise.all(renewals)), new Set([0]));
   }));
 
-test("a node that has stopped ends no lease, and breaks nothing while its server closes", () =>
-  withLessor(async ({ node, store, grant, pass }) => {
+test("the lessor of a stopped node expires no lease and does not throw", () =>
+  withLessor(async ({ node, store, grant, advance }) => {
     await grant(1n, 5);
     node.status = () => {
       throw new StoppedError(false);
     };
-    await pass(10);
+    await advance(10);
     assert.deepEqual([...store.leases.keys()], [1n]);
   }));

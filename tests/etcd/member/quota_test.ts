@@ -1,13 +1,13 @@
-/** The quota of the store, with etcd's answers, and the way back below it. */
+/** The storage quota: etcd's errors, and recovery from NOSPACE. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DiskSpaceWatch } from "../../../src/cli/start/disk_space.ts";
+import { DiskSpaceMonitor } from "../../../src/server/disk_space.ts";
 import type { Logger } from "../../../src/raft/mod.ts";
-import { until } from "../../process/support.ts";
 import { withReference } from "../oracle.ts";
+import { until } from "../../harness/wait.ts";
 
-/** Keeps what is logged as a warning. */
+/** Creates a logger that records warnings. */
 function warningsOf(): { logger: Logger; warnings: string[] } {
   const warnings: string[] = [];
   const [nothing, warn] = [() => {}, (text: string) => void warnings.push(text)];
@@ -16,7 +16,7 @@ function warningsOf(): { logger: Logger; warnings: string[] } {
 
 const NO_SPACE = { code: 8, text: "etcdserver: mvcc: database space exceeded" };
 
-test("writes beyond the quota are refused and raise the alarm; what frees space passes", () => {
+test("writes beyond the quota raise NOSPACE, and operations that free space still succeed", () => {
   const { logger, warnings } = warningsOf();
   return withReference(async (client, { store }) => {
     const put = { key: "a", value: "x".repeat(50_000) };
@@ -26,7 +26,7 @@ test("writes beyond the quota are refused and raise the alarm; what frees space 
         assert.ok(store.size().bytes < 700_000);
       }
     }, NO_SPACE);
-    assert.match(warnings[0], /of the 500000 bytes that its quota allows$/);
+    assert.match(warnings[0], /near its quota: \d+ of 500000 bytes used$/);
     await until("the alarm", () => store.alarms.length === 1);
     const branches = { success: [{ requestRange: { key: "a" } }], failure: [{ requestPut: put }] };
     await assert.rejects(client.call("KV/Txn", branches), NO_SPACE);
@@ -37,16 +37,16 @@ test("writes beyond the quota are refused and raise the alarm; what frees space 
     await client.call("Maintenance/Defragment");
     const [alarm] = (await client.call("Maintenance/Alarm")).alarms;
     await client.call("Maintenance/Alarm", { ...alarm, action: "DEACTIVATE" });
-    await until("room", () => client.call("KV/Put", put).then(() => true, () => false));
+    await until("free space", () => client.call("KV/Put", put).then(() => true, () => false));
     assert.equal((await client.call("Maintenance/Status")).dbSizeQuota, "500000");
   }, { quotaBackendBytes: 500_000, logger });
 });
 
-test("a disk that is nearly full is warned of once each time", async () => {
+test("a warning is logged once each time the disk becomes nearly full", async () => {
   const { logger, warnings } = warningsOf();
   let free = 11;
-  const watch = new DiskSpaceWatch("/data", logger, () => Promise.resolve({ free, total: 100 }));
-  for (free of [11, 9, 8, 10, 9]) await watch.look();
+  const watch = new DiskSpaceMonitor("/data", logger, () => Promise.resolve({ free, total: 100 }));
+  for (free of [11, 9, 8, 10, 9]) await watch.check();
   watch.stop();
   assert.equal(warnings.length, 2);
   assert.match(warnings[0], /disk of \/data is nearly full: 0 MiB are free, 9 %/);

@@ -6,65 +6,65 @@ import type { Reading } from "../../../src/kv/mod.ts";
 
 const LATER = Infinity;
 
-/** A call whose client takes every answer at once. */
-const CALL = { isOver: false, whenRoom: (read: () => void) => read() };
+/** A call without backpressure. */
+const CALL = { isOver: false, whenCapacity: (read: () => void) => read() };
 
-/** A read of so many pieces, which counts those that are read. */
-function* piecesOf(count: number, read: { pieces: number }): Reading<number> {
-  for (; read.pieces < count; read.pieces++) yield;
+/** Simulates a read of `count` chunks and records its progress in `read`. */
+function* chunkedRead(count: number, read: { chunks: number }): Reading<number> {
+  for (; read.chunks < count; read.chunks++) yield;
   return count;
 }
 
-test("a short read is answered at once, also while long ones go on", async () => {
+test("a short read completes immediately while a long read is in progress", async () => {
   const scheduler = new ReadScheduler();
-  const long = { pieces: 0 };
-  let isAnswered = false;
-  scheduler.read(piecesOf(100_000_000, long), CALL, LATER, false, () => {});
-  scheduler.read(piecesOf(0, { pieces: 0 }), CALL, LATER, false, (error, result) => {
+  const long = { chunks: 0 };
+  let isSettled = false;
+  scheduler.read(chunkedRead(100_000_000, long), CALL, LATER, false, () => {});
+  scheduler.read(chunkedRead(0, { chunks: 0 }), CALL, LATER, false, (error, result) => {
     assert.deepEqual([error, result], [null, 0]);
-    isAnswered = true;
+    isSettled = true;
   });
-  assert.ok(isAnswered);
-  const before = long.pieces;
+  assert.ok(isSettled);
+  const before = long.chunks;
   await nextTurn();
   await nextTurn();
-  assert.ok(long.pieces > before, "the event loop turns while it goes on");
-  // Ends it.
-  long.pieces = Infinity;
+  assert.ok(long.chunks > before, "the long read advances across event loop turns");
+  // Make the long read finish.
+  long.chunks = Infinity;
 });
 
-test("few long reads go on side by side, and all come to their end", async () => {
+test("at most LONG_READS_MAX long reads run concurrently, and all complete", async () => {
   const scheduler = new ReadScheduler();
-  const reads = Array.from({ length: 3 * LONG_READS_MAX }, () => ({ pieces: 0 }));
-  let answered = 0;
-  let sideBySide = 0;
+  const reads = Array.from({ length: 3 * LONG_READS_MAX }, () => ({ chunks: 0 }));
+  let settled = 0;
+  let concurrency = 0;
   await new Promise<void>((resolve) => {
     for (const read of reads) {
-      scheduler.read(piecesOf(5_000, read), CALL, LATER, false, (error) => {
+      scheduler.read(chunkedRead(5_000, read), CALL, LATER, false, (error) => {
         assert.equal(error, null);
-        // One that waits has read its first piece.
-        const begun = reads.filter(({ pieces }) => pieces > 1 && pieces < 5_000).length;
-        sideBySide = Math.max(sideBySide, begun);
-        if (++answered === reads.length) resolve();
+        // A queued read has read only its first chunk.
+        const begun = reads.filter(({ chunks }) => chunks > 1 && chunks < 5_000).length;
+        concurrency = Math.max(concurrency, begun);
+        if (++settled === reads.length) resolve();
       });
     }
   });
-  assert.ok(sideBySide <= LONG_READS_MAX, `${sideBySide} at a time`);
+  assert.ok(concurrency <= LONG_READS_MAX, `${concurrency} at a time`);
 });
 
-test("a read is given up when its caller does not wait any more", async () => {
+test("a read fails once its deadline has passed", async () => {
   const scheduler = new ReadScheduler();
-  const read = { pieces: 0 };
+  const read = { chunks: 0 };
   const error = await new Promise((resolve) => {
-    scheduler.read(piecesOf(100_000_000, read), CALL, Date.now() - 1, false, resolve);
+    scheduler.read(chunkedRead(100_000_000, read), CALL, Date.now() - 1, false, resolve);
   });
   assert.equal((error as Error).name, "Error");
-  assert.equal(read.pieces, 0);
+  assert.equal(read.chunks, 0);
 });
 
-test("what a read throws goes to its caller, and others go on", async () => {
+test("a read error reaches its caller and does not affect other reads", async () => {
   const scheduler = new ReadScheduler();
-  const failure = new Error("damaged");
+  const failure = new Error("corrupt");
   function* failing(): Reading<void> {
     yield;
     throw failure;
@@ -72,50 +72,56 @@ test("what a read throws goes to its caller, and others go on", async () => {
   const [error, result] = await Promise.all([
     new Promise((resolve) => scheduler.read(failing(), CALL, LATER, false, resolve)),
     new Promise((resolve) =>
-      scheduler.read(piecesOf(10, { pieces: 0 }), CALL, LATER, false, (_, count) => resolve(count))
+      scheduler.read(
+        chunkedRead(10, { chunks: 0 }),
+        CALL,
+        LATER,
+        false,
+        (_, count) => resolve(count),
+      )
     ),
   ]);
   assert.deepEqual([error, result], [failure, 10]);
 });
 
-test("a long read waits for its client to take others, and ends when nobody waits for it", async () => {
+test("a long read waits under backpressure and stops when its call ends", async () => {
   const scheduler = new ReadScheduler();
-  const [held, over] = [{ pieces: 0 }, { pieces: 0 }];
-  let makeRoom = (): void => {};
+  const [held, over] = [{ chunks: 0 }, { chunks: 0 }];
+  let drain = (): void => {};
   const call = {
     isOver: false,
-    whenRoom(read: () => void): void {
-      makeRoom = read;
+    whenCapacity(read: () => void): void {
+      drain = read;
     },
   };
-  scheduler.read(piecesOf(1_000, held), call, LATER, false, () => {});
+  scheduler.read(chunkedRead(1_000, held), call, LATER, false, () => {});
   const gone = { ...CALL };
   scheduler.read(
-    piecesOf(1_000_000_000, over),
+    chunkedRead(1_000_000_000, over),
     gone,
     LATER,
     false,
-    () => assert.fail("nobody waits"),
+    () => assert.fail("a cancelled read must not settle"),
   );
   for (let tick = 0; tick < 5; tick++) await nextTurn();
-  assert.equal(held.pieces, 0);
+  assert.equal(held.chunks, 0);
   gone.isOver = true;
   await nextTurn();
-  const { pieces } = over;
-  call.whenRoom = (read) => read();
-  makeRoom();
-  while (held.pieces < 1_000) await nextTurn();
-  assert.equal(over.pieces, pieces);
+  const { chunks } = over;
+  call.whenCapacity = (read) => read();
+  drain();
+  while (held.chunks < 1_000) await nextTurn();
+  assert.equal(over.chunks, chunks);
 });
 
-test("a read of one key does not wait for long ones, however many begin", () => {
+test("a single-key read bypasses queued long reads", () => {
   const scheduler = new ReadScheduler();
-  const long = { pieces: 0 };
+  const long = { chunks: 0 };
   for (let count = 0; count < 10; count++) {
-    scheduler.read(piecesOf(1_000, long), CALL, LATER, false, () => {});
+    scheduler.read(chunkedRead(1_000, long), CALL, LATER, false, () => {});
   }
-  let isAnswered = false;
-  scheduler.read(piecesOf(0, { pieces: 0 }), CALL, LATER, true, () => isAnswered = true);
-  assert.ok(isAnswered);
-  long.pieces = Infinity;
+  let isSettled = false;
+  scheduler.read(chunkedRead(0, { chunks: 0 }), CALL, LATER, true, () => isSettled = true);
+  assert.ok(isSettled);
+  long.chunks = Infinity;
 });

@@ -1,4 +1,4 @@
-/** What clients are told of errors that the node expects. */
+/** Mapping of expected node errors to gRPC statuses. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { MembershipError, type MembershipErrorCode } from "../../../src/node/con
 
 const { FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE } = GrpcStatus;
 
-/** Each code, so that a new one is not forgotten: it would be an internal error to clients. */
+/** Exhaustive by type, because an unmapped code would reach clients as an internal error. */
 const CODES: Readonly<Record<MembershipErrorCode, number>> = {
   CHANGE_UNDER_WAY: UNAVAILABLE,
   NOT_TAKEN: UNAVAILABLE,
@@ -23,7 +23,7 @@ const CODES: Readonly<Record<MembershipErrorCode, number>> = {
   QUORUM_AT_RISK: FAILED_PRECONDITION,
 };
 
-test("each reason why the members were not changed is told, and is no internal error", () => {
+test("every membership error maps to a specific gRPC status", () => {
   for (const [code, expected] of Object.entries(CODES)) {
     const error = new MembershipError(code as MembershipErrorCode, "why", false);
     assert.equal(statusOfError(error, () => true)?.code, expected, code);

@@ -1,4 +1,4 @@
-/** Traces of OpenTelemetry, of members that run as `flaredb start` runs them. */
+/** OpenTelemetry tracing of members that are assembled as in `flaredb start`. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -28,8 +28,8 @@ const exporter = new InMemorySpanExporter();
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
 
 /**
- * The finished spans of the client's trace, each with its parent, in alphabetical order. A follower may
- * answer before the leader has ended its own span, so this waits for as many as are expected.
+ * Returns the finished spans of the client's trace with their parents, sorted. Waits for `count`
+ * spans, because a follower may respond before the leader has ended its span.
  */
 async function spansOfClient(count: number): Promise<string[]> {
   const ofClient = () =>
@@ -48,8 +48,8 @@ async function assertSpans(expected: readonly string[]): Promise<void> {
   assert.deepEqual(await spansOfClient(expected.length), expected);
 }
 
-test("a client's trace goes on in the member that it asks, and in the leader", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-tracing-"));
+test("a client's trace continues through the called member to the leader", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-tracing-"));
   const ports = await reservePorts(6);
   const addressOf = (at: number) => `127.0.0.1:${ports[at]}`;
   const members = [1, 2, 3].map((nodeId) => ({
@@ -61,7 +61,7 @@ test("a client's trace goes on in the member that it asks, and in the leader", a
     serve({
       nodeId,
       clusterId: "traced",
-      data: join(folder, `${nodeId}`),
+      data: join(directory, `${nodeId}`),
       members,
       storageWriter: "direct",
       requestBytesMax: 1.5 * 1024 * 1024,
@@ -80,7 +80,7 @@ test("a client's trace goes on in the member that it asks, and in the leader", a
     assert.equal(response.status, 200, text);
     return JSON.parse(text);
   };
-  /** On a busy machine another member may begin to lead meanwhile: what was seen does not count then. */
+  /** Runs `action`, and retries it if it failed while the term changed, as on a busy machine. */
   const inOneTerm = async (nodeId: number, action: (isLeader: boolean) => Promise<void>) => {
     for (;;) {
       const { header, leader, raftTerm } = await call(nodeId, "maintenance/status", {});
@@ -120,18 +120,18 @@ test("a client's trace goes on in the member that it asks, and in the leader", a
     }
   } finally {
     await Promise.all(servers.map((server) => server.stop()));
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });
 
-test("a damaged context of another member is not traced, and what it came with counts", async () => {
+test("a corrupt trace context is ignored, and its Raft message is still processed", async () => {
   const network = new MemoryNetwork();
-  let damage = (context: Uint8Array | undefined) => context;
-  const damaged = (message: Message): Message => {
+  let corrupt = (context: Uint8Array | undefined) => context;
+  const corrupted = (message: Message): Message => {
     const { type, entries, context } = message;
-    if (type === "propose") return createMessage({ ...message, context: damage(context) });
+    if (type === "propose") return createMessage({ ...message, context: corrupt(context) });
     if (type !== "read-index") return message;
-    const entry = createEntry({ ...entries[0], context: damage(entries[0]!.context) });
+    const entry = createEntry({ ...entries[0], context: corrupt(entries[0]!.context) });
     return createMessage({ ...message, entries: [entry] });
   };
   const tracing = new Tracing(api);
@@ -139,10 +139,10 @@ test("a damaged context of another member is not traced, and what it came with c
     const transport = network.transport(nodeId);
     const send = transport.send.bind(transport);
     transport.send = (to, batch) =>
-      send(to, batch.map((item) => ({ ...item, message: damaged(item.message) })));
+      send(to, batch.map((item) => ({ ...item, message: corrupted(item.message) })));
     return Node.open({
       nodeId,
-      storage: new MemoryNodeStorage({ clusterId: "damaged", nodeId }),
+      storage: new MemoryNodeStorage({ clusterId: "corrupt", nodeId }),
       transport: tracing.transport(transport),
       observer: tracing.observer,
       regions: [{
@@ -156,7 +156,7 @@ test("a damaged context of another member is not traced, and what it came with c
     const follower = tracing.node(nodes.find((node) => node.status().role === "follower")!);
     const client = api.propagation.extract(api.ROOT_CONTEXT, HEADERS);
     const namesWith = async (bytes: Uint8Array | undefined, count: number) => {
-      damage = (sound) => bytes ?? sound;
+      corrupt = (original) => bytes ?? original;
       await api.context.with(client, async () => {
         await follower.propose(Uint8Array.of(1));
         await follower.read();

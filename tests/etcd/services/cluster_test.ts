@@ -1,4 +1,4 @@
-/** The calls that change the members: their bytes, what is refused, and what callers are told. */
+/** The Cluster service: membership changes, validation and error statuses. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import {
 import { MembershipError, type MembershipErrorCode, TimedOutError } from "../../../src/node/mod.ts";
 import { type Served, withServer } from "../support.ts";
 
-/** Members that are changed at once, as a cluster of one would. */
+/** Applies membership changes immediately and records the calls. */
 class FakeMembership implements ClusterMembership {
   members: ClusterMember[] = [1, 2].map((nodeId) => ({
     nodeId,
@@ -20,7 +20,7 @@ class FakeMembership implements ClusterMembership {
     clientUrls: [`http://127.0.0.1:${nodeId}`],
   }));
   readonly calls: unknown[] = [];
-  /** What the next calls reject with, one after another. */
+  /** Errors for the next calls to reject with, in order. */
   failures: Error[] = [];
 
   async add(...[member]: Parameters<ClusterMembership["add"]>): Promise<number> {
@@ -54,7 +54,7 @@ class FakeMembership implements ClusterMembership {
   }
 }
 
-/** The ids that members have in the API, by the ids of their nodes. */
+/** Member IDs, indexed by node ID. */
 const ids = [0, 1, 2, 3].map((nodeId) => memberIdOf("test", nodeId));
 
 function withMembership(
@@ -67,13 +67,13 @@ function withMembership(
   });
 }
 
-async function refused(call: Promise<unknown>): Promise<[string, string]> {
+async function rejectionOf(call: Promise<unknown>): Promise<[string, string]> {
   const error = await call.then(() => undefined, (error) => error);
   assert.ok(error instanceof EtcdError, String(error));
   return [error.code, error.reason];
 }
 
-test("a member is added, promoted, updated and removed, and each answer lists the members", () =>
+test("a member is added, promoted, updated and removed, and each response lists the members", () =>
   withMembership(async ({ client, node }, membership) => {
     const added = await client.memberAdd("http://127.0.0.1:30", { isLearner: true });
     assert.deepEqual([added.member.nodeId, added.member.isLearner], [3, true]);
@@ -91,10 +91,10 @@ test("a member is added, promoted, updated and removed, and each answer lists th
       ["remove", 1],
       ["add", { peerAddress: "h:2", isLearner: false, replaces: 2 }],
     ]);
-    assert.ok(node.reads >= 5, "no decision on an old list");
+    assert.ok(node.reads >= 5, "every change is preceded by a read barrier");
   }));
 
-test("a member that removes itself is not in its answer", () =>
+test("a member that removes itself is absent from its response", () =>
   withMembership(async ({ client }, membership) => {
     const kept = membership.members;
     membership.remove = () => Promise.resolve(void (membership.members = kept));
@@ -102,7 +102,7 @@ test("a member that removes itself is not in its answer", () =>
     assert.deepEqual(members.map(({ id }) => id), [ids[1]]);
   }));
 
-test("URLs and ids that do not fit are refused with the texts of etcd, before anything is asked for", () =>
+test("invalid URLs and IDs are rejected with etcd's errors before any change is proposed", () =>
   withMembership(async ({ client }, membership) => {
     const urls = [
       "",
@@ -116,24 +116,24 @@ test("URLs and ids that do not fit are refused with the texts of etcd, before an
       "http://h\x1b[2J:1",
     ];
     for (const url of [...urls, "https://h:1"]) {
-      const [code, reason] = await refused(client.memberAdd(url));
+      const [code, reason] = await rejectionOf(client.memberAdd(url));
       assert.equal(code, "INVALID_ARGUMENT", url);
       assert.match(reason, /^etcdserver: given member URLs are invalid/);
     }
     const notFound = ["NOT_FOUND", "etcdserver: member not found"];
-    assert.deepEqual(await refused(client.memberRemove(1n)), notFound);
-    assert.deepEqual(await refused(client.memberPromote(2n ** 64n - 1n)), notFound);
-    assert.deepEqual(await refused(client.memberUpdate(9n, "http://h:1")), notFound);
-    assert.deepEqual(await refused(client.memberAdd("http://h:1", { replaces: 9n })), notFound);
+    assert.deepEqual(await rejectionOf(client.memberRemove(1n)), notFound);
+    assert.deepEqual(await rejectionOf(client.memberPromote(2n ** 64n - 1n)), notFound);
+    assert.deepEqual(await rejectionOf(client.memberUpdate(9n, "http://h:1")), notFound);
+    assert.deepEqual(await rejectionOf(client.memberAdd("http://h:1", { replaces: 9n })), notFound);
     const taken = ["FAILED_PRECONDITION", "etcdserver: Peer URLs already exists"];
-    assert.deepEqual(await refused(client.memberAdd("http://127.0.0.1:10")), taken);
-    assert.deepEqual(await refused(client.memberUpdate(ids[1]!, "http://127.0.0.1:20")), taken);
+    assert.deepEqual(await rejectionOf(client.memberAdd("http://127.0.0.1:10")), taken);
+    assert.deepEqual(await rejectionOf(client.memberUpdate(ids[1]!, "http://127.0.0.1:20")), taken);
     assert.deepEqual(membership.calls, []);
     await client.memberUpdate(ids[1]!, "http://127.0.0.1:10");
     await client.memberAdd("http://127.0.0.1:20", { replaces: ids[2] });
   }));
 
-test("what the node refuses is told with the texts of etcd", () =>
+test("membership errors of the node map to etcd's errors", () =>
   withMembership(async ({ client }, membership) => {
     const cases: [MembershipErrorCode, string, string][] = [
       ["UNKNOWN_PEER", "NOT_FOUND", "etcdserver: member not found"],
@@ -158,7 +158,7 @@ test("what the node refuses is told with the texts of etcd", () =>
     ];
     for (const [code, status, text] of cases) {
       membership.failures = [new MembershipError(code, "why", false)];
-      assert.deepEqual(await refused(client.memberPromote(ids[1]!)), [status, text], code);
+      assert.deepEqual(await rejectionOf(client.memberPromote(ids[1]!)), [status, text], code);
     }
     membership.failures = [new TimedOutError("change of members", true)];
     const error = await client.memberPromote(ids[1]!).catch((error) => error);
@@ -168,13 +168,13 @@ test("what the node refuses is told with the texts of etcd", () =>
     ]);
   }));
 
-test("while another change is under way a call waits for its turn, up to its deadline", () =>
+test("a membership change waits for a change in progress, up to its deadline", () =>
   withMembership(async ({ client }, membership) => {
     const busy = () => new MembershipError("CHANGE_UNDER_WAY", "another one", false);
     membership.failures = [busy(), new MembershipError("NOT_TAKEN", "a transfer", false)];
     await client.memberPromote(ids[1]!);
     assert.equal(membership.calls.length, 3);
     membership.failures = Array.from({ length: 1_000 }, busy);
-    const [code] = await refused(client.memberPromote(ids[1]!, { deadlineMs: 300 }));
+    const [code] = await rejectionOf(client.memberPromote(ids[1]!, { deadlineMs: 300 }));
     assert.ok(code === "UNAVAILABLE" || code === "DEADLINE_EXCEEDED", code);
   }));

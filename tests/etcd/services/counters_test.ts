@@ -1,9 +1,9 @@
-/** `Diagnostics.Counters`: the method served and asked. */
+/** `Diagnostics.Counters`, from client to server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withServer } from "../support.ts";
 
-test("a server answers with the counters it was given, as they are at that moment", () => {
+test("counters() returns the server's current counter values", () => {
   let count = 7;
   return withServer(async ({ client }) => {
     assert.deepEqual(await client.counters(), { "peer.reads": 7 });
@@ -12,5 +12,5 @@ test("a server answers with the counters it was given, as they are at that momen
   }, { counters: () => ({ "peer.reads": count }) });
 });
 
-test("a server without counters answers with none", () =>
+test("counters() is empty if the server has no counters", () =>
   withServer(async ({ client }) => assert.deepEqual(await client.counters(), {})));

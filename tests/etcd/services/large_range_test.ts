@@ -1,4 +1,4 @@
-/** Ranges that are larger than what a member keeps of a response in memory. */
+/** Ranges larger than `responseBytesMax`, which are streamed from the store. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -31,7 +31,7 @@ function keys(options: Partial<RangeRequest> = {}): RangeRequest {
   return rangeRequest({ key, rangeEnd, ...options });
 }
 
-test("a range of any size is one response of one revision, whatever is written meanwhile", () =>
+test("a large range returns a single revision despite concurrent writes", () =>
   withKeys(async ({ client, store }) => {
     const revision = store.revision;
     let isRead = false;
@@ -51,7 +51,7 @@ test("a range of any size is one response of one revision, whatever is written m
     assert.ok(kvs.reduce((sum, { value }) => sum + value.length, 0) > 3_000_000);
   }));
 
-test("a limit cuts it, and what is left is counted", () =>
+test("a large range honors its limit and counts the remaining keys", () =>
   withKeys(async ({ client }) => {
     const { kvs, count, more } = await client.range(keys({ limit: 50 }));
     assert.deepEqual([kvs.length, count, more], [50, KEYS, true]);
@@ -61,7 +61,7 @@ test("a limit cuts it, and what is left is counted", () =>
     );
   }));
 
-test("a compaction while it is measured asks for another try, unless the request named its revision", () =>
+test("compaction during a large range is retryable unless the request named a revision", () =>
   withStore((store) => {
     for (const key of ["key-1", "key-2"]) put(store, key, "x".repeat(600_000));
     const header = { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: store.revision };
@@ -75,7 +75,7 @@ test("a compaction while it is measured asks for another try, unless the request
     assert.throws(() => past.next(), { code: "KV_COMPACTED" });
   }));
 
-test("in another order it is refused", () =>
+test("a large range that is not in key order is rejected", () =>
   withKeys(async ({ client }) => {
     const request = keys({ sortTarget: SortTarget.mod });
     await assert.rejects(client.range(request), {

@@ -1,4 +1,4 @@
-/** Leases, as etcd 3.7.4 answers them. */
+/** The Lease service, compared with etcd 3.7.4. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,11 +12,11 @@ const put = (client: ReferenceClient, key: string, value = "1", more: Plain = {}
 const grant = (client: ReferenceClient, ID: string | number, TTL = 100): Promise<Plain> =>
   client.call("Lease/LeaseGrant", { ID, TTL });
 
-test("the time to live has bounds, and a lease without an id gets one", () =>
+test("a lease's TTL is bounded, and a missing ID is generated", () =>
   withReference(async (client) => {
     const { header, TTL } = await grant(client, 5, 9_000_000_000);
     assert.deepEqual([TTL, relative(header.revision)], ["9000000000", "B"]);
-    assert.deepEqual(await client.refusal("Lease/LeaseGrant", { TTL: 9_000_000_001 }), {
+    assert.deepEqual(await client.rejection("Lease/LeaseGrant", { TTL: 9_000_000_001 }), {
       code: 11,
       text: "etcdserver: too large lease TTL",
     });
@@ -27,31 +27,31 @@ test("the time to live has bounds, and a lease without an id gets one", () =>
     }
   }));
 
-test("an id may be negative, is exact, and is granted once", () =>
+test("lease IDs are exact signed 64-bit integers and cannot be granted twice", () =>
   withReference(async (client) => {
     for (const id of ["-5", "9223372036854775807"]) {
       assert.equal((await grant(client, id)).ID, id);
       assert.equal((await put(client, "a", "1", { lease: id })).header.revision > 1, true);
       assert.equal((await client.call("KV/Range", { key: "a" })).kvs[0].lease, id);
-      assert.deepEqual(await client.refusal("Lease/LeaseGrant", { ID: id, TTL: 60 }), {
+      assert.deepEqual(await client.rejection("Lease/LeaseGrant", { ID: id, TTL: 60 }), {
         code: 9,
         text: "etcdserver: lease already exists",
       });
     }
-    assert.deepEqual(await client.refusal("KV/Put", { key: "a", lease: 6 }), {
+    assert.deepEqual(await client.rejection("KV/Put", { key: "a", lease: 6 }), {
       code: 5,
       text: "etcdserver: requested lease not found",
     });
   }));
 
-test("an unknown lease has a time to live of -1, one of 0 for keep-alives, and cannot be revoked", () =>
+test("an unknown lease has TTL -1, renews with TTL 0 and cannot be revoked", () =>
   withReference(async (client) => {
     const { header, ...rest } = await client.call("Lease/LeaseTimeToLive", {
       ID: 4242,
       keys: true,
     });
     assert.deepEqual([relative(header.revision), rest], ["B", { ID: "4242", TTL: "-1" }]);
-    assert.deepEqual(await client.refusal("Lease/LeaseRevoke", { ID: 4242 }), {
+    assert.deepEqual(await client.rejection("Lease/LeaseRevoke", { ID: 4242 }), {
       code: 5,
       text: "etcdserver: requested lease not found",
     });
@@ -68,7 +68,7 @@ test("an unknown lease has a time to live of -1, one of 0 for keep-alives, and c
     await assert.rejects(stream.next(), { code: 0 });
   }));
 
-test("the time that remains is cut to seconds, and the keys are those still attached", () =>
+test("LeaseTimeToLive rounds down to seconds and lists only keys that are still attached", () =>
   withReference(async (client) => {
     await grant(client, 7);
     await put(client, "a", "1", { lease: 7 });
@@ -85,7 +85,7 @@ test("the time that remains is cut to seconds, and the keys are those still atta
     assert.deepEqual(kvs.map(pairOf), ["a=2 c1 m3 v2"]);
   }));
 
-test("a put that keeps the value lets go of the lease, unless it keeps that too", () =>
+test("a put with ignoreValue detaches the lease, and ignoreLease keeps it", () =>
   withReference(async (client) => {
     await grant(client, 100);
     const read = async () => (await client.call("KV/Range", { key: "a" })).kvs.map(pairOf);
@@ -96,7 +96,7 @@ test("a put that keeps the value lets go of the lease, unless it keeps that too"
     assert.deepEqual(await read(), ["a=2 c1 m3 v3"]);
   }));
 
-test("leases are listed by when they end", () =>
+test("leases are listed in expiry order", () =>
   withReference(async (client) => {
     await grant(client, 1, 500);
     await grant(client, 2, 100);
@@ -105,7 +105,7 @@ test("leases are listed by when they end", () =>
     assert.deepEqual(leases.map(({ ID }: Plain) => ID), ["2", "3", "1"]);
   }));
 
-test("events hold the pair before them when asked, with its lease", () =>
+test("watch events include the previous pair and its lease on request", () =>
   withReference(async (client) => {
     await grant(client, 77);
     const stream = client.stream("Watch/Watch");
@@ -123,7 +123,7 @@ test("events hold the pair before them when asked, with its lease", () =>
     stream.cancel();
   }));
 
-test("a lease ends when nobody renews it, and others do not", () =>
+test("an unrenewed lease expires while a renewed lease survives", () =>
   withReference(async (client) => {
     const stream = client.stream("Watch/Watch");
     stream.send({ createRequest: { key: "a", rangeEnd: "z" } });

@@ -1,13 +1,13 @@
-/** Locks and elections, as etcd 3.7.4 answers them, and what happens when clients go. */
+/** The Lock and Election services, compared with etcd 3.7.4, including client disconnects. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import type { Plain, ReferenceClient } from "../reference_client.ts";
 import type { ReplicatedNodeCall } from "../../../src/etcd/mod.ts";
-import { until } from "../../process/support.ts";
 import { SingleNode } from "../support.ts";
 import { pairOf, relative, withReference } from "../oracle.ts";
+import { until } from "../../harness/wait.ts";
 
 const UNKNOWN = 2;
 
@@ -15,22 +15,22 @@ async function grant(client: ReferenceClient, ...ids: number[]): Promise<void> {
   for (const ID of ids) await client.call("Lease/LeaseGrant", { ID, TTL: 600 });
 }
 
-/** The pairs below a prefix, in their order. */
+/** Lists the pairs under a prefix in key order. */
 async function pairsOf(client: ReferenceClient, prefix: string): Promise<string[]> {
   const { kvs = [] } = await client.call("KV/Range", { key: `${prefix}/`, rangeEnd: `${prefix}0` });
   return kvs.map(pairOf);
 }
 
-/** Waits until there are so many pairs below a prefix. */
+/** Waits until a prefix has `count` keys. */
 async function untilPairs(client: ReferenceClient, prefix: string, count: number): Promise<void> {
   const deadline = Date.now() + 30_000;
   while ((await pairsOf(client, prefix)).length !== count) {
-    assert.ok(Date.now() < deadline, `there are never ${count} keys below ${prefix}`);
+    assert.ok(Date.now() < deadline, `timed out waiting for ${count} keys under ${prefix}`);
     await setTimeout(10);
   }
 }
 
-test("a lock is a key below its name, which a lease gets once", () =>
+test("Lock creates one key per lease under the lock name", () =>
   withReference(async (client) => {
     await grant(client, 0x1234abcd);
     for (let round = 0; round < 2; round++) {
@@ -54,7 +54,7 @@ test("a lock without a lease gets one of 60 seconds, which outlives it", () =>
     assert.deepEqual([(await lease()).grantedTTL, (await lease()).keys], ["60", undefined]);
   }));
 
-test("locks are held one at a time, in the order in which they were asked for", () =>
+test("locks are exclusive and granted in request order", () =>
   withReference(async (client) => {
     const leases = [1, 2, 3, 4];
     await grant(client, ...leases);
@@ -65,7 +65,7 @@ test("locks are held one at a time, in the order in which they were asked for", 
       const { key } = await client.call("Lock/Lock", { name: "m", lease });
       assert.equal(++holders, 1);
       order.push(lease);
-      // Whoever comes later must find all others in the queue.
+      // The first holder waits until all contenders have joined the queue.
       if (at === 0) await untilPairs(client, "m", leases.length);
       holders--;
       await client.call("Lock/Unlock", { key });
@@ -74,7 +74,7 @@ test("locks are held one at a time, in the order in which they were asked for", 
     assert.deepEqual(order, leases);
   }));
 
-test("who waits and goes gives up its place", () =>
+test("a waiter that disconnects or times out leaves the queue", () =>
   withReference(async (client) => {
     await grant(client, 1, 2, 3);
     await client.call("Lock/Lock", { name: "m", lease: 1 });
@@ -89,7 +89,7 @@ test("who waits and goes gives up its place", () =>
     late.end();
     await assert.rejects(late.next(30_000), { code: 4 });
     await untilPairs(client, "m", 1);
-    // Nobody knows the lease that it was given.
+    // The server must revoke a lease that it granted implicitly and never returned.
     const withoutLease = client.stream("Lock/Lock");
     withoutLease.send({ name: "m" });
     await untilPairs(client, "m", 2);
@@ -103,7 +103,7 @@ test("who waits and goes gives up its place", () =>
     assert.equal((await next).key, "m/3");
   }));
 
-test("a place stays while another call with its lease waits for it", () =>
+test("a queue slot remains while another call with the same lease waits on it", () =>
   withReference(async (client) => {
     await grant(client, 1, 2);
     await client.call("Lock/Lock", { name: "m", lease: 1 });
@@ -111,7 +111,7 @@ test("a place stays while another call with its lease waits for it", () =>
     first.send({ name: "m", lease: 2 });
     await untilPairs(client, "m", 2);
     const second = client.call("Lock/Lock", { name: "m", lease: 2 });
-    // An answer to a later call tells that the second one has arrived.
+    // The response to a later call proves that the second Lock call has arrived.
     await pairsOf(client, "m");
     first.cancel();
     await pairsOf(client, "m");
@@ -119,8 +119,8 @@ test("a place stays while another call with its lease waits for it", () =>
     assert.equal((await second).key, "m/2");
   }));
 
-/** A member that is cut off: it can write, which the test needs, and answers nothing that it must be sure of. */
-class CutOff extends SingleNode {
+/** Simulates a partitioned member: reads block until `reconnect()`, but writes still succeed. */
+class PartitionedNode extends SingleNode {
   calls = 0;
   reconnect!: () => void;
   readonly #connected = new Promise<void>((resolve) => this.reconnect = resolve);
@@ -136,11 +136,11 @@ class CutOff extends SingleNode {
   }
 }
 
-test("a lock stays with who got it at another member, when the first one notices that its client has gone", () =>
+test("a lock acquired on another member survives cleanup of the client's first call", () =>
   withReference(async (client, { store }) => {
     await grant(client, 1, 2);
     await client.call("Lock/Lock", { name: "m", lease: 1 });
-    const node = new CutOff(store);
+    const node = new PartitionedNode(store);
     await withReference(async (sameClient) => {
       const first = sameClient.stream("Lock/Lock");
       first.send({ name: "m", lease: 2 });
@@ -148,7 +148,7 @@ test("a lock stays with who got it at another member, when the first one notices
       await client.call("Lock/Unlock", { key: "m/1" });
       assert.equal((await client.call("Lock/Lock", { name: "m", lease: 2 })).key, "m/2");
       first.cancel();
-      // An answer to a later call tells that it has arrived.
+      // The response to a later call proves that the cancellation has arrived.
       await sameClient.call("Maintenance/Status");
       const { calls } = node;
       node.reconnect();
@@ -157,31 +157,31 @@ test("a lock stays with who got it at another member, when the first one notices
     }, { node, store });
   }));
 
-test("a place stays when the member stops that was asked for it, as its client asks another one", () =>
+test("a waiter keeps its queue position when its member shuts down", () =>
   withReference(async (client, { store }) => {
     await grant(client, 1, 2);
     await client.call("Lock/Lock", { name: "m", lease: 1 });
-    const node = new CutOff(store);
+    const node = new PartitionedNode(store);
     node.reconnect();
     await withReference(async (sameClient, { server }) => {
-      const refusal = sameClient.refusal("Lock/Lock", { name: "m", lease: 2 });
+      const rejection = sameClient.rejection("Lock/Lock", { name: "m", lease: 2 });
       await untilPairs(client, "m", 2);
       const { calls } = node;
       await server.close();
-      assert.equal((await refusal).code, 14);
+      assert.equal((await rejection).code, 14);
       await client.call("Lock/Unlock", { key: "m/1" });
       assert.equal((await client.call("Lock/Lock", { name: "m", lease: 2 })).key, "m/2");
       assert.equal(node.calls, calls);
     }, { node, store, closeGraceMs: 10 });
   }));
 
-test("who loses its key while it waits is told so at once", () =>
+test("a waiter fails immediately when its key is deleted", () =>
   withReference(async (client) => {
     await grant(client, 1, 2, 3);
     await client.call("Lock/Lock", { name: "m", lease: 1 });
     await client.call("Election/Campaign", { name: "e", lease: 1 });
-    const lock = client.refusal("Lock/Lock", { name: "m", lease: 2 });
-    const campaign = client.refusal("Election/Campaign", { name: "e", lease: 2 });
+    const lock = client.rejection("Lock/Lock", { name: "m", lease: 2 });
+    const campaign = client.rejection("Election/Campaign", { name: "e", lease: 2 });
     await untilPairs(client, "m", 2);
     await untilPairs(client, "e", 2);
     await client.call("Lease/LeaseRevoke", { ID: 2 });
@@ -189,9 +189,9 @@ test("who loses its key while it waits is told so at once", () =>
     assert.deepEqual(await campaign, { code: UNKNOWN, text: "election: not leader" });
   }));
 
-test("all refusals of locks and elections have the code UNKNOWN", () =>
+test("all Lock and Election errors have code UNKNOWN", () =>
   withReference(async (client) => {
-    const refusals: [string, Plain, string][] = [
+    const rejections: [string, Plain, string][] = [
       ["Lock/Lock", { name: "m", lease: 77 }, "etcdserver: requested lease not found"],
       ["Lock/Unlock", {}, "etcdserver: key is not provided"],
       ["Election/Campaign", { name: "m", lease: 77 }, "etcdserver: requested lease not found"],
@@ -201,12 +201,12 @@ test("all refusals of locks and elections have the code UNKNOWN", () =>
       ["Election/Proclaim", { leader: {} }, "etcdserver: key is not provided"],
       ["Election/Proclaim", { leader: { key: "e/1", rev: 5 } }, "election: not leader"],
     ];
-    for (const [method, request, text] of refusals) {
-      assert.deepEqual(await client.refusal(method, request), { code: UNKNOWN, text }, method);
+    for (const [method, request, text] of rejections) {
+      assert.deepEqual(await client.rejection(method, request), { code: UNKNOWN, text }, method);
     }
   }));
 
-test("who campaigns leads when the leader resigns, as of its own first write", () =>
+test("a candidate wins when the leader resigns, with the revision of its own first write", () =>
   withReference(async (client) => {
     await grant(client, 0x101, 0x102);
     const x = await client.call("Election/Campaign", { name: "e", lease: 0x101, value: "x" });
@@ -219,13 +219,13 @@ test("who campaigns leads when the leader resigns, as of its own first write", (
     assert.deepEqual([relative(header.revision), leader.key, leader.rev], ["B+2", "e/102", "3"]);
     const { kv } = await client.call("Election/Leader", { name: "e" });
     assert.equal(pairOf(kv), "e/102=y c2 m2 v1 L258");
-    // Campaigning again is answered at once, and writes another value.
+    // A repeated campaign returns immediately and updates the value.
     const again = { name: "e", lease: 0x102, value: "z" };
     assert.equal((await client.call("Election/Campaign", again)).leader.rev, "3");
     assert.deepEqual(await pairsOf(client, "e"), ["e/102=z c2 m4 v2 L258"]);
   }));
 
-test("observers are told of each leader and each value it proclaims", () =>
+test("observers receive each leader and each value it proclaims", () =>
   withReference(async (client) => {
     await grant(client, 0x101, 0x102);
     const observer = client.stream("Election/Observe");

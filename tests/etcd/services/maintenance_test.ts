@@ -1,4 +1,4 @@
-/** Compaction, hashes, defragmentation and alarms, as etcd 3.7.4 answers them. */
+/** Compaction, hashes, defragmentation and alarms, compared with etcd 3.7.4. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,27 +12,27 @@ const compacted = { code: 11, text: "etcdserver: mvcc: required revision has bee
 const future = { code: 11, text: "etcdserver: mvcc: required revision is a future revision" };
 const noSpace = { code: 8, text: "etcdserver: mvcc: database space exceeded" };
 
-test("a compaction answers with the revision, a repeated one and one of the future with why not", () =>
+test("Compact returns the revision and rejects compacted and future revisions", () =>
   withReference(async (client) => {
     for (let i = 0; i < 3; i++) await put(client, "a");
     const { header } = await client.call("KV/Compact", { revision: 4 });
     assert.equal(header.revision, "4");
-    assert.deepEqual(await client.refusal("KV/Compact", { revision: 4 }), compacted);
-    assert.deepEqual(await client.refusal("KV/Compact", { revision: 5 }), future);
+    assert.deepEqual(await client.rejection("KV/Compact", { revision: 4 }), compacted);
+    assert.deepEqual(await client.rejection("KV/Compact", { revision: 5 }), future);
     assert.deepEqual(
-      await client.refusal("KV/Compact", { revision: "9223372036854775807" }),
+      await client.rejection("KV/Compact", { revision: "9223372036854775807" }),
       future,
     );
-    assert.deepEqual(await client.refusal("KV/Range", { key: "a", revision: 3 }), compacted);
+    assert.deepEqual(await client.rejection("KV/Range", { key: "a", revision: 3 }), compacted);
   }));
 
-test("revision 0 is compacted once in the life of a store", () =>
+test("revision 0 can be compacted only once", () =>
   withReference(async (client) => {
     await client.call("KV/Compact", { revision: 0 });
-    assert.deepEqual(await client.refusal("KV/Compact", { revision: 0 }), compacted);
+    assert.deepEqual(await client.rejection("KV/Compact", { revision: 0 }), compacted);
   }));
 
-test("a physical compaction keeps the creation and the version of keys", () =>
+test("a physical compaction preserves create revisions and versions", () =>
   withReference(async (client) => {
     for (const key of ["a", "a", "a", "x"]) await put(client, key);
     await client.call("KV/Compact", { revision: 5, physical: true });
@@ -47,13 +47,13 @@ test("a physical compaction keeps the creation and the version of keys", () =>
     assert.deepEqual(await read(), ["8", "1"]);
   }));
 
-test("hashes are refused at revisions that are compacted or to come", () =>
+test("HashKV rejects compacted and future revisions", () =>
   withReference(async (client) => {
     for (let i = 0; i < 3; i++) await put(client, "a");
     assert.equal((await client.call("Maintenance/HashKV")).compactRevision, "-1");
     await client.call("KV/Compact", { revision: 3 });
-    assert.deepEqual(await client.refusal("Maintenance/HashKV", { revision: 2 }), compacted);
-    assert.deepEqual(await client.refusal("Maintenance/HashKV", { revision: 5 }), future);
+    assert.deepEqual(await client.rejection("Maintenance/HashKV", { revision: 2 }), compacted);
+    assert.deepEqual(await client.rejection("Maintenance/HashKV", { revision: 5 }), future);
     const past = await client.call("Maintenance/HashKV", { revision: 3 });
     assert.deepEqual([past.compactRevision, past.hashRevision], ["3", "3"]);
     const { header, hash } = await client.call("Maintenance/Hash");
@@ -61,7 +61,7 @@ test("hashes are refused at revisions that are compacted or to come", () =>
     assert.deepEqual(await client.call("Maintenance/Defragment"), {});
   }));
 
-test("the alarm for space refuses what may need some, and nothing else", () =>
+test("the NOSPACE alarm rejects only requests that may need space", () =>
   withReference(async (client) => {
     await put(client, "a");
     const alarm = { memberID: "18446744073709551615", alarm: "NOSPACE" };
@@ -72,10 +72,10 @@ test("the alarm for space refuses what may need some, and nothing else", () =>
       undefined,
     );
     assert.deepEqual((await client.call("Maintenance/Alarm")).alarms, [alarm]);
-    assert.deepEqual(await client.refusal("KV/Put", { key: "b" }), noSpace);
+    assert.deepEqual(await client.rejection("KV/Put", { key: "b" }), noSpace);
     const range = { requestRange: { key: "a" } };
     const failure = [{ requestPut: { key: "b" } }];
-    assert.deepEqual(await client.refusal("KV/Txn", { success: [range], failure }), noSpace);
+    assert.deepEqual(await client.rejection("KV/Txn", { success: [range], failure }), noSpace);
     await client.call("KV/Txn", { success: [{ requestDeleteRange: { key: "a" } }] });
     await client.call("KV/DeleteRange", { key: "b" });
     await client.call("KV/Compact", { revision: 2 });
@@ -85,30 +85,30 @@ test("the alarm for space refuses what may need some, and nothing else", () =>
     await put(client, "b");
   }));
 
-test("a downgrade by one version is known, others are not, and none takes place", () =>
+test("Downgrade validates only the previous minor version and never starts", () =>
   withReference(async (client) => {
-    const ask = (action: string | number, version: string) =>
+    const downgrade = (action: string | number, version: string) =>
       client.call("Maintenance/Downgrade", { action, version });
     for (const version of ["3.6", "3.6.0", "3.6.0-rc.1+build"]) {
-      assert.equal((await ask("VALIDATE", version)).version, "3.7");
+      assert.equal((await downgrade("VALIDATE", version)).version, "3.7");
     }
-    assert.equal((await ask("CANCEL", "")).version, "3.7");
-    const refusals = [
+    assert.equal((await downgrade("CANCEL", "")).version, "3.7");
+    const rejections = [
       ["3.5", 3, "etcdserver: invalid downgrade target version"],
       ["3.7", 3, "etcdserver: invalid downgrade target version"],
       ["abc", 3, "etcdserver: wrong downgrade target version format"],
       ["", 3, "etcdserver: wrong downgrade target version format"],
     ] as const;
     for (const action of ["VALIDATE", "ENABLE"]) {
-      for (const [version, code, text] of refusals) {
-        const refusal = await client.refusal("Maintenance/Downgrade", { action, version });
-        assert.deepEqual(refusal, { code, text }, `${action} ${version}`);
+      for (const [version, code, text] of rejections) {
+        const rejection = await client.rejection("Maintenance/Downgrade", { action, version });
+        assert.deepEqual(rejection, { code, text }, `${action} ${version}`);
       }
     }
     assert.deepEqual(
       [
-        await client.refusal("Maintenance/Downgrade", { action: 7, version: "3.6" }),
-        await client.refusal("Maintenance/Downgrade", { action: "ENABLE", version: "3.6" }),
+        await client.rejection("Maintenance/Downgrade", { action: 7, version: "3.6" }),
+        await client.rejection("Maintenance/Downgrade", { action: "ENABLE", version: "3.6" }),
       ],
       [
         { code: 2, text: "etcdserver: unknown method" },

@@ -4,8 +4,8 @@ import { type EtcdError, memberIdOf, type ReplicatedNode } from "../../../src/et
 import { TimedOutError } from "../../../src/node/mod.ts";
 import { type Served, withServer } from "../support.ts";
 
-/** Records who is to lead, and fails with `failure` when there is one. */
-function takeTransfers({ node }: Served, failure?: Error): number[] {
+/** Stubs `transferLeader` to record its targets and, optionally, to fail. */
+function recordTransfers({ node }: Served, failure?: Error): number[] {
   const targets: number[] = [];
   (node as ReplicatedNode).transferLeader = (target) => {
     targets.push(target);
@@ -14,16 +14,16 @@ function takeTransfers({ node }: Served, failure?: Error): number[] {
   return targets;
 }
 
-test("leadership is handed to the member that is named", () =>
+test("MoveLeader transfers leadership to the named member", () =>
   withServer(async (served) => {
-    const targets = takeTransfers(served);
+    const targets = recordTransfers(served);
     await served.client.moveLeader(memberIdOf("test", 1));
     assert.deepEqual(targets, [1]);
   }));
 
-test("leadership is not handed to a stranger", () =>
+test("MoveLeader rejects an unknown member", () =>
   withServer(async (served) => {
-    const targets = takeTransfers(served);
+    const targets = recordTransfers(served);
     await assert.rejects(served.client.moveLeader(9n), {
       code: "FAILED_PRECONDITION",
       reason: "etcdserver: bad leader transferee",
@@ -31,9 +31,9 @@ test("leadership is not handed to a stranger", () =>
     assert.deepEqual(targets, []);
   }));
 
-test("a transfer of leadership that took too long may happen yet", () =>
+test("a timed-out leadership transfer sets mayHaveTakenEffect", () =>
   withServer(async (served) => {
-    takeTransfers(served, new TimedOutError("transfer", true));
+    recordTransfers(served, new TimedOutError("transfer", true));
     await assert.rejects(served.client.moveLeader(memberIdOf("test", 1)), (error: EtcdError) => {
       assert.equal(error.reason, "etcdserver: request timed out");
       assert.equal(error.mayHaveTakenEffect, true);
@@ -41,7 +41,7 @@ test("a transfer of leadership that took too long may happen yet", () =>
     });
   }));
 
-test("a node that cannot hand leadership over says so", () =>
+test("MoveLeader returns UNIMPLEMENTED if the node cannot transfer leadership", () =>
   withServer(async ({ client }) => {
     await assert.rejects(client.moveLeader(memberIdOf("test", 1)), { code: "UNIMPLEMENTED" });
   }));

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGE_COMPARISONS_MAX } from "../../../src/etcd/services/range_comparisons.ts";
 import { CompareResult, CompareTarget, putRequest } from "../../../src/kv/mod.ts";
-import { until } from "../../process/support.ts";
 import { withServer } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -15,7 +15,7 @@ function comparing(rangeEnd: string) {
   return { compare, success: [put], failure: [] };
 }
 
-test("few transactions that compare ranges are under way at a time, and other writes pass them", () =>
+test("range-comparing transactions have limited concurrency, and other writes bypass them", () =>
   withServer(async ({ client, node }) => {
     await client.put("a", "1");
     const propose = node.propose.bind(node);
@@ -26,14 +26,14 @@ test("few transactions that compare ranges are under way at a time, and other wr
     };
     const count = RANGE_COMPARISONS_MAX + 3;
     const ranges = Array.from({ length: count }, () => client.txn(comparing("b")));
-    // One whose turn does not come in time is refused, and never proposed.
+    // A transaction that times out in the queue is never proposed.
     const late = assert.rejects(client.txn(comparing("b"), { deadlineMs: 200 }));
-    await until("the first of them", () => held.length === RANGE_COMPARISONS_MAX);
+    await until("the first range comparisons", () => held.length === RANGE_COMPARISONS_MAX);
     const single = client.txn(comparing(""));
-    await until("one that compares a key", () => held.length === RANGE_COMPARISONS_MAX + 1);
+    await until("the single-key comparison", () => held.length === RANGE_COMPARISONS_MAX + 1);
     await late;
     let proposed = 0;
-    await until("all of them", () => {
+    await until("all proposals", () => {
       proposed += held.length;
       for (const go of held.splice(0)) go();
       return proposed === count + 1;

@@ -1,4 +1,4 @@
-/** Ranges in parts, as etcd 3.7.4 answers them, and right where it is not. */
+/** `KV.RangeStream`, which matches etcd 3.7.4 except where etcd's result is wrong. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -16,8 +16,8 @@ async function fill(node: SingleNode, count: number, bytes = 1): Promise<void> {
   }
 }
 
-/** Each part: how many pairs, then count, more and revision where there is a header. */
-async function parts(client: ReferenceClient, request: Plain): Promise<string[]> {
+/** Summarizes each chunk: its number of pairs, plus count, more and revision if it has a header. */
+async function chunks(client: ReferenceClient, request: Plain): Promise<string[]> {
   const found = await client.collect("KV/RangeStream", { key: "k", rangeEnd: "l", ...request });
   return found.map(({ rangeResponse: { header, kvs = [], count, more } }) =>
     `${kvs.length}${
@@ -26,52 +26,52 @@ async function parts(client: ReferenceClient, request: Plain): Promise<string[]>
   );
 }
 
-test("parts grow while they are small, and the last one has header and count", () =>
+test("small chunks grow, and the last chunk has the header and count", () =>
   withReference(async (client, { node }) => {
     await fill(node, 35);
-    assert.deepEqual(await parts(client, {}), ["10", "20", "5 of 35 at B+35"]);
-    assert.deepEqual(await parts(client, { limit: 12 }), ["10", "2 of 35+ at B+35"]);
-    assert.deepEqual(await parts(client, { limit: 35 }), ["10", "20", "5 of 35 at B+35"]);
-    assert.deepEqual(await parts(client, { rangeEnd: "k0030" }), ["10", "20 of 30 at B+35"]);
-    assert.deepEqual(await parts(client, { revision: 6 }), ["5 of 5 at B+35"]);
-    assert.deepEqual(await parts(client, { countOnly: true }), ["0 of 35 at B+35"]);
-    assert.deepEqual(await parts(client, { key: "none", rangeEnd: "" }), ["0 of 0 at B+35"]);
-    assert.deepEqual(await parts(client, { key: "k0003", rangeEnd: "" }), ["1 of 1 at B+35"]);
+    assert.deepEqual(await chunks(client, {}), ["10", "20", "5 of 35 at B+35"]);
+    assert.deepEqual(await chunks(client, { limit: 12 }), ["10", "2 of 35+ at B+35"]);
+    assert.deepEqual(await chunks(client, { limit: 35 }), ["10", "20", "5 of 35 at B+35"]);
+    assert.deepEqual(await chunks(client, { rangeEnd: "k0030" }), ["10", "20 of 30 at B+35"]);
+    assert.deepEqual(await chunks(client, { revision: 6 }), ["5 of 5 at B+35"]);
+    assert.deepEqual(await chunks(client, { countOnly: true }), ["0 of 35 at B+35"]);
+    assert.deepEqual(await chunks(client, { key: "none", rangeEnd: "" }), ["0 of 0 at B+35"]);
+    assert.deepEqual(await chunks(client, { key: "k0003", rangeEnd: "" }), ["1 of 1 at B+35"]);
   }));
 
-test("after a serializable stream the member wants to hear of commits at once", () =>
+test("a serializable stream makes the member request immediate commit notifications", () =>
   withReference(async (client, { store }) => {
-    await parts(client, {});
+    await chunks(client, {});
     assert.equal(store.isWatched(), false);
-    await parts(client, { serializable: true });
+    await chunks(client, { serializable: true });
     assert.equal(store.isWatched(), true);
   }));
 
-test("parts shrink while they are large", () =>
+test("large chunks shrink", () =>
   withReference(async (client, { node }) => {
     await fill(node, 20, 1_000_000);
     const sizes = ["10", "5", "2", "2", "1 of 20 at B+20"];
-    assert.deepEqual(await parts(client, {}), sizes);
+    assert.deepEqual(await chunks(client, {}), sizes);
   }));
 
-test("another order than that of the keys is refused, or whole where the request names no direction", () =>
+test("custom sort orders are rejected, but a sort target alone sorts the whole range", () =>
   withReference(async (client) => {
     const count = 25;
     for (let i = count; i > 0; i--) await client.call("KV/Put", { key: `k${i + 10}`, value: "1" });
-    const refusal = (request: Plain) =>
+    const rejection = (request: Plain) =>
       client.collect("KV/RangeStream", { key: "k", rangeEnd: "l", ...request }).then(
-        () => assert.fail("it is answered"),
+        () => assert.fail("the call unexpectedly succeeded"),
         ({ code, text }) => [code, text],
       );
     const orders = [12, "RangeStream does not support custom sort orders"];
-    assert.deepEqual(await refusal({ sortOrder: "DESCEND" }), orders);
-    assert.deepEqual(await refusal({ sortOrder: "ASCEND", sortTarget: "MOD" }), orders);
-    assert.deepEqual(await refusal({ maxModRevision: 3 }), [
+    assert.deepEqual(await rejection({ sortOrder: "DESCEND" }), orders);
+    assert.deepEqual(await rejection({ sortOrder: "ASCEND", sortTarget: "MOD" }), orders);
+    assert.deepEqual(await rejection({ maxModRevision: 3 }), [
       12,
       "RangeStream does not support revision filters",
     ]);
-    assert.deepEqual(await refusal({ key: "" }), [3, "etcdserver: key is not provided"]);
-    assert.deepEqual(await refusal({ revision: 99 }), [
+    assert.deepEqual(await rejection({ key: "" }), [3, "etcdserver: key is not provided"]);
+    assert.deepEqual(await rejection({ revision: 99 }), [
       11,
       "etcdserver: mvcc: required revision is a future revision",
     ]);
@@ -86,7 +86,7 @@ test("another order than that of the keys is refused, or whole where the request
     assert.deepEqual(keys, Array.from({ length: count }, (_, i) => `k${count - i + 10}`));
   }));
 
-test("all parts are of one revision, whatever is written and deleted meanwhile", () =>
+test("all chunks have the same revision despite concurrent writes and deletions", () =>
   withReference(async (client, { node, store }) => {
     await fill(node, 500, 10_000);
     const reading = client.collect("KV/RangeStream", { key: "k", rangeEnd: "l" });

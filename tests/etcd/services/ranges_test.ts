@@ -1,4 +1,4 @@
-/** Ranges and transactions answer as etcd 3.7.4 does where that surprises. */
+/** Edge cases of ranges and transactions, compared with etcd 3.7.4. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ async function putAll(client: ReferenceClient, pairs: Record<string, string>): P
   for (const [key, value] of Object.entries(pairs)) await client.call("KV/Put", { key, value });
 }
 
-/** The keys of an answer, `more` and the count: `c b + 4`. */
+/** Formats a range response as its keys, `+` if there are more, and the count: `c b + 4`. */
 function rangeLine({ kvs = [], more, count = "0" }: Plain): string {
   return [...kvs.map(({ key }: Plain) => key), more ? "+" : ".", count].join(" ");
 }
@@ -18,7 +18,7 @@ const putOf = (key: string) => ({ requestPut: { key } });
 const deletionOf = (key: string) => ({ requestDeleteRange: { key } });
 const txnOf = (...success: Plain[]) => ({ requestTxn: { success } });
 
-test("a sort target without an order sorts what the limit has left, ascending", () =>
+test("a sort target without an order sorts ascending after the limit is applied", () =>
   withReference(async (client) => {
     await putAll(client, { d: "", c: "", b: "", a: "" });
     const range = (options: Plain) =>
@@ -30,7 +30,7 @@ test("a sort target without an order sorts what the limit has left, ascending", 
     assert.equal(rangeLine(await range(byVersion)), "a c e b d . 5");
   }));
 
-test("keys without values have no lease, unless they are sorted by value", () =>
+test("keysOnly omits the lease unless the range is sorted by value", () =>
   withReference(async (client) => {
     await client.call("Lease/LeaseGrant", { ID: 77, TTL: 60 });
     await client.call("KV/Put", { key: "a", value: "v", lease: 77 });
@@ -40,7 +40,7 @@ test("keys without values have no lease, unless they are sorted by value", () =>
     assert.equal(pairOf(sorted.kvs[0]), "a= c1 m1 v1 L77");
   }));
 
-test("an empty range and one that ends before it begins are no errors", () =>
+test("empty and inverted ranges are not errors", () =>
   withReference(async (client) => {
     await putAll(client, { a: "", b: "", c: "" });
     const lines = [["b", "\0", 1], ["b", "b", 0], ["c", "a", 0]].map(async (
@@ -49,15 +49,15 @@ test("an empty range and one that ends before it begins are no errors", () =>
     assert.deepEqual(await Promise.all(lines), ["b + 2", ". 0", ". 0"]);
   }));
 
-test("a transaction has 128 operations at most, those of the way to a nested one included", () =>
+test("the limit of 128 operations includes those of enclosing transactions", () =>
   withReference(async (client) => {
     const puts = (count: number, name = "") =>
       Array.from({ length: count }, (_, number) => putOf(`${name}${number}`));
-    const refusal = { code: 3, text: "etcdserver: too many operations in txn request" };
+    const rejection = { code: 3, text: "etcdserver: too many operations in txn request" };
     const nested = (count: number) => [...puts(99), txnOf(...puts(count, "n"))];
     for (const success of [puts(128), nested(28)]) await client.call("KV/Txn", { success });
     for (const success of [puts(129), nested(29)]) {
-      assert.deepEqual(await client.refusal("KV/Txn", { success }), refusal);
+      assert.deepEqual(await client.rejection("KV/Txn", { success }), rejection);
     }
   }));
 
@@ -66,7 +66,7 @@ test("nested transactions may put a key and then delete it, and not the other wa
     const [put, deletion] = [txnOf(putOf("k")), txnOf(deletionOf("k"))];
     assert.equal((await client.call("KV/Txn", { success: [put, deletion] })).succeeded, true);
     assert.equal(rangeLine(await client.call("KV/Range", { key: "k" })), ". 0");
-    assert.deepEqual(await client.refusal("KV/Txn", { success: [deletion, put] }), {
+    assert.deepEqual(await client.rejection("KV/Txn", { success: [deletion, put] }), {
       ...{ code: 3, text: "etcdserver: duplicate key given in txn request" },
     });
   }));
@@ -91,7 +91,7 @@ test("a missing key compares as zeros and with no value, and so does a range wit
     }
   }));
 
-test("what changes nothing is no revision, and the same value again is one", () =>
+test("a no-op creates no revision, but rewriting the same value does", () =>
   withReference(async (client) => {
     const revisionOf = async (method: string, request: Plain): Promise<string> =>
       relative((await client.call(method, request)).header.revision);
@@ -102,7 +102,7 @@ test("what changes nothing is no revision, and the same value again is one", () 
     assert.equal(await revisionOf("KV/Txn", { success: [deletionOf("missing")] }), "B+2");
   }));
 
-test("answers about members have no revision, and some of maintenance no header", () =>
+test("Cluster responses have no revision, and Defragment and Snapshot have no header", () =>
   withReference(async (client) => {
     await putAll(client, { a: "" });
     assert.equal((await client.call("Cluster/MemberList")).header.revision, undefined);

@@ -1,4 +1,4 @@
-/** Writes through client sessions over gRPC: once each, whatever becomes of the answers. */
+/** Exactly-once session writes over gRPC, including lost responses. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -28,8 +28,9 @@ import { MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
 import { withServer } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-/** A member in memory, but for its store, that is a cluster by itself, with a server. */
+/** A single-member cluster with an in-memory Raft log, an on-disk store and a server. */
 interface Member {
   readonly node: Node;
   readonly store: KvStore;
@@ -65,10 +66,10 @@ async function withMember(body: (member: Member) => Promise<void>): Promise<void
   }
 }
 
-/** Stands before a server, and swallows what it answers when it is told to, until its connections are cut. */
+/** A TCP proxy that can drop the server's responses until its connections are cut. */
 class Proxy {
   address = "";
-  swallows = false;
+  dropsResponses = false;
   readonly #sockets = new Set<Socket>();
   readonly #server: Server;
 
@@ -83,7 +84,7 @@ class Proxy {
       }
       client.on("data", (bytes) => upstream.write(bytes));
       client.on("close", () => upstream.destroy());
-      upstream.on("data", (bytes) => this.swallows || client.write(bytes));
+      upstream.on("data", (bytes) => this.dropsResponses || client.write(bytes));
       upstream.on("close", () => client.destroy());
     });
   }
@@ -95,19 +96,12 @@ class Proxy {
 
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
-    this.swallows = false;
+    this.dropsResponses = false;
   }
 
   async close(): Promise<void> {
     this.cut();
     await new Promise((resolve) => this.#server.close(resolve));
-  }
-}
-
-async function until(what: string, condition: () => boolean): Promise<void> {
-  for (const end = Date.now() + 60_000; !condition();) {
-    if (Date.now() > end) throw new Error(`still not: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }
 
@@ -118,7 +112,7 @@ function only(store: KvStore) {
   return pairs[0];
 }
 
-test("a write whose answer was lost is repeated, takes effect once, and is answered as it was", () =>
+test("a write whose response was lost is retried, applied once and returns the first result", () =>
   withMember(async ({ store, address, node }) => {
     const proxy = new Proxy(address);
     await proxy.open();
@@ -126,13 +120,13 @@ test("a write whose answer was lost is repeated, takes effect once, and is answe
     const client = new EtcdClient({ endpoints: [proxy.address], session });
     try {
       await client.put("key", "before");
-      proxy.swallows = true;
+      proxy.dropsResponses = true;
       const put = client.put("key", "after", { prevKv: true });
-      await until("it has taken effect", () => store.revision === 3);
+      await until("the write to be applied", () => store.revision === 3);
       proxy.cut();
-      const answer = await put;
-      assert.equal(answer.header.revision, 3);
-      assert.equal(Buffer.from(answer.prevKv!.value).toString(), "before");
+      const response = await put;
+      assert.equal(response.header.revision, 3);
+      assert.equal(Buffer.from(response.prevKv!.value).toString(), "before");
       assert.equal(only(store).version, 2);
       assert.equal(node.status().counters.sessionDuplicates, 1);
     } finally {
@@ -141,16 +135,16 @@ test("a write whose answer was lost is repeated, takes effect once, and is answe
     }
   }));
 
-test("without a session such a write fails, and says that it is in doubt", () =>
+test("without a session, a lost response fails the write with mayHaveTakenEffect", () =>
   withMember(async ({ store, address }) => {
     const proxy = new Proxy(address);
     await proxy.open();
     const client = new EtcdClient({ endpoints: [proxy.address] });
     try {
       await client.status();
-      proxy.swallows = true;
+      proxy.dropsResponses = true;
       const put = client.put("key", "value");
-      await until("it has taken effect", () => store.revision === 2);
+      await until("the write to be applied", () => store.revision === 2);
       proxy.cut();
       await assert.rejects(put, (error: EtcdError) => error.mayHaveTakenEffect);
     } finally {
@@ -159,7 +153,7 @@ test("without a session such a write fails, and says that it is in doubt", () =>
     }
   }));
 
-test("deletions and transactions go through the session too, and it ends with its client", () =>
+test("deletions and transactions use the session, and endSession() closes it", () =>
   withMember(async ({ node, store, address }) => {
     const client = new EtcdClient({ endpoints: [address], session: new EtcdSession() });
     try {
@@ -178,7 +172,7 @@ test("deletions and transactions go through the session too, and it ends with it
     }
   }));
 
-test("clients share a session, and one goes on with a write that another has attempted", () =>
+test("clients that share a session can retry each other's writes", () =>
   withMember(async ({ node, store, address }) => {
     const session = new EtcdSession();
     const clients = [1, 2].map(() => new EtcdClient({ endpoints: [address], session }));
@@ -204,9 +198,11 @@ test("a client whose session has expired opens another for its next write", () =
     try {
       await client.put("key", "1");
       const write = await session.begin();
-      const position = await write.position(() => Promise.reject(new Error("it is open")));
+      const position = await write.position(() =>
+        Promise.reject(new Error("the session should already be open"))
+      );
       write.end();
-      // Behind the client's back: to it, the same as expired.
+      // To the client, a session closed on the server looks like an expired session.
       await node.closeSessionId(position!.id);
       assert.equal(node.status().sessions, 0);
       await client.put("key", "2");
@@ -217,7 +213,7 @@ test("a client whose session has expired opens another for its next write", () =
     }
   }));
 
-test("a session is its user's: others who know its id neither use nor close it", () =>
+test("a user can neither use nor close another user's session", () =>
   withMember(async ({ node, store, address }) => {
     const open = new EtcdClient({ endpoints: [address] });
     for (const user of ["root", "ann"]) {
@@ -233,11 +229,15 @@ test("a session is its user's: others who know its id neither use nor close it",
     try {
       await clients[0].put("key", "1");
       const next = await own.begin();
-      const { id } = (await next.position(() => Promise.reject(new Error("it is open"))))!;
+      const { id } = (await next.position(() =>
+        Promise.reject(new Error("the session should already be open"))
+      ))!;
       next.end();
-      // The first write of the session, to those who can use it.
+      // If this user could use the session, the write would be dropped as a duplicate.
       const write = await used.begin();
-      await write.position(() => Promise.resolve(id));
+      await write.position(() =>
+        Promise.resolve(id)
+      );
       await clients[1].put("key", "2", { write });
       assert.equal(only(store).version, 2);
       const last = await closed.begin();
@@ -252,7 +252,7 @@ test("a session is its user's: others who know its id neither use nor close it",
     }
   }));
 
-test("a write that comes right after its login became void is made after another one", () =>
+test("a session write whose token is invalidated in flight succeeds after a new login", () =>
   withMember(async ({ address, node }) => {
     const open = new EtcdClient({ endpoints: [address] });
     await open.auth.addUser("root", "secret");
@@ -264,7 +264,7 @@ test("a write that comes right after its login became void is made after another
     const request = { name: "root", password: "", hashedPassword };
     const change = encodeCommand("auth", { method: "UserChangePassword", request });
     let changes = 0;
-    // The server has let the write in already.
+    // Change the password after the server has authenticated the write.
     node.propose = async (command, options) => {
       if (options?.session !== undefined && changes++ === 0) {
         await propose(withCaller(change, MEMBER));
@@ -282,7 +282,7 @@ test("a write that comes right after its login became void is made after another
     }
   }));
 
-test("a server without sessions, as one of etcd, is written to as ever", () =>
+test("the client falls back to plain writes on a server without sessions", () =>
   withServer(async ({ address, store, node }) => {
     const client = new EtcdClient({ endpoints: [address], session: new EtcdSession() });
     try {
@@ -296,7 +296,7 @@ test("a server without sessions, as one of etcd, is written to as ever", () =>
     }
   }));
 
-test("a write begins when its number is within the window, and not before", async () => {
+test("begin() waits until the sequence number is within the session window", async () => {
   const session = new EtcdSession();
   const begun: SessionWrite[] = [];
   for (let count = 0; count < SESSION_WINDOW; count++) begun.push(await session.begin());
@@ -304,17 +304,17 @@ test("a write begins when its number is within the window, and not before", asyn
   for (let count = 0; count < 3; count++) void session.begin().then(() => later++);
   await new Promise((resolve) => setTimeout(resolve));
   assert.equal(later, 0);
-  // The numbers are acknowledged in order: to end the second frees no place before the first ends.
+  // Sequence numbers are acknowledged in order, so ending only the second write frees no slot.
   begun[1].end();
   await new Promise((resolve) => setTimeout(resolve));
   assert.equal(later, 0);
   begun[0].end();
-  await until("two more have begun", () => later === 2);
+  await until("two more writes to start", () => later === 2);
   await new Promise((resolve) => setTimeout(resolve));
   assert.equal(later, 2);
 });
 
-test("a place in a session that makes no sense is refused", () =>
+test("a malformed session ID is rejected", () =>
   withMember(async ({ address }) => {
     const session = new EtcdSession();
     const client = new EtcdClient({ endpoints: [address], session });
@@ -327,7 +327,7 @@ test("a place in a session that makes no sense is refused", () =>
     }
   }));
 
-test("results, sessions and data of the store outlive a restart together", async () => {
+test("sessions, cached results and store data survive a restart together", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-sessions-"));
   try {
     const command = encodeCommand("put", putRequest({ key: Uint8Array.of(1), prevKv: true }));
@@ -348,9 +348,9 @@ test("results, sessions and data of the store outlive a restart together", async
       try {
         if (start === 0) id = await node.openSessionId();
         const session = { id, sequence: 1, acknowledged: 0 };
-        const answer = await node.propose(command, { session });
-        first ??= answer;
-        assert.deepEqual(answer, first);
+        const response = await node.propose(command, { session });
+        first ??= response;
+        assert.deepEqual(response, first);
         assert.equal(only(store).version, 1);
       } finally {
         await node.stop();

@@ -1,4 +1,4 @@
-/** `Maintenance.Snapshot` and clients that take it slowly, or not at all. */
+/** `Maintenance.Snapshot` with slow and stalled clients. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
@@ -11,24 +11,24 @@ import {
   type EtcdServerOptions,
 } from "../../../src/etcd/mod.ts";
 import { METHODS } from "../../../src/etcd/api/methods.ts";
-import { SnapshotPace } from "../../../src/etcd/services/snapshot_deadline.ts";
+import { SnapshotMonitor } from "../../../src/etcd/services/snapshot_deadline.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
-import { until } from "../../process/support.ts";
 import { LoopbackProxy } from "../../transport/loopback_proxy.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withServer } from "../support.ts";
 import { withReference } from "../oracle.ts";
+import { until } from "../../harness/wait.ts";
 
 const VALUE_BYTES = 64 * 1024;
 
-/** Puts more than a connection takes without its client: `count` values of 64 KiB. */
+/** Writes `count` values of 64 KiB, so that a snapshot exceeds the connection's buffers. */
 async function fill(client: EtcdClient, count: number): Promise<void> {
   for (let at = 0; at < count; at++) {
     await client.put(`key-${at}`, new Uint8Array(VALUE_BYTES).fill(at));
   }
 }
 
-/** Asks for a snapshot, and reads none of it yet. */
+/** Requests a snapshot and passes the unread stream to `action`. */
 async function withCall<T>(
   address: string,
   action: (call: grpc.ClientReadableStream<Uint8Array>) => Promise<T>,
@@ -50,17 +50,17 @@ async function withCall<T>(
   }
 }
 
-/** Reads all of it. */
-async function readAll(call: AsyncIterable<Uint8Array>, restMs?: number): Promise<Buffer> {
+/** Reads a whole snapshot, optionally pausing after each chunk. */
+async function readAll(call: AsyncIterable<Uint8Array>, pauseMs?: number): Promise<Buffer> {
   const blobs: Uint8Array[] = [];
   for await (const blob of call) {
     blobs.push(blob);
-    if (restMs !== undefined) await setTimeout(restMs);
+    if (pauseMs !== undefined) await setTimeout(pauseMs);
   }
   return Buffer.concat(blobs);
 }
 
-test("no bytes remain when only the checksum follows, which is a message of its own", () =>
+test("remainingBytes reaches 0 just before the checksum, which is a separate message", () =>
   withReference(async (client, { address }) => {
     const responses = await client.collect("Maintenance/Snapshot");
     const left = responses.map(({ remainingBytes = "0" }) => remainingBytes !== "0");
@@ -71,7 +71,7 @@ test("no bytes remain when only the checksum follows, which is a message of its 
     });
   }));
 
-test("a client that takes nothing of a snapshot any more is given up, and the store is free again", () => {
+test("a stalled snapshot stream is aborted and releases the store", () => {
   const warnings: string[] = [];
   const logger = { ...SILENT_LOGGER, warn: (text: string) => void warnings.push(text) };
   return withServer(async ({ client, store, address }) => {
@@ -79,7 +79,7 @@ test("a client that takes nothing of a snapshot any more is given up, and the st
     const proxy = await LoopbackProxy.start(address);
     try {
       await withCall(proxy.address, async (call) => {
-        // As where the client was stopped: nothing reaches it any more, and it says nothing.
+        // Simulate a suspended client, which neither receives nor sends.
         proxy.backward.onBytes = () => {
           if (proxy.backward.bytes > VALUE_BYTES) proxy.backward.hold();
         };
@@ -89,7 +89,7 @@ test("a client that takes nothing of a snapshot any more is given up, and the st
         const warning = await until("a warning", () => warnings[0]);
         assert.match(
           warning,
-          /^A snapshot for \S+ is given up at \d+ bytes: its client took nothing of it for 500 ms$/,
+          /^Aborted the snapshot for \S+ after \d+ bytes: its client record nothing of it for 500 ms$/,
         );
         store.flush();
         assert.equal(store.durableIndex(), store.lastApplied(), "a checkpoint is complete");
@@ -97,7 +97,7 @@ test("a client that takes nothing of a snapshot any more is given up, and the st
         proxy.backward.release();
         await assert.rejects(read, {
           code: grpc.status.ABORTED,
-          details: "the snapshot is given up: its client took nothing of it for 500 ms",
+          details: "snapshot aborted: the client read nothing for 500 ms",
         });
         assert.equal(warnings.length, 1);
       });
@@ -108,14 +108,14 @@ test("a client that takes nothing of a snapshot any more is given up, and the st
 });
 
 fullTest(
-  "a client that takes a snapshot slowly and steadily gets all of it",
+  "a slow but steady client receives the whole snapshot",
   () =>
     withServer(async ({ client, address }) => {
       await fill(client, 128);
       await withCall(address, async (call) => {
         const startMs = performance.now();
         const backup = await readAll(call, 15);
-        assert.ok(performance.now() - startMs > 1500, "it took longer than a client may stall");
+        assert.ok(performance.now() - startMs > 1500, "the transfer outlasted the stall timeout");
         assert.ok(backup.length > 128 * VALUE_BYTES);
         const sum = createHash("sha256").update(backup.subarray(0, -32)).digest();
         assert.deepEqual(backup.subarray(-32), sum);
@@ -123,7 +123,7 @@ fullTest(
     }, { snapshotStallMs: 1500 }),
 );
 
-test("how long a client may stall must be a positive integer that a timer can wait", () => {
+test("snapshotStallMs must be a positive integer within the timer range", () => {
   for (const snapshotStallMs of [0, -1, 1.5, Number.NaN, 2 ** 31]) {
     const options = { listen: "127.0.0.1:0", snapshotStallMs } as unknown as EtcdServerOptions;
     assert.throws(() => checkServerOptions(options), { code: "INVALID_CONFIG" });
@@ -136,13 +136,13 @@ test("how long a client may stall must be a positive integer that a timer can wa
 });
 
 fullTest(
-  "two clients read snapshots at a time; a third is told to wait, until one has ended",
+  "a third concurrent snapshot is rejected until another ends",
   () =>
     withServer(async ({ client, address }) => {
       await fill(client, 128);
       await withCall(address, (first) =>
         withCall(address, async (second) => {
-          // Each has a part of it, and waits for its client.
+          // Start both streams, then leave them blocked on backpressure.
           for (const call of [first, second]) {
             await new Promise((resolve) => call.once("data", resolve));
           }
@@ -150,32 +150,32 @@ fullTest(
           const third = () => withCall(address, (call) => readAll(call));
           await assert.rejects(third(), {
             code: grpc.status.RESOURCE_EXHAUSTED,
-            details: "2 snapshots are read by clients already: try again later",
+            details: "2 client snapshots are already in progress: try again later",
           });
           first.on("error", () => {});
           first.cancel();
-          await until("room for another", () => third().then(() => true, () => false));
+          await until("a free snapshot slot", () => third().then(() => true, () => false));
           second.on("error", () => {});
           second.cancel();
         }));
     }),
 );
 
-test("a client is given up that is slow over a minute, or for whom the log has grown too much", () => {
+test("a snapshot is aborted after a slow minute or excessive write-ahead log growth", () => {
   const megabytes = (count: number) => count * 2 ** 20;
   let logBytes = megabytes(10);
-  const pace = new SnapshotPace(() => logBytes, 0);
-  assert.equal(pace.took(megabytes(1), 59_999), undefined);
-  assert.equal(pace.took(megabytes(60), 60_000), undefined);
+  const monitor = new SnapshotMonitor(() => logBytes, 0);
+  assert.equal(monitor.record(megabytes(1), 59_999), undefined);
+  assert.equal(monitor.record(megabytes(60), 60_000), undefined);
   logBytes = megabytes(256);
-  assert.equal(pace.took(megabytes(61), 100_000), undefined);
-  const slow = /^its client took 1023 KiB a second, which is less than 1024$/;
-  assert.match(pace.took(megabytes(119.95), 120_000) ?? "", slow);
+  assert.equal(monitor.record(megabytes(61), 100_000), undefined);
+  const slow = /^its client record 1023 KiB a second, which is less than 1024$/;
+  assert.match(monitor.record(megabytes(119.95), 120_000) ?? "", slow);
   logBytes++;
-  assert.match(new SnapshotPace(() => 0, 0).took(0, 60_000) ?? "", /took 0 KiB/);
-  const other = new SnapshotPace(() => logBytes, 0);
-  assert.equal(other.took(megabytes(1), 1_000), undefined, "it was as long before");
+  assert.match(new SnapshotMonitor(() => 0, 0).record(0, 60_000) ?? "", /record 0 KiB/);
+  const other = new SnapshotMonitor(() => logBytes, 0);
+  assert.equal(other.record(megabytes(1), 1_000), undefined, "the log was already this large");
   logBytes += megabytes(1);
-  assert.equal(other.took(megabytes(1), 1_999), undefined);
-  assert.match(other.took(megabytes(1), 2_000) ?? "", /^the write-ahead log grew to 257 MiB/);
+  assert.equal(other.record(megabytes(1), 1_999), undefined);
+  assert.match(other.record(megabytes(1), 2_000) ?? "", /^the write-ahead log grew to 257 MiB/);
 });

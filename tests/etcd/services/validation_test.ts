@@ -33,8 +33,8 @@ function txn(success: TxnOperation[], failure: TxnOperation[] = []): TxnRequest 
   return { compare: [], success, failure };
 }
 
-test("writes of one branch that meet the same key are refused", () => {
-  const meeting = [
+test("conflicting writes to one key in a branch are rejected", () => {
+  const conflicting = [
     [put("a"), put("a")],
     [put("b"), remove("a", "c")],
     [remove("b"), put("b")],
@@ -44,30 +44,30 @@ test("writes of one branch that meet the same key are refused", () => {
     [put("a"), nested([remove("a")])],
     [remove("a"), nested([put("a")])],
   ];
-  for (const operations of meeting) {
+  for (const operations of conflicting) {
     assert.equal(checkTxn(txn(operations), 128), EtcdStatus.duplicateKey);
     assert.equal(checkTxn(txn([], operations), 128), EtcdStatus.duplicateKey);
   }
 });
 
-test("writes that do not meet, or only in branches that exclude each other, are taken", () => {
-  const apart = [
+test("disjoint writes and writes in mutually exclusive branches are accepted", () => {
+  const disjoint = [
     [put("a"), put("b")],
     [put("c"), remove("a", "c")],
     [remove("a"), remove("a", "c")],
-    // As etcd has it: a range without bound meets no put.
+    // As in etcd, an unbounded deletion conflicts with no put.
     [put("z"), remove("a", "\0")],
     [put("a"), range("a")],
     [nested([put("a")], [put("a")])],
     [put("\u00e9"), put("e")],
   ];
-  for (const operations of apart) {
+  for (const operations of disjoint) {
     assert.equal(checkTxn(txn(operations), 128), undefined);
   }
   assert.equal(checkTxn(txn([put("a")], [put("a")]), 128), undefined);
 });
 
-test("too many operations, empty keys and unknown operations are refused", () => {
+test("too many operations, empty keys and unknown operations are rejected", () => {
   const puts = Array.from({ length: 128 }, (_, index) => put(`key ${index}`));
   assert.equal(checkTxn(txn(puts), 128), undefined);
   assert.equal(checkTxn(txn([...puts, put("more")]), 128), EtcdStatus.tooManyOperations);
@@ -79,28 +79,28 @@ test("too many operations, empty keys and unknown operations are refused", () =>
   assert.equal(checkTxn({ compare, success: [], failure: [] }, 128), EtcdStatus.keyNotProvided);
 });
 
-test("a transaction may have as many operations in all as etcd takes in a flat one", () => {
+test("a transaction's total size is limited to that of etcd's largest flat transaction", () => {
   const puts = (count: number, name: string) =>
     Array.from({ length: count }, (_, index) => put(`${name} ${index}`));
   const compare = Array.from({ length: 128 }, (_, index) => {
     return { result: 0, target: 0, key: key(`${index}`), rangeEnd: key(""), operand: 0 };
   });
   assert.equal(checkTxn({ ...txn(puts(128, "a"), puts(128, "b")), compare }, 128), undefined);
-  // Each path through it is short enough: etcd takes it, and three levels of 40 as 64,000.
+  // etcd limits only each nesting path, so it accepts even 40 x 40 x 40 = 64,000 operations.
   const level = (count: number) =>
     txn(Array.from({ length: count }, (_, index) => nested(puts(12, `${index}`))));
   assert.equal(checkTxn(level(29), 128), undefined);
   assert.equal(checkTxn(level(30), 128), EtcdStatus.tooManyOperations);
 });
 
-test("keys that are put are looked for among many ranges that are deleted in a moment", () => {
+test("conflict detection stays fast with many puts and deleted ranges", () => {
   const count = 40_000;
   const name = (index: number) => String(index).padStart(6, "0");
   const operations = Array.from({ length: count }, (_, index) => [
     remove(name(2 * index), name(2 * index + 1)),
     put(name(2 * index + 1)),
   ]).flat();
-  // What the process itself has worked: others on the machine do not count.
+  // Measure CPU time, which other processes do not affect.
   const before = process.cpuUsage();
   assert.equal(checkTxn(txn(operations), 2 * count), undefined);
   const ms = process.cpuUsage(before).user / 1000;

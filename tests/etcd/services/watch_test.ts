@@ -1,10 +1,10 @@
-/** Watches, as etcd 3.7.4 answers them. */
+/** The Watch service, compared with etcd 3.7.4. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { setImmediate } from "node:timers";
-import type { Callers } from "../../../src/etcd/auth/authenticator.ts";
+import type { Authenticator } from "../../../src/etcd/auth/authenticator.ts";
 import { duplexMethod } from "../../../src/etcd/member/grpc_methods.ts";
 import type { StreamCall } from "../../../src/grpc/mod.ts";
 import { encodeCommand, putRequest } from "../../../src/kv/mod.ts";
@@ -20,7 +20,7 @@ async function lines(stream: Stream, count: number): Promise<string[]> {
   return found;
 }
 
-/** What arrives before the answer to another request of the stream, which is passed over. */
+/** Sends a marker request and returns the responses that arrive before its response. */
 async function linesBefore(stream: Stream): Promise<string[]> {
   stream.send({ createRequest: { key: "end", watchId: 99 } });
   const found: string[] = [];
@@ -40,7 +40,7 @@ function watch(client: ReferenceClient, ...requests: Plain[]): Stream {
   return stream;
 }
 
-test("ids are given from 0 on and step over those in use", () =>
+test("watch IDs are assigned from 0 and skip those in use", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a", watchId: 1 }, { key: "b" }, { key: "c" });
     assert.deepEqual(await lines(stream, 3), [
@@ -54,7 +54,7 @@ test("ids are given from 0 on and step over those in use", () =>
     stream.cancel();
   }));
 
-test("an id in use is refused, and its watch goes on; -1 is an id like others", () =>
+test("a duplicate watch ID is rejected without affecting its watch, and -1 is a valid ID", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a", watchId: 5 }, { key: "b", watchId: 5 });
     assert.deepEqual(await lines(stream, 2), [
@@ -72,7 +72,7 @@ test("an id in use is refused, and its watch goes on; -1 is an id like others", 
     stream.cancel();
   }));
 
-test("a cancellation is answered with the revision", () =>
+test("a cancel response carries the current revision", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a" });
     await stream.next();
@@ -83,7 +83,7 @@ test("a cancellation is answered with the revision", () =>
     stream.cancel();
   }));
 
-test("the history comes at once, with the revision up to which the watch was told", () =>
+test("past events arrive in one response with the revision that the watch has reached", () =>
   withReference(async (client) => {
     for (const value of ["1", "2", "3"]) await put(client, "a", value);
     await put(client, "x");
@@ -95,7 +95,7 @@ test("the history comes at once, with the revision up to which the watch was tol
     stream.cancel();
   }));
 
-test("a watch of compacted revisions ends, and holds back the progress until it is cancelled", () =>
+test("a compacted watch fails and blocks progress responses until it is cancelled", () =>
   withReference(async (client) => {
     for (let i = 0; i < 5; i++) await put(client, "a");
     await client.call("KV/Compact", { revision: 5 });
@@ -117,7 +117,7 @@ test("a watch of compacted revisions ends, and holds back the progress until it 
     stream.cancel();
   }));
 
-test("the deletion at the compacted revision itself is still told of", () =>
+test("a deletion at the compaction revision is still delivered", () =>
   withReference(async (client) => {
     await put(client, "a");
     await client.call("KV/DeleteRange", { key: "a" });
@@ -129,7 +129,7 @@ test("the deletion at the compacted revision itself is still told of", () =>
     stream.cancel();
   }));
 
-test("progress on request is one answer for the stream, and none without a watch that has begun", () =>
+test("a progress request gets one response per stream, and none unless all watches have started", () =>
   withReference(async (client) => {
     const stream = watch(client);
     stream.send({ progressRequest: {} });
@@ -149,7 +149,7 @@ test("progress on request is one answer for the stream, and none without a watch
     stream.cancel();
   }));
 
-test("progress is told only after everything up to it, also to a watch that was behind", () =>
+test("a progress response follows all earlier events of an unsynced watch", () =>
   withReference(async (client, { node }) => {
     const command = encodeCommand("put", putRequest({ key: Buffer.from("a") }));
     for (let i = 0; i < 1500; i++) await node.propose(command);
@@ -158,7 +158,7 @@ test("progress is told only after everything up to it, also to a watch that was 
     await stream.next();
     const responses = [await stream.next(), await stream.next(), await stream.next()];
     assert.deepEqual(responses.map(({ events }) => events?.length), [1000, 500, undefined]);
-    // Clients that go on after this revision miss nothing; with etcd they do, as it is B+1500 in all.
+    // Resuming after any header revision loses no event. etcd reports B+1500 in all three.
     assert.deepEqual(
       responses.map(({ header }) => relative(header.revision)),
       ["B+1000", "B+1500", "B+1500"],
@@ -166,21 +166,21 @@ test("progress is told only after everything up to it, also to a watch that was 
     stream.cancel();
   }));
 
-test("progress that was asked for is told once the watch that was behind is cancelled", () =>
+test("a pending progress response is sent once the unsynced watch is cancelled", () =>
   withReference(async (client, { node }) => {
     const command = encodeCommand("put", putRequest({ key: Buffer.from("a") }));
     for (let i = 0; i < 1500; i++) await node.propose(command);
     const stream = watch(client, { key: "b" }, { key: "a", startRevision: 2 });
     stream.send({ progressRequest: {} });
     stream.send({ cancelRequest: { watchId: 1 } });
-    const told = await linesBefore(stream);
-    assert.equal(told.filter((line) => line === "-1 | B+1500").length, 1, told.join("\n"));
+    const received = await linesBefore(stream);
+    assert.equal(received.filter((line) => line === "-1 | B+1500").length, 1, received.join("\n"));
     stream.cancel();
   }));
 
-test("who takes no responses is not asked for further requests", async () => {
-  let makeRoom = (): void => {};
-  const room = new Promise<void>((resolve) => makeRoom = resolve);
+test("a bidirectional stream stops reading requests under backpressure", async () => {
+  let drain = (): void => {};
+  const drained = new Promise<void>((resolve) => drain = resolve);
   const handled: number[] = [];
   const method = duplexMethod((call) => ({
     message: ([request]) => {
@@ -190,30 +190,30 @@ test("who takes no responses is not asked for further requests", async () => {
     drained() {},
     halfClosed: () => call.end(),
     closed() {},
-  }), {} as Callers);
+  }), {} as Authenticator);
   async function* requests() {
     for (const request of [1, 2, 3]) yield Uint8Array.of(request);
   }
   const served = method.handle({
     requests: requests(),
     signal: new AbortController().signal,
-    send: ([response]: Uint8Array) => response === 1 ? room : undefined,
+    send: ([response]: Uint8Array) => response === 1 ? drained : undefined,
   } as unknown as StreamCall<Uint8Array, Uint8Array>);
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(handled, [1]);
-  makeRoom();
+  drain();
   await served;
   assert.deepEqual(handled, [1, 2, 3]);
 });
 
-test("progress by interval goes to watches that asked for it and were told nothing since", () =>
+test("periodic progress notifications go only to idle watches that requested them", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a", progressNotify: true }, { key: "a" });
     assert.deepEqual(await lines(stream, 3), ["0 | B | created", "1 | B | created", "0 | B"]);
     stream.cancel();
   }, { watchProgressMs: 50 }));
 
-test("filters leave events out without a word", () =>
+test("filtered events produce no response", () =>
   withReference(async (client) => {
     const stream = watch(
       client,
@@ -249,7 +249,7 @@ test("a transaction is one response, in the order of its operations", () =>
     stream.cancel();
   }));
 
-test("an empty key is the smallest one, and a range without keys is refused", () =>
+test("an empty key means the smallest key, and an empty range is rejected", () =>
   withReference(async (client) => {
     const stream = watch(
       client,
@@ -258,19 +258,19 @@ test("an empty key is the smallest one, and a range without keys is refused", ()
       { key: "b", rangeEnd: "b" },
       { key: "b", rangeEnd: "a" },
     );
-    const refused = "-1 | B | created | canceled | mvcc: watcher range is empty";
+    const rejected = "-1 | B | created | canceled | mvcc: watcher range is empty";
     assert.deepEqual(await lines(stream, 4), [
       "0 | B | created",
       "1 | B | created",
-      refused,
-      refused,
+      rejected,
+      rejected,
     ]);
     await put(client, "a");
     assert.deepEqual(await lines(stream, 1), ["1 | B+1 | PUT a=1 c1 m1 v1"]);
     stream.cancel();
   }));
 
-test("a client that sends no more still listens", () =>
+test("a half-closed stream still receives events", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a" });
     await stream.next();
@@ -280,7 +280,7 @@ test("a client that sends no more still listens", () =>
     stream.cancel();
   }));
 
-test("a long response comes in fragments where the client allows it, and else whole", () =>
+test("a large response is fragmented only if the client allows it", () =>
   withReference(async (client) => {
     const value = "x".repeat(300_000);
     for (const key of ["a1", "a2", "a3"]) await put(client, key, value);
@@ -298,14 +298,14 @@ test("a long response comes in fragments where the client allows it, and else wh
       [["0", true, 2], ["0", false, 1], ["1", false, 3]],
     );
     stream.cancel();
-    // Half a megabyte more may be in a response than in a request.
+    // The fragment size is the request limit plus 512 KiB.
   }, { requestBytesMax: 350_000 }));
 
-test("a stream that needs a leader is refused without one, and others are not", () =>
+test("only streams that require a leader fail without one", () =>
   withReference(async (client, { node }) => {
     node.leaderNodeId = 0;
-    const needy = client.stream("Watch/Watch", { hasleader: "true" });
-    await assert.rejects(needy.next(), { code: 14, text: "etcdserver: no leader" });
+    const requiringLeader = client.stream("Watch/Watch", { hasleader: "true" });
+    await assert.rejects(requiringLeader.next(), { code: 14, text: "etcdserver: no leader" });
     const stream = watch(client, { key: "a" });
     assert.deepEqual(await lines(stream, 1), ["0 | B | created"]);
     stream.cancel();
@@ -317,7 +317,7 @@ test("a stream that needs a leader is refused without one, and others are not", 
     await assert.rejects(served.next(), { code: 14, text: "etcdserver: no leader" });
   }));
 
-test("on a member that is cut off a watch begins where that member is, and misses nothing later", () =>
+test("a watch on a partitioned member starts at the local revision and misses no later event", () =>
   withReference(async (client, { node, store }) => {
     node.leaderNodeId = 0;
     node.failure = new Error("cut off");
@@ -327,7 +327,7 @@ test("on a member that is cut off a watch begins where that member is, and misse
     assert.deepEqual(await lines(stream, 1), ["0 | B | created"]);
     stream.send({ progressRequest: {} });
     assert.deepEqual(await lines(stream, 1), ["-1 | B"]);
-    // What the others have written meanwhile comes once it is connected again.
+    // Simulate the partition healing: the member applies the writes that it missed.
     const commands = [1, 2, 3].map((index) => ({
       index: store.lastApplied() + index,
       term: 3,
@@ -343,7 +343,7 @@ test("on a member that is cut off a watch begins where that member is, and misse
     stream.cancel();
   }));
 
-test("more watches than allowed are refused, until others have ended", () =>
+test("watches beyond watchesMax are rejected until others end", () =>
   withReference(async (client) => {
     const [one, other] = [watch(client, { key: "a" }, { key: "b" }), watch(client)];
     await lines(one, 2);

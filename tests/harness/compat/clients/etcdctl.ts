@@ -1,6 +1,6 @@
 /**
- * The scenario of `etcdctl`, whose path is in `ETCDCTL`; see `README.md` for what it prints. Each call is
- * a process of its own, so it makes fewer of them than the other clients do.
+ * The compatibility scenario for the `etcdctl` binary in `ETCDCTL`; `README.md` describes the
+ * output. Each call starts a process, so this scenario makes fewer calls than the others.
  *
  * @module
  */
@@ -17,7 +17,7 @@ const user = process.env.ETCD_USER;
 let running = true;
 process.stdin.resume().on("end", () => running = false);
 
-function say(...record: unknown[]): void {
+function emit(...record: unknown[]): void {
   process.stdout.write(`${JSON.stringify(record)}\n`);
 }
 
@@ -36,16 +36,16 @@ function start(...args: string[]): ChildProcess {
   return child.once("close", () => children.delete(child));
 }
 
-/** What a call prints. @throws Error with its complaint when it fails. */
+/** Runs etcdctl and returns its output. On failure, throws the last line of standard error. */
 async function call(input: string, ...args: string[]): Promise<string> {
   const child = start(...args);
-  let [output, complaint] = ["", ""];
+  let [output, stderr] = ["", ""];
   child.stdout!.on("data", (chunk) => output += chunk);
-  child.stderr!.on("data", (chunk) => complaint += chunk);
+  child.stderr!.on("data", (chunk) => stderr += chunk);
   child.stdin!.on("error", () => {}).end(input);
   const code = await new Promise((resolve) => child.once("close", resolve));
   if (code === 0) return output;
-  throw new Error(`etcdctl ${args[0]}: ${complaint.trim().split("\n").at(-1)}`);
+  throw new Error(`etcdctl ${args[0]}: ${stderr.trim().split("\n").at(-1)}`);
 }
 
 async function repeat(what: string, part: (number: number) => Promise<unknown>): Promise<void> {
@@ -53,7 +53,7 @@ async function repeat(what: string, part: (number: number) => Promise<unknown>):
     try {
       await part(number);
     } catch (error) {
-      if (running) say("error", what, (error as Error).message);
+      if (running) emit("error", what, (error as Error).message);
     }
     await pause(300);
   }
@@ -65,24 +65,24 @@ function write(): Promise<void> {
     const isDeletion = number % 10 === 9;
     const args = isDeletion ? ["del", key] : ["put", key, `${number}`];
     const { header, deleted } = JSON.parse(await call("", ...args, "--write-out=json"));
-    if (!isDeletion) say("put", key, `${number}`, header.revision);
-    else if (deleted === 1) say("deleted", key, header.revision);
+    if (!isDeletion) emit("put", key, `${number}`, header.revision);
+    else if (deleted === 1) emit("deleted", key, header.revision);
   });
 }
 
-/** Users may write only keys of their own. */
-async function trespass(): Promise<void> {
-  await repeat("trespass", async () => {
+/** Checks that a write outside the user's key range is denied. */
+async function writeForbidden(): Promise<void> {
+  await repeat("forbidden write", async () => {
     try {
       await call("", "put", "forbidden", "");
     } catch (error) {
       if (!(error as Error).message.includes("permission denied")) throw error;
-      say("refused");
+      emit("denied");
     }
   });
 }
 
-/** It resumes a watch by itself, unless the member that serves it has no leader. */
+/** Records watch events. etcdctl resumes a watch automatically unless its member has no leader. */
 async function watch(): Promise<void> {
   let next = Number(from);
   for (;;) {
@@ -92,34 +92,34 @@ async function watch(): Promise<void> {
         const [key, value] = [kv.key, kv.value ?? ""].map((text) =>
           Buffer.from(text, "base64").toString()
         );
-        say("event", type === 1 ? "DELETE" : "PUT", key, value, kv.mod_revision);
+        emit("event", type === 1 ? "DELETE" : "PUT", key, value, kv.mod_revision);
         next = kv.mod_revision + 1;
         if (key !== `${prefix}end`) continue;
         child.kill();
         return;
       }
     }
-    say("error", "watch", "it has ended");
+    emit("error", "watch", "the watch ended unexpectedly");
   }
 }
 
-/** A key on a lease that is kept alive, and others on leases that are not. */
+/** Keeps one leased key alive and lets other leased keys expire. */
 async function lease(): Promise<void> {
   const grant = async (seconds: number): Promise<string> =>
     (await call("", "lease", "grant", `${seconds}`)).split(" ")[1];
   const kept = repeat("keep", async (number) => {
     const [id, key] = [await grant(30), `${prefix}kept/${number}`];
     await call("", "put", key, "", `--lease=${id}`);
-    say("kept", key);
-    // It gives up when its first answer takes a second longer than this.
+    emit("kept", key);
+    // etcdctl abandons the lease if the first response exceeds the dial timeout by a second.
     const child = start("lease", "keep-alive", id, "--dial-timeout=30s");
-    let answered = Date.now();
+    let respondedAt = Date.now();
     child.stdout!.on("data", (chunk) => {
-      // Its last line says that it ends.
-      if (`${chunk}`.includes("keepalived")) answered = Date.now();
+      // Count only renewals: the last output line reports the lease's expiry.
+      if (`${chunk}`.includes("keepalived")) respondedAt = Date.now();
     });
     while (running && child.exitCode === null) await pause(100);
-    if (running) say("given up", key, Date.now() - answered);
+    if (running) emit("abandoned", key, Date.now() - respondedAt);
     child.kill();
   });
   await repeat("left lease", async (number) => {
@@ -129,14 +129,14 @@ async function lease(): Promise<void> {
   await kept;
 }
 
-/** Writes some times as the holder of `key`, each time only while it exists. */
+/** Performs three writes, each fenced by the existence of the lock key. */
 async function hold(section: string, holder: string, key: string): Promise<void> {
   for (let count = 0; count < 3; count++) {
     await call(`create("${key}") > "0"\n\nput ${prefix}section/${section} ${holder}\n\n\n`, "txn");
   }
 }
 
-/** Runs `body` while a command stays the holder, which it says with the key in its first line. */
+/** Runs `body` while `etcdctl lock` or `elect` holds the key that it prints first. */
 async function whileHolder(args: string[], body: (key: string) => Promise<void>): Promise<void> {
   const child = start(...args);
   const ended = new Promise((resolve) => child.once("close", resolve));
@@ -177,7 +177,7 @@ function campaign(name: string): Promise<void> {
 
 const watching = watch();
 const holders = ["one", "other"].flatMap((name) => [lock(name), campaign(name)]);
-await Promise.all([write(), lease(), user && trespass(), ...holders]);
+await Promise.all([write(), lease(), user && writeForbidden(), ...holders]);
 running = true;
 await repeat("end", async () => {
   await call("", "put", `${prefix}end`, "");

@@ -1,70 +1,70 @@
 /**
- * Whether what a client saw and was told agrees with the history of the store.
+ * Checks a client's acknowledged writes and watch events against the store's history.
  *
  * @module
  */
 
-/** A change of a key, as a watch tells it. */
+/** A watch event from the store's history. */
 export interface Change {
   readonly type: "PUT" | "DELETE";
   readonly key: string;
   readonly value: string;
   readonly revision: number;
-  /** When it was seen, in milliseconds since 1970. */
+  /** Time at which the event was observed, in Unix milliseconds. */
   readonly seenMs: number;
 }
 
-/** What a client printed, line by line; see `README.md`. */
+/** The records that a client printed, one per line. See `README.md`. */
 export type Journal = readonly (readonly unknown[])[];
 
-/** Kinds of keys that every client writes while nothing is in its way. */
+/** Key prefixes that every client must write in a run without faults. */
 const KINDS = ["data/", "section/lock", "kept/", "left/", "end"];
 
-/** How long a lease that is kept lasts without an answer, 30 s, less what clocks and rounding take. */
+/** TTL of the renewed leases, 30 s, minus a margin for clock error and rounding. */
 const KEPT_MS = 29_000;
 
 /**
- * What is wrong, as one text for each kind of problem.
+ * Checks a client's journal and returns one message for each violated invariant.
  *
- * @param prefix of the client's keys.
- * @param history all changes of these keys, in order.
- * @param isCalm whether the client must have come to everything that it does.
+ * @param prefix the prefix of the client's keys.
+ * @param history all changes to those keys, in order.
+ * @param isFaultFree if true, the client must have completed every kind of operation.
  */
 export function findProblems(
   prefix: string,
   history: readonly Change[],
   journal: Journal,
-  isCalm: boolean,
+  isFaultFree: boolean,
 ): string[] {
   const own = history.filter(({ key }) => key.startsWith(prefix))
     .map((change) => ({ ...change, key: change.key.slice(prefix.length) }));
-  const said = journal.map((record) =>
+  const records = journal.map((record) =>
     record.map((field) =>
       typeof field === "string" && field.startsWith(prefix) ? field.slice(prefix.length) : field
     )
   );
   return [
-    isCalm ? findAbsent(own) : undefined,
-    findIdleness(said),
-    findLostWrite(own, said),
-    findWrongEvent(own, said),
+    isFaultFree ? findAbsent(own) : undefined,
+    findIdleness(records),
+    findLostWrite(own, records),
+    findWrongEvent(own, records),
     findSharedSection(own),
     findWrongSum(own),
-    findLeaseProblem(own, said),
+    findLeaseProblem(own, records),
   ].filter((problem) => problem !== undefined);
 }
 
 function findAbsent(history: readonly Change[]): string | undefined {
   const absent = KINDS.filter((kind) => !history.some(({ key }) => key.startsWith(kind)));
-  return absent.length === 0 ? undefined : `it never wrote ${absent.join(", ")}`;
+  return absent.length === 0 ? undefined : `the client never wrote ${absent.join(", ")}`;
 }
 
-/** A client that is served nothing sees nothing wrong. */
+/** Requires an acknowledged write, so that the other checks cannot pass vacuously. */
 function findIdleness(journal: Journal): string | undefined {
-  return journal.some(([what]) => what === "put") ? undefined : "no write of it was acknowledged";
+  return journal.some(([what]) => what === "put") ? undefined : "no write was acknowledged";
 }
 
-/** Acknowledged writes are in the history, at the revision of the answer. */
+/** Checks that each acknowledged write is in the history at the revision of its response. */
 function findLostWrite(history: readonly Change[], journal: Journal): string | undefined {
   const lines = new Set(
     history.map(({ type, key, value, revision }) =>
@@ -76,21 +76,23 @@ function findLostWrite(history: readonly Change[], journal: Journal): string | u
   return lost.length === 0 ? undefined : `${lost.length} acknowledged writes are lost: ${lost[0]}`;
 }
 
-/** The client's watch told the whole history, in order and once. */
+/** Checks that the client's watch delivered the whole history, in order and without duplicates. */
 function findWrongEvent(history: readonly Change[], journal: Journal): string | undefined {
-  const told = journal.filter(([what]) => what === "event").map((record) => JSON.stringify(record));
+  const received = journal.filter(([what]) => what === "event").map((record) =>
+    JSON.stringify(record)
+  );
   const expected = history.map(({ type, key, value, revision }) =>
     JSON.stringify(["event", type, key, value, revision])
   );
-  // Leases that were left may end after the client.
+  // Abandoned leases may expire after the client has exited.
   const end = history.findIndex(({ key }) => key === "end") + 1;
-  for (let at = 0; at < Math.max(told.length, end); at++) {
-    if (told[at] === expected[at]) continue;
-    return `event ${at + 1} of its watch is ${told[at] ?? "missing"}, not ${expected[at]}`;
+  for (let at = 0; at < Math.max(received.length, end); at++) {
+    if (received[at] === expected[at]) continue;
+    return `watch event ${at + 1} is ${received[at] ?? "missing"}, not ${expected[at]}`;
   }
 }
 
-/** Who came after a holder proves that the first one holds no more, so no holder comes back. */
+/** Checks mutual exclusion: no lock holder writes again after its successor has written. */
 function findSharedSection(history: readonly Change[]): string | undefined {
   const holders = new Map<string, string[]>();
   for (const { key, value } of history) {
@@ -103,7 +105,7 @@ function findSharedSection(history: readonly Change[]): string | undefined {
   }
 }
 
-/** What one account loses another one gets, in one revision. */
+/** Checks that the account balances sum to zero at every revision. */
 function findWrongSum(history: readonly Change[]): string | undefined {
   const balances = new Map<string, number>();
   for (let at = 0; at < history.length; at++) {
@@ -112,21 +114,21 @@ function findWrongSum(history: readonly Change[]): string | undefined {
     balances.set(key, Number(value));
     const sum = balances.values().reduce((one, other) => one + other, 0);
     if (history[at + 1]?.revision !== revision && sum !== 0) {
-      return `all accounts have ${sum} together at revision ${revision}, not 0`;
+      return `the account balances sum to ${sum} at revision ${revision}, not 0`;
     }
   }
 }
 
 /**
- * A key lives as long as its lease is kept, and for its whole time when it is not. A client that got no
- * answer for nearly that time gives its lease up.
+ * Checks that renewed leases survive and abandoned leases expire, but never early. A renewed lease
+ * may expire if its client received no response for almost the whole TTL.
  */
 function findLeaseProblem(history: readonly Change[], journal: Journal): string | undefined {
-  const givenUp = new Set(
-    journal.filter(([what, , silentMs]) => what === "given up" && Number(silentMs) >= KEPT_MS)
+  const abandoned = new Set(
+    journal.filter(([what, , silentMs]) => what === "abandoned" && Number(silentMs) >= KEPT_MS)
       .map(([, key]) => key),
   );
-  const kept = journal.filter(([what, key]) => what === "kept" && !givenUp.has(key))
+  const kept = journal.filter(([what, key]) => what === "kept" && !abandoned.has(key))
     .map(([, key]) => key as string);
   const ends = new Map<string, number>(kept.map((key) => [key, Infinity]));
   for (const { type, key, value, seenMs } of history) {
@@ -134,9 +136,9 @@ function findLeaseProblem(history: readonly Change[], journal: Journal): string 
     if (key.startsWith("left/") && type === "PUT") ends.set(key, Number(value));
     if (type === "PUT" || !ends.has(key)) continue;
     const early = ends.get(key)! - seenMs;
-    if (early > 0) return `the lease of ${key} ended ${early} ms early`;
+    if (early > 0) return `the lease of ${key} expired ${early} ms early`;
     ends.delete(key);
   }
   const [left] = ends.keys();
-  return left === undefined ? undefined : `the lease of ${left} did not end`;
+  return left === undefined ? undefined : `the lease of ${left} did not expire`;
 }

@@ -1,6 +1,6 @@
 /**
- * `deno task clients`: the clients that others wrote for etcd, unmodified, on three members in calm and
- * under faults. See `tests/harness/compat/clients/README.md`.
+ * `deno task compat clients`: runs unmodified third-party etcd clients against three members, first
+ * without and then with fault injection. See `README.md`.
  *
  * @module
  */
@@ -12,16 +12,21 @@ import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
 import { integer, subset, task } from "../../../../scripts/options.ts";
 import { installGo, type Program, type ProgramName, PROGRAMS } from "./programs.ts";
-import { playRound } from "./round.ts";
+import { runRound } from "./round.ts";
 import { startEtcd, startFlaredb } from "./targets.ts";
-import { disturb, ROOT, withUsers } from "./users.ts";
+import { churnUsers, ROOT, withUsers } from "./users.ts";
 
-const CALM_MS = 30_000;
+const FAULT_FREE_MS = 30_000;
 
 function readOptions() {
   const names = Object.keys(PROGRAMS);
-  return task("clients")
-    .option("--seconds <n>", `fault duration, after ${CALM_MS / 1000} s without`, integer(0), 60)
+  return task("compat clients")
+    .option(
+      "--seconds <n>",
+      `fault duration, after ${FAULT_FREE_MS / 1000} s without`,
+      integer(0),
+      60,
+    )
     .option("--round-seconds <n>", "interval between consistency checks", integer(1), 60)
     .option("--only <list>", "clients to run", subset(names), names)
     .option(
@@ -36,7 +41,7 @@ function readOptions() {
     .parse().opts();
 }
 
-/** Installs the clients; one that cannot be is skipped, and says so. */
+/** Installs the clients. A client that fails to install is reported and skipped. */
 function install(names: readonly ProgramName[]): Map<string, Program> {
   const programs = new Map<string, Program>();
   for (const name of names) {
@@ -53,38 +58,38 @@ function install(names: readonly ProgramName[]): Map<string, Program> {
 async function main(): Promise<void> {
   const { only: names, seconds, roundSeconds, seed, users, etcd, keep } = readOptions();
   const programs = install(names);
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-clients-"));
-  console.log(`seed ${seed}, data and logs in ${folder}`);
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-clients-"));
+  console.log(`seed ${seed}, data and logs in ${directory}`);
   const operator = users ? ROOT : undefined;
   const target = etcd
-    ? await startEtcd(join(installGo(), "server"), folder, operator)
-    : await startFlaredb(folder, operator);
-  let isSound = false;
-  const play = async (name: string, meanwhile: () => Promise<unknown>): Promise<void> => {
-    const round = { programs, target, folder, name, isCalm: name === "calm" };
+    ? await startEtcd(join(installGo(), "server"), directory, operator)
+    : await startFlaredb(directory, operator);
+  let hasPassed = false;
+  const checkRound = async (name: string, meanwhile: () => Promise<unknown>): Promise<void> => {
+    const round = { programs, target, directory, name, isFaultFree: name === "fault-free" };
     const { problems, lines } = users
       ? await withUsers(target, [...programs.keys()], (program) => `${name}/${program}/`, () => {
-        return playRound({
+        return runRound({
           ...round,
           reader: ROOT,
-          meanwhile: () => disturb(target, meanwhile()),
+          meanwhile: () => churnUsers(target, meanwhile()),
         });
       })
-      : await playRound({ ...round, meanwhile });
+      : await runRound({ ...round, meanwhile });
     console.log([`${name}:`, ...lines].join("\n  "));
     if (problems.length > 0) throw new Error(problems.join("\n"));
   };
   try {
-    await play("calm", () => pause(CALM_MS));
+    await checkRound("fault-free", () => pause(FAULT_FREE_MS));
     for (let round = 0; round * roundSeconds < seconds; round++) {
       const left = Math.min(roundSeconds, seconds - round * roundSeconds);
-      await play(`faults-${round + 1}`, () => target.strike(seed + round, left * 1000));
+      await checkRound(`faults-${round + 1}`, () => target.strike(seed + round, left * 1000));
     }
-    isSound = true;
-    console.log("sound: the clients saw what the store did, and no more");
+    hasPassed = true;
+    console.log("passed: every client's results match the store's history");
   } finally {
     await target.close();
-    if (isSound && !keep) rmSync(folder, { recursive: true, force: true });
+    if (hasPassed && !keep) rmSync(directory, { recursive: true, force: true });
   }
 }
 

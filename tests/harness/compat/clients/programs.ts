@@ -1,6 +1,6 @@
 /**
- * The clients of others, each with its scenario: how it is installed, in its pinned version and into the
- * user's cache, and what starts it.
+ * Installs pinned versions of third-party etcd clients in the user's cache, and provides the
+ * commands that run their scenarios.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { findRuntime, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
 const SOURCES = fileURLToPath(new URL(".", import.meta.url));
 const NODE_PACKAGE = "etcd3@1.1.2";
 
-/** A client that is installed. */
+/** Command and environment that run an installed client's scenario. */
 export interface Program {
   readonly command: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** The clients by name. Each function installs one. @throws Error that says what is missing */
+/** Installers by client name. Each throws if a prerequisite is missing. */
 export const PROGRAMS = {
   go: () => ({ command: [join(installGo(), "clients")] }),
   node: () => {
@@ -41,21 +41,21 @@ export const PROGRAMS = {
   }),
 } satisfies Record<string, () => Program>;
 
-/** A client. */
+/** Name of a third-party client. */
 export type ProgramName = keyof typeof PROGRAMS;
 
-/** The folder of `clients`, which is the scenario in Go, and of `etcdctl` and the server of etcd. */
+/** Builds the Go scenario, etcdctl and the etcd server, and returns their directory. */
 export function installGo(): string {
   const tools = ["go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/server/v3"];
   return buildGo("go", join(SOURCES, "go"), tools);
 }
 
-/** The folder of the program whose sources are in `folder`, and of tools that its module names. */
-export function buildGo(name: string, folder: string, tools: readonly string[] = []): string {
+/** Builds a Go module and the given tools, and returns the directory of the binaries. */
+export function buildGo(name: string, directory: string, tools: readonly string[] = []): string {
   return install(
     name,
-    readdirSync(folder).map((file) => readFileSync(join(folder, file), "utf8")),
-    (target) => run("go", ["build", "-o", `${target}/`, ".", ...tools], folder),
+    readdirSync(directory).map((file) => readFileSync(join(directory, file), "utf8")),
+    (target) => run("go", ["build", "-o", `${target}/`, ".", ...tools], directory),
   );
 }
 
@@ -73,7 +73,7 @@ function node(): string {
 
 function installPython(): string {
   const requirements = join(SOURCES, "python/requirements.txt");
-  const folder = install("python", [readFileSync(requirements, "utf8")], (target) => {
+  const directory = install("python", [readFileSync(requirements, "utf8")], (target) => {
     run("python3", ["-m", "venv", target], target);
     run(
       join(target, "bin/python"),
@@ -81,20 +81,20 @@ function installPython(): string {
       target,
     );
   });
-  return join(folder, "bin/python");
+  return join(directory, "bin/python");
 }
 
-/** A folder that `fill` has filled once for each state of what it is made from. */
-function install(name: string, sources: string[], fill: (folder: string) => void): string {
+/** Returns a cache directory keyed by the hash of `sources`, calling `fill` on first use. */
+function install(name: string, sources: string[], fill: (directory: string) => void): string {
   const version = createHash("sha256").update(sources.join("\0")).digest("hex").slice(0, 12);
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-  const folder = join(cache, "flaredb-clients", `${name}-${version}`);
-  const isComplete = join(folder, "complete");
-  if (existsSync(isComplete)) return folder;
-  mkdirSync(folder, { recursive: true });
-  fill(folder);
+  const directory = join(cache, "flaredb-clients", `${name}-${version}`);
+  const isComplete = join(directory, "complete");
+  if (existsSync(isComplete)) return directory;
+  mkdirSync(directory, { recursive: true });
+  fill(directory);
   mkdirSync(isComplete);
-  return folder;
+  return directory;
 }
 
 function run(program: string, args: string[], cwd: string): void {

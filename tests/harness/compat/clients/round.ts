@@ -1,6 +1,6 @@
 /**
- * One round: all clients at a time on keys of their own, with faults or without, and then the comparison
- * of what each of them saw with the history of the store.
+ * One test round: runs all clients concurrently on separate key prefixes, with or without faults,
+ * then checks each client's results against the store's history.
  *
  * @module
  */
@@ -18,30 +18,30 @@ import type { Program } from "./programs.ts";
 import type { Target } from "./targets.ts";
 
 /**
- * How long a client may take to come to its end, and leases to theirs: a new leader prolongs them. Once npm
- * `etcd3` found no member to log in to, it waits up to two minutes before it connects again.
+ * Timeout for clients to exit and leases to expire. It is long because a leader change extends
+ * leases, and npm's `etcd3` waits up to two minutes to reconnect after a failed login.
  */
 const ENDING_MS = 300_000;
 
-/** What is run. */
+/** Configuration of a test round. */
 export interface RoundOptions {
   readonly programs: ReadonlyMap<string, Program>;
   readonly target: Target;
-  /** Holds what the clients printed. */
-  readonly folder: string;
-  /** Different for every round; all keys begin with it. */
+  /** Directory for the clients' output. */
+  readonly directory: string;
+  /** Unique name of the round, used as the prefix of all its keys. */
   readonly name: string;
-  /** Whether nothing is in the way of the clients. */
-  readonly isCalm: boolean;
-  /** Who reads the history, where users count; each client is then a user of its name. */
+  /** Whether the round runs without fault injection. */
+  readonly isFaultFree: boolean;
+  /** Credentials for reading the history. If set, each client logs in under its own name. */
   readonly reader?: Credentials;
-  /** What happens meanwhile. */
+  /** Runs concurrently with the clients, which are stopped when it resolves. */
   readonly meanwhile: () => Promise<unknown>;
 }
 
-/** Runs it. Returns what is wrong, and a line for people about each client. */
-export async function playRound(
-  { programs, target, folder, name, isCalm, reader, meanwhile }: RoundOptions,
+/** Runs a round. Returns the violations found and a summary line for each client. */
+export async function runRound(
+  { programs, target, directory, name, isFaultFree, reader, meanwhile }: RoundOptions,
 ): Promise<{ problems: string[]; lines: string[] }> {
   const connect = (endpoints: readonly string[]): EtcdClient =>
     new EtcdClient({ endpoints, deadlineMs: 30_000, ...reader && { credentials: reader } });
@@ -49,14 +49,17 @@ export async function playRound(
   try {
     const from = Number((await client.get("any")).header.revision) + 1;
     const live = readHistory(client, name, from);
-    // It is awaited last: what fails before says more.
+    // Await the history last, because earlier failures are more informative.
     live.catch(() => {});
-    const running = [...programs].map(([program, how]) => ({
+    const running = [...programs].map(([program, installed]) => ({
       program,
       child: new RunningClient(
-        { ...how, environment: { ...how.environment, ETCD_USER: reader ? program : "" } },
+        {
+          ...installed,
+          environment: { ...installed.environment, ETCD_USER: reader ? program : "" },
+        },
         [`${name}/${program}/`, `${from}`, ...target.endpoints],
-        join(folder, `${name}-${program}.jsonl`),
+        join(directory, `${name}-${program}.jsonl`),
       ),
     }));
     await meanwhile();
@@ -69,10 +72,10 @@ export async function playRound(
     const lines = running.map(({ program }, at) => {
       const { journal, problem } = journals[at];
       const own = problem === undefined
-        ? findProblems(`${name}/${program}/`, history, journal, isCalm)
+        ? findProblems(`${name}/${program}/`, history, journal, isFaultFree)
         : [problem];
-      if (reader !== undefined && !journal.some(([what]) => what === "refused")) {
-        own.push("it was not refused the key of others");
+      if (reader !== undefined && !journal.some(([what]) => what === "denied")) {
+        own.push("no write outside the client's key range was denied");
       }
       problems.push(...own.map((text) => `${program}: ${text}`));
       return describe(program, journal);
@@ -83,7 +86,7 @@ export async function playRound(
   }
 }
 
-/** Every change below a prefix from a revision on, up to that of its key `~`. */
+/** Collects the changes under a prefix, from revision `from` until the marker key `~`. */
 async function readHistory(client: EtcdClient, name: string, from: number): Promise<Change[]> {
   const decoder = new TextDecoder();
   const history: Change[] = [];
@@ -107,13 +110,13 @@ async function untilLeasesEnd(client: EtcdClient, name: string, programs: string
   const end = Date.now() + ENDING_MS;
   for (const program of programs) {
     while ((await client.get(`${name}/${program}/left/`, { prefix: true })).kvs.length > 0) {
-      if (Date.now() > end) throw new Error(`leases of ${program} do not end`);
+      if (Date.now() > end) throw new Error(`the leases of ${program} did not expire`);
       await pause(200);
     }
   }
 }
 
-/** Each member must tell the same history as the watch that went on during the faults. */
+/** Checks that each member's history matches the watch that ran during the faults. */
 async function compareMembers(
   { endpoints }: Target,
   connect: (endpoints: readonly string[]) => EtcdClient,
@@ -130,7 +133,7 @@ async function compareMembers(
     client.close();
     const at = lines.findIndex((line, at) => line !== own[at]);
     if (at < 0 && own.length === lines.length) return [];
-    return [`${endpoint} tells change ${at} as ${own[at]}, a watch that goes on as ${lines[at]}`];
+    return [`change ${at} is ${own[at]} on ${endpoint}, but ${lines[at]} in the live watch`];
   });
   return (await Promise.all(problems)).flat();
 }
@@ -140,7 +143,7 @@ class RunningClient {
   readonly #child: ChildProcess;
   readonly #journal: unknown[][] = [];
   readonly #ended: Promise<string | undefined>;
-  #complaint = "";
+  #stderr = "";
 
   constructor({ command, environment }: Program, args: string[], journal: string) {
     const [program, ...first] = command;
@@ -155,25 +158,27 @@ class RunningClient {
       file.write(`${line}\n`);
       this.#journal.push(JSON.parse(line));
     }).on("close", () => file.end());
-    this.#child.stderr!.on("data", (chunk) => this.#complaint += chunk);
+    this.#child.stderr!.on("data", (chunk) => this.#stderr += chunk);
     this.#ended = new Promise((resolve) => {
       this.#child.once("error", (error) => resolve(error.message));
       this.#child.once(
         "close",
         (code) =>
           resolve(
-            code === 0 ? undefined : `it ended with ${code}: ${this.#complaint.slice(-2_000)}`,
+            code === 0
+              ? undefined
+              : `the client exited with code ${code}: ${this.#stderr.slice(-2_000)}`,
           ),
       );
     });
   }
 
-  /** Asks it to end. Resolves with what it printed, and how it ended if that was not in order. */
+  /** Stops the client. Resolves with its journal and, if it did not exit cleanly, the reason. */
   async finish(deadlineMs: number): Promise<{ journal: Journal; problem: string | undefined }> {
     this.#child.stdin!.end();
     let problem: string | undefined;
     const timer = setTimeout(() => {
-      problem = "it does not come to its end";
+      problem = "the client did not exit in time";
       this.#child.kill();
     }, deadlineMs);
     const ended = await this.#ended;
@@ -183,7 +188,7 @@ class RunningClient {
 }
 
 function describe(program: string, journal: Journal): string {
-  const count = (what: string): number => journal.filter(([one]) => one === what).length;
+  const count = (what: string): number => journal.filter(([kind]) => kind === what).length;
   return `${program}: ${count("put") + count("deleted")} writes acknowledged, ${
     count("event")
   } events seen, ${count("error")} calls failed`;

@@ -1,6 +1,6 @@
 /**
- * Users for the clients: each may do everything with its own keys, and nothing else. Meanwhile another user
- * comes and goes.
+ * Auth setup for the client scenarios. Each client may access only its own keys, while an unrelated
+ * user is repeatedly added and deleted.
  *
  * @module
  */
@@ -10,15 +10,15 @@ import { EtcdClient, EtcdError } from "../../../../src/etcd/mod.ts";
 import { PermissionType } from "../../../../src/kv/mod.ts";
 import type { Target } from "./targets.ts";
 
-/** Who may do everything. */
+/** Credentials of the root user. */
 export const ROOT = { user: "root", password: "root" } as const;
 
-/** What no client may write. */
+/** A key that no client may write. */
 const FORBIDDEN_KEY = "forbidden";
 
-const PASSING_MS = 2_000;
+const CHURN_INTERVAL_MS = 2_000;
 
-/** Has users count, `names` among them, each with its name as password, while `action` runs. */
+/** Runs `action` with authentication enabled. Each user's password equals its name. */
 export async function withUsers<T>(
   { endpoints }: Target,
   names: readonly string[],
@@ -34,7 +34,7 @@ export async function withUsers<T>(
     await auth.enable();
     const result = await action();
     if ((await root.get(FORBIDDEN_KEY)).count > 0) {
-      throw new Error("a client wrote what it may not");
+      throw new Error("a client wrote a key without permission");
     }
     await auth.disable();
     for (const name of [...names, ROOT.user]) await auth.deleteUser(name);
@@ -45,7 +45,7 @@ export async function withUsers<T>(
   }
 }
 
-/** The keys of a client, and those that clients make of the names of locks and elections. */
+/** Adds a user with access to its prefix and to the lock and election keys derived from it. */
 async function addUser({ auth }: EtcdClient, name: string, prefix: string): Promise<void> {
   await auth.addUser(name, name);
   await auth.addRole(name);
@@ -58,8 +58,11 @@ async function addUser({ auth }: EtcdClient, name: string, prefix: string): Prom
   await auth.grantRole(name, name);
 }
 
-/** Changes users until `meanwhile` is over. */
-export async function disturb({ endpoints }: Target, meanwhile: Promise<unknown>): Promise<void> {
+/** Repeatedly adds and deletes a user until `meanwhile` settles. */
+export async function churnUsers(
+  { endpoints }: Target,
+  meanwhile: Promise<unknown>,
+): Promise<void> {
   const root = new EtcdClient({ endpoints, deadlineMs: 10_000, credentials: ROOT });
   let isOver = false;
   const over = meanwhile.finally(() => isOver = true);
@@ -70,10 +73,10 @@ export async function disturb({ endpoints }: Target, meanwhile: Promise<unknown>
   const change = async (): Promise<void> => {
     for (let number = 0; !isOver; number++) {
       await changes[number % 2]().catch((error) => {
-        // Faults may keep an answer away.
+        // Calls may fail under fault injection.
         if (!(error instanceof EtcdError)) throw error;
       });
-      await pause(PASSING_MS);
+      await pause(CHURN_INTERVAL_MS);
     }
   };
   try {

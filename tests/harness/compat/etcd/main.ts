@@ -1,6 +1,6 @@
 /**
- * Sends the same random requests to a real etcd and to this server, and prints where the answers
- * differ. What stays different for a reason is in `docs/reference/etcd-compatibility.md`.
+ * Differential test: sends the same random requests to etcd and to FlareDB, and prints the
+ * responses that differ. `docs/reference/etcd-compatibility.md` lists the intended differences.
  *
  * @module
  */
@@ -18,30 +18,34 @@ import { withServer } from "../../../etcd/support.ts";
 import { randomRequest } from "./requests.ts";
 import { Users, WITNESS } from "./users.ts";
 
-/** Fields that say who answered, or when: `TTL` is the time that a lease still has. */
-const OWN = new Set(["clusterId", "memberId", "raftTerm", "TTL"]);
+/** Fields excluded from the comparison because they depend on the member or on timing. */
+const IGNORED_FIELDS = new Set(["clusterId", "memberId", "raftTerm", "TTL"]);
 
-/** An answer in one line, in which only what must be equal is left. */
-function comparable(answer: Plain): string {
-  return JSON.stringify(answer, (name, value) => OWN.has(name) ? undefined : value);
+/** Serializes a response without the fields that may differ between servers. */
+function comparable(response: Plain): string {
+  return JSON.stringify(response, (name, value) => IGNORED_FIELDS.has(name) ? undefined : value);
 }
 
-async function answerTo(client: ReferenceClient, method: string, request: Plain): Promise<string> {
+async function responseTo(
+  client: ReferenceClient,
+  method: string,
+  request: Plain,
+): Promise<string> {
   try {
     if (method === "KV/RangeStream") return comparable(await client.collect(method, request));
     return comparable(await client.call(method, request));
-  } catch (refusal) {
-    return comparable(refusal);
+  } catch (rejection) {
+    return comparable(rejection);
   }
 }
 
-/** The events of a watch, whatever responses they came in. */
+/** Collects the events of a watch, ignoring how they are grouped into responses. */
 async function eventsOf(stream: Stream, isLast: (event: Plain) => boolean): Promise<string[]> {
   const events: string[] = [];
   for (;;) {
     for (const event of (await stream.next()).events ?? []) {
       if (isLast(event)) return events;
-      // etcd leaves out what was before an event when it is late and that was compacted meanwhile.
+      // etcd omits `prevKv` from a delayed event if the previous pair has been compacted.
       delete event.prevKv;
       events.push(comparable(event));
     }
@@ -89,7 +93,7 @@ async function untilReady(client: ReferenceClient): Promise<void> {
   }
 }
 
-/** Compares the answers to `count` requests, and returns how many differ. */
+/** Compares the responses to `count` requests and returns the number of differences. */
 async function compare(
   addresses: string[],
   seed: number,
@@ -111,13 +115,15 @@ async function compare(
     const { user, method, request } = users?.next(() => next(revision)) ??
       { user: "", ...next(revision) };
     const callers = users?.clientsOf(user) ?? clients;
-    const answers = await Promise.all(callers.map((client) => answerTo(client, method, request)));
-    await users?.answered(user, answers);
-    revision = Number(/"revision":"(\d+)"/.exec(answers[0]!)?.[1] ?? revision);
-    if (answers[0] === answers[1]) continue;
+    const responses = await Promise.all(
+      callers.map((client) => responseTo(client, method, request)),
+    );
+    await users?.refreshLogin(user, responses);
+    revision = Number(/"revision":"(\d+)"/.exec(responses[0]!)?.[1] ?? revision);
+    if (responses[0] === responses[1]) continue;
     different++;
     console.log(`${number}: ${user} ${method} ${JSON.stringify(request)}`);
-    console.log(`  etcd    ${answers[0]}\n  flaredb ${answers[1]}`);
+    console.log(`  etcd    ${responses[0]}\n  flaredb ${responses[1]}`);
   }
   for (const client of users?.clientsOf(WITNESS) ?? clients) {
     await client.call("KV/Put", { key: "~last" });
@@ -134,12 +140,12 @@ async function compare(
   for (const client of clients) client.close();
   users?.close();
   console.log(
-    `seed ${seed}: ${different} of ${count} answers and ${events[0]!.length} events differ`,
+    `seed ${seed}: ${different} of ${count} responses and ${events[0]!.length} events differ`,
   );
   return different;
 }
 
-const { etcd, seed, requests, users } = task("compare:etcd")
+const { etcd, seed, requests, users } = task("compat etcd")
   .option("--etcd <path>", "etcd executable", "etcd")
   .option("--seed <n>", "seed for the requests", integer(0), 1)
   .option("--requests <n>", "number of requests", integer(1), 5000)

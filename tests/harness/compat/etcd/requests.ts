@@ -1,23 +1,23 @@
 /**
- * Random requests of the etcd API that a client may well send, by seed: few keys, so that they meet.
+ * Seeded generator of realistic etcd requests. The key space is small, so that requests collide.
  *
  * @module
  */
 
-/** A method and its request, as the reference client takes them. */
+/** A method name and request for `ReferenceClient`. */
 export interface RandomRequest {
   readonly method: string;
   // deno-lint-ignore no-explicit-any
   readonly request: any;
 }
 
-/** The keys that requests are about. */
+/** Keys that the generated requests use. */
 export const KEYS = ["a", "aa", "ab", "b", "ba", "c", "d/1", "d/2", "d/3", "é"];
-/** Where their ranges end. */
+/** Range ends that the generated requests use. */
 export const RANGE_ENDS = ["", "", "", "\0", "b", "c", "d0", "z"];
 const LEASES = ["1", "2", "3", "-4", "9223372036854775807"];
 
-/** A source of numbers from 0 up to but without a bound. */
+/** Creates a seeded generator of integers in `[0, bound)`. */
 export function randomNumbers(seed: number): (bound: number) => number {
   let state = seed >>> 0;
   return (bound) => {
@@ -29,17 +29,14 @@ export function randomNumbers(seed: number): (bound: number) => number {
   };
 }
 
-/**
- * A source of requests.
- *
- * @returns given the revision of the store, the next one.
- */
+/** Creates a seeded generator that returns the next request for the current store revision. */
 export function randomRequest(seed: number): (revision: number) => RandomRequest {
   const below = randomNumbers(seed);
   const of = <T>(values: readonly T[]): T => values[below(values.length)]!;
-  const chance = (percent: number): boolean => below(100) < percent;
-  /** Sets a field now and then. */
-  const maybe = (percent: number, field: Record<string, unknown>) => chance(percent) ? field : {};
+  const withProbability = (percent: number): boolean => below(100) < percent;
+  /** Includes a field with the given probability. */
+  const maybe = (percent: number, field: Record<string, unknown>) =>
+    withProbability(percent) ? field : {};
 
   const put = () => ({
     key: of(KEYS),
@@ -49,7 +46,9 @@ export function randomRequest(seed: number): (revision: number) => RandomRequest
   });
   const keepingPut = () => {
     const { key, value, lease } = { lease: undefined, ...put() };
-    return chance(50) ? { key, ignoreValue: true, lease } : { key, value, ignoreLease: true };
+    return withProbability(50)
+      ? { key, ignoreValue: true, lease }
+      : { key, value, ignoreLease: true };
   };
   const remove = () => ({
     key: of(KEYS),
@@ -80,7 +79,7 @@ export function randomRequest(seed: number): (revision: number) => RandomRequest
       { value: String(below(5)) },
       { lease: of(["0", ...LEASES]) },
     ];
-    const rangeEnd = chance(20) ? { rangeEnd: of(RANGE_ENDS) } : {};
+    const rangeEnd = withProbability(20) ? { rangeEnd: of(RANGE_ENDS) } : {};
     return { key: of(KEYS), result: below(4), target, ...operands[target], ...rangeEnd };
   };
   // deno-lint-ignore no-explicit-any
@@ -98,16 +97,16 @@ export function randomRequest(seed: number): (revision: number) => RandomRequest
     return { compare, success: operations(), failure: operations() };
   };
 
-  /** Of locks and elections. Each name is that of one lease, so that nobody waits. */
+  /** Generates a lock or election request. Each lease has its own name, so no call blocks. */
   const queueRequest = (revision: number): RandomRequest => {
     const lease = of(LEASES);
     const [lock, name] = [`lock${lease}`, `election${lease}`];
-    const place = BigInt(lease).toString(16);
+    const suffix = BigInt(lease).toString(16);
     const rev = Math.max(1, revision - below(10));
-    const leader = { name, key: `${name}/${place}`, rev, lease };
+    const leader = { name, key: `${name}/${suffix}`, rev, lease };
     return of([
       { method: "Lock/Lock", request: { name: lock, lease } },
-      { method: "Lock/Unlock", request: { key: `${lock}/${place}` } },
+      { method: "Lock/Unlock", request: { key: `${lock}/${suffix}` } },
       { method: "Election/Campaign", request: { name, lease, value: String(below(3)) } },
       { method: "Election/Leader", request: { name } },
       { method: "Election/Proclaim", request: { leader, value: String(below(3)) } },
@@ -122,7 +121,7 @@ export function randomRequest(seed: number): (revision: number) => RandomRequest
     if (kind < 38) return { method: "KV/DeleteRange", request: remove() };
     if (kind < 60) return { method: "KV/Range", request: range(revision) };
     if (kind < 65) {
-      // With something to sort by, etcd repeats keys and leaves out others.
+      // With a sort target, etcd's RangeStream repeats some keys and omits others.
       return { method: "KV/RangeStream", request: { ...range(revision), sortTarget: 0 } };
     }
     if (kind < 85) return { method: "KV/Txn", request: txn(revision, 1) };

@@ -1,19 +1,19 @@
 /**
- * Calls of `etcdctl`, one of each kind at least, in the order in which they are made.
+ * The `etcdctl` invocations to compare, covering each kind of command.
  *
  * @module
  */
 
-/** A call: its words, and where it takes some, its standard input. */
+/** An etcdctl invocation: its arguments and optional standard input. */
 export interface EtcdctlCall {
-  /** Separated by spaces. `$NAME` is what an earlier call has printed; see `FOUND`. */
+  /** Space-separated arguments. `$NAME` expands to a value captured by `FOUND`. */
   readonly words: string;
   readonly input?: string;
-  /** The call goes on until it is interrupted, which happens once it has printed so many lines. */
+  /** For a command that never exits: the number of output lines after which it is interrupted. */
   readonly lines?: number;
 }
 
-/** What later calls need from the output of earlier ones: the last match of each. */
+/** Patterns that capture IDs from the output for later commands. The latest match wins. */
 export const FOUND: Readonly<Record<string, RegExp>> = {
   LEASE: /^lease (\w+) granted/m,
   NEW_MEMBER: /^Member +(\w+) added/m,
@@ -137,7 +137,7 @@ auth disable --user=root:root
 user list -w json
 role list -w json`;
 
-/** Calls that are only words, and behind " < " a line of standard input. */
+/** Parses one invocation per line. Text after " < " is standard input. */
 function plain(list: string): EtcdctlCall[] {
   return list.trim().split("\n").map((line) => {
     const [words, input] = line.split(" < ");
@@ -145,7 +145,7 @@ function plain(list: string): EtcdctlCall[] {
   });
 }
 
-/** The calls. */
+/** All etcdctl invocations, in execution order. */
 export const CALLS: readonly EtcdctlCall[] = [
   ...plain(KEYS),
   { words: "txn", input: 'mod("a") > "0"\n\nput a 1\nget a\n\nput a 2\nget a\n\n' },

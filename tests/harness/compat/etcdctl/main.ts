@@ -1,7 +1,7 @@
 /**
- * Makes the same calls of `etcdctl` 3.7.4 to three members of a real etcd and to three of this project, and
- * prints where the outputs differ, ids, addresses, times and sizes apart. What stays different for a reason
- * is in `docs/reference/etcd-compatibility.md`.
+ * Runs the same `etcdctl` 3.7.4 commands against three-member etcd and FlareDB clusters, and prints
+ * the outputs that differ, ignoring IDs, addresses, times and sizes.
+ * `docs/reference/etcd-compatibility.md` lists the intended differences.
  *
  * @module
  */
@@ -19,11 +19,11 @@ import { CALLS, type EtcdctlCall, FOUND } from "./calls.ts";
 
 const DEADLINE_MS = 30_000;
 
-/** etcd lets nobody change the members before all have been connected for so long. */
+/** etcd rejects membership changes until all members have been connected for this long. */
 const HEALTHY_AFTER_MS = 6_000;
 
-/** What may differ: each is replaced by the text behind it. */
-const OWN: readonly (readonly [RegExp, string])[] = [
+/** Patterns of output that varies between runs, with their placeholders. */
+const NORMALIZATIONS: readonly (readonly [RegExp, string])[] = [
   [/\/tmp\/\S+?(?=\/snapshot)/g, "DIRECTORY"],
   [/127\.0\.0\.1:\d{3,}/g, "ADDRESS"],
   [
@@ -41,38 +41,38 @@ const OWN: readonly (readonly [RegExp, string])[] = [
   [/[ ─-]{2,}/g, " "],
 ];
 
-/** What a call prints: standard output, then the last line of what it complains of, then its exit code. */
+/** Runs etcdctl and returns its standard output, last error line and exit code. */
 async function outputOf(
   program: string,
   { words, input, lines }: EtcdctlCall,
   endpoints: readonly string[],
 ): Promise<string> {
   const args = words.split(" ").map((word) => word.replaceAll('"', ""));
-  // It refuses to be told twice.
-  const isTold = words.includes("--endpoints");
-  const env = { ...process.env, ...!isTold && { ETCDCTL_ENDPOINTS: endpoints.join() } };
+  // etcdctl rejects endpoints that are set both by flag and by environment variable.
+  const hasEndpoints = words.includes("--endpoints");
+  const env = { ...process.env, ...!hasEndpoints && { ETCDCTL_ENDPOINTS: endpoints.join() } };
   const child = spawn(program, args, { env, stdio: ["pipe", "pipe", "pipe"] });
   const interrupt = (): void => void child.kill("SIGINT");
   const timer = setTimeout(interrupt, lines === 0 ? 1_000 : DEADLINE_MS);
-  let [output, complaint] = ["", ""];
+  let [output, stderr] = ["", ""];
   child.stdout.on("data", (chunk) => {
     output += chunk;
     if (lines !== undefined && lines > 0 && output.split("\n").length > lines) interrupt();
   });
-  child.stderr.on("data", (chunk) => complaint += chunk);
+  child.stderr.on("data", (chunk) => stderr += chunk);
   child.stdin.on("error", () => {}).write(input ?? "");
   if (lines === undefined) child.stdin.end();
   const code = await new Promise((resolve) => child.once("close", resolve));
   clearTimeout(timer);
-  // What else it printed until it was interrupted is chance.
+  // Any further output before the interrupt depends on timing.
   if (lines !== undefined) return output.split("\n").slice(0, lines).join("\n");
-  const last = complaint.split("\n").filter((line) => line !== "" && !line.startsWith("{")).at(-1);
+  const last = stderr.split("\n").filter((line) => line !== "" && !line.startsWith("{")).at(-1);
   return `${output}${last === undefined ? "" : `${last}\n`}exit code ${code}`;
 }
 
-/** The outputs of all calls, made one after the other. */
-async function outputsOf(program: string, target: Target, folder: string): Promise<string[]> {
-  const found = new Map([["DIRECTORY", folder], ["FIRST", target.endpoints[0]]]);
+/** Runs all invocations in order and returns their normalized outputs. */
+async function outputsOf(program: string, target: Target, directory: string): Promise<string[]> {
+  const found = new Map([["DIRECTORY", directory], ["FIRST", target.endpoints[0]]]);
   await pause(HEALTHY_AFTER_MS);
   const outputs: string[] = [];
   for (const call of CALLS) {
@@ -82,7 +82,9 @@ async function outputsOf(program: string, target: Target, folder: string): Promi
       const value = pattern.exec(output)?.[1];
       if (value !== undefined) found.set(name, value);
     }
-    outputs.push(OWN.reduce((text, [pattern, name]) => text.replace(pattern, name), output));
+    outputs.push(
+      NORMALIZATIONS.reduce((text, [pattern, name]) => text.replace(pattern, name), output),
+    );
   }
   return outputs;
 }
@@ -90,18 +92,21 @@ async function outputsOf(program: string, target: Target, folder: string): Promi
 async function compare(showAll: boolean): Promise<number> {
   const installed = installGo();
   const root = mkdtempSync(join(tmpdir(), "flaredb-etcdctl-"));
-  const run = async (name: string, start: (folder: string) => Promise<Target>) => {
-    const folder = join(root, name);
-    mkdirSync(folder);
-    const target = await start(folder);
+  const run = async (name: string, start: (directory: string) => Promise<Target>) => {
+    const directory = join(root, name);
+    mkdirSync(directory);
+    const target = await start(directory);
     try {
-      return await outputsOf(join(installed, "etcdctl"), target, folder);
+      return await outputsOf(join(installed, "etcdctl"), target, directory);
     } finally {
       await target.close();
     }
   };
   try {
-    const expected = await run("etcd", (folder) => startEtcd(join(installed, "server"), folder));
+    const expected = await run(
+      "etcd",
+      (directory) => startEtcd(join(installed, "server"), directory),
+    );
     const found = await run("flaredb", startFlaredb);
     let different = 0;
     CALLS.forEach(({ words }, at) => {
@@ -117,7 +122,7 @@ async function compare(showAll: boolean): Promise<number> {
   }
 }
 
-const { all: showAll } = task("compare:etcdctl")
+const { all: showAll } = task("compat etcdctl")
   .option("--all", "also print matching outputs", false)
   .parse().opts();
 process.exit(await compare(showAll) === 0 ? 0 : 1);

@@ -12,12 +12,12 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { reservePorts } from "../../reserved_ports.ts";
 import type { Certificates } from "./certificates.ts";
-import { Program } from "./program.ts";
+import { TestProcess } from "../../process.ts";
 
-/** How long events live. */
+/** Time to live of Kubernetes events. */
 export const EVENT_TTL_MS = 20_000;
 
-/** How often the API server compacts: what is older than this interval, at most twice as old. */
+/** Compaction interval of the API server, which retains one to two intervals of history. */
 export const COMPACTION_INTERVAL_MS = 45_000;
 
 const TOKEN = "scenario";
@@ -25,43 +25,45 @@ const READY_DEADLINE_MS = 240_000;
 const CALL_DEADLINE_MS = 40_000;
 const POLL_MS = 300;
 
-/** An object of the API, or a list, or a refusal, as JSON. */
+/** JSON of a Kubernetes object, list or error status. */
 // deno-lint-ignore no-explicit-any
 export type Json = any;
 
-/** What a request was answered with; `code` is 0 when no answer came, and `body` says why. */
-export interface Answer {
+/** An HTTP response. If the request failed, `code` is 0 and `body` is the error message. */
+export interface ApiResponse {
   readonly code: number;
   readonly body: Json;
 }
 
-/** The API server, which is killed and started again. */
+/** A kube-apiserver process that can be killed and restarted. */
 export class ApiServer {
   readonly url: string;
-  readonly #program: Program;
+  readonly #launch: () => TestProcess;
+  #process: TestProcess;
   readonly #authority: string;
   // No keep-alive: Deno 2.9.3 can send a request twice (findings/deno_http_sends_twice.sh).
   readonly #agent = new Agent({ keepAlive: false });
 
-  private constructor(url: string, program: Program, authority: string) {
+  private constructor(url: string, launch: () => TestProcess, authority: string) {
     this.url = url;
-    this.#program = program;
+    this.#launch = launch;
+    this.#process = launch();
     this.#authority = authority;
   }
 
   /** Starts the program at `path` on `endpoints`, and waits until it is ready. */
   static async start(
     path: string,
-    folder: string,
+    directory: string,
     endpoints: readonly string[],
     { authority, apiServer: own }: Certificates,
   ): Promise<ApiServer> {
     const [port] = await reservePorts(1);
-    const tokens = join(folder, "tokens.csv");
+    const tokens = join(directory, "tokens.csv");
     writeFileSync(tokens, `${TOKEN},admin,1,system:masters\n`, { mode: 0o600 });
-    const program = new Program("kube-apiserver", [
-      // Where others would reach it, which may not be loopback; nobody tries.
-      ...[path, "--bind-address", "127.0.0.1", "--advertise-address", "192.0.2.1"],
+    const args = [
+      // The advertised address must not be loopback. Nothing connects to it.
+      ...["--bind-address", "127.0.0.1", "--advertise-address", "192.0.2.1"],
       ...["--secure-port", `${port}`, "--token-auth-file", tokens],
       ...["--tls-cert-file", own.certificate, "--tls-private-key-file", own.privateKey],
       ...["--etcd-servers", endpoints.join(), "--etcd-cafile", authority],
@@ -71,22 +73,23 @@ export class ApiServer {
       ...["--service-account-issuer", "https://kubernetes.default.svc"],
       ...["--service-account-key-file", own.certificate],
       ...["--service-account-signing-key-file", own.privateKey],
-      // What is created is not to wait for controllers, which do not run here.
+      // These admission plugins wait for controllers, which this test does not run.
       ...["--disable-admission-plugins", "ServiceAccount,ResourceQuota"],
-      // Watches of this kind go to the store, all others to the memory of the API server.
+      // Disable the watch cache for resource quotas, so that their watches reach the store.
       ...["--watch-cache-sizes", "resourcequotas#0"],
-    ], join(folder, "kube-apiserver.log"));
+    ];
+    const launch = () =>
+      new TestProcess(path, args, { logFile: join(directory, "kube-apiserver.log") });
     const server = new ApiServer(
       `https://127.0.0.1:${port}`,
-      program,
+      launch,
       readFileSync(authority, "utf8"),
     );
-    program.start();
     await server.untilReady();
     return server;
   }
 
-  /** Options with which kubectl reaches it. */
+  /** Returns the kubectl flags for connecting to this API server. */
   kubectlOptions(certificates: Certificates): string[] {
     return [
       ...["--server", this.url, "--token", TOKEN],
@@ -97,7 +100,7 @@ export class ApiServer {
   async untilReady(): Promise<void> {
     const end = performance.now() + READY_DEADLINE_MS;
     for (;;) {
-      this.#program.checkRunning();
+      this.#process.checkRunning();
       const { code, body } = await this.call("GET", "/readyz");
       if (code === 200) return;
       if (performance.now() > end) {
@@ -107,20 +110,20 @@ export class ApiServer {
     }
   }
 
-  /** Kills it and starts it again. */
+  /** Kills and restarts the API server, and waits until it is ready. */
   async restart(): Promise<void> {
-    await this.#program.kill();
-    this.#program.start();
+    await this.#process.stop("SIGKILL");
+    this.#process = this.#launch();
     await this.untilReady();
   }
 
   async stop(): Promise<void> {
     this.#agent.destroy();
-    await this.#program.kill();
+    await this.#process.stop("SIGKILL");
   }
 
   /** Sends a request; never rejects. */
-  async call(method: string, path: string, body?: Json): Promise<Answer> {
+  async call(method: string, path: string, body?: Json): Promise<ApiResponse> {
     try {
       const signal = AbortSignal.timeout(CALL_DEADLINE_MS);
       const response = await this.#send(method, path, body, signal);
@@ -134,8 +137,8 @@ export class ApiServer {
   }
 
   /**
-   * The events of a watch as they come, until it ends, breaks off or `signal` is aborted. A refusal is
-   * an event as well.
+   * Yields watch events until the stream ends or `signal` aborts. An HTTP error becomes an `ERROR`
+   * event.
    */
   async *watch(path: string, signal: AbortSignal): AsyncGenerator<Json> {
     try {
@@ -151,7 +154,7 @@ export class ApiServer {
         for (const line of lines) yield JSON.parse(line);
       }
     } catch {
-      // The server has ended, or nobody wants to hear more: who asked goes on from the last line.
+      // The server exited or the watch was aborted. The caller resumes from the last event.
     }
   }
 
@@ -166,7 +169,7 @@ export class ApiServer {
         headers: {
           authorization: `Bearer ${TOKEN}`,
           "content-type": "application/json",
-          // Without it, the body of a DELETE is taken for the next request.
+          // Without a content length, the body of a DELETE is parsed as the next request.
           "content-length": bytes.length,
         },
       }, resolve);

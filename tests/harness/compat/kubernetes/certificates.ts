@@ -1,6 +1,6 @@
 /**
- * The certificates of the scenario: one authority, a certificate for each member, one for the API
- * server, with which it also signs the tokens of service accounts.
+ * Certificates for the Kubernetes test: a CA, one certificate per member, and one for the API
+ * server, whose key also signs service account tokens.
  *
  * @module
  */
@@ -15,13 +15,13 @@ export const CLUSTER_ID = "kubernetes";
 
 const YEAR_MS = 365 * 86_400_000;
 
-/** Files of a certificate and its key. */
+/** Paths of a certificate and its private key. */
 export interface CertificateFiles {
   readonly certificate: string;
   readonly privateKey: string;
 }
 
-/** All files, in one folder. */
+/** Paths of the CA, member and API server certificates. */
 export interface Certificates {
   readonly authority: string;
   readonly members: readonly CertificateFiles[];
@@ -30,13 +30,13 @@ export interface Certificates {
 
 /** Makes the certificates for members 1 to `memberCount`. */
 export async function makeCertificates(
-  folder: string,
+  directory: string,
   memberCount: number,
 ): Promise<Certificates> {
   const notAfter = new Date(Date.now() + YEAR_MS);
   const authority = await CertificateAuthority.create({ commonName: "authority", notAfter });
   const file = (name: string, text: string): string => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };

@@ -1,7 +1,6 @@
 /**
- * What was written to the objects of one kind, as the API server acknowledged it, and whether lists and
- * watches told the same. Every write has a revision of its own, so each of them must be exactly what the
- * history has for its revisions.
+ * Checks Kubernetes lists and watches against the writes that the API server acknowledged. Every
+ * write has a unique revision, so the history determines each list and watch result exactly.
  *
  * @module
  */
@@ -10,17 +9,17 @@
 export interface Write {
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   readonly name: string;
-  /** Which state of the object it left, or removed: different for every write but a deletion. */
+  /** Unique marker of the object state that was written or, for a deletion, removed. */
   readonly state: string;
   readonly revision: number;
 }
 
-/** The objects that a list had. */
+/** The result of a list request. */
 export interface List {
   readonly revision: number;
   /** The state of each object by name. */
   readonly states: ReadonlyMap<string, string>;
-  /** The last write that was acknowledged when it was asked for; 0 where old lists are welcome. */
+  /** Last acknowledged revision when the list was requested, or 0 if stale results are allowed. */
   readonly notBefore: number;
 }
 
@@ -28,11 +27,11 @@ export interface List {
 export interface WatchSegment {
   readonly list: List;
   readonly events: readonly Write[];
-  /** The revision up to which the watch told that there are no other events. */
+  /** The revision up to which the watch claims to have delivered all events. */
   readonly reached: number;
 }
 
-/** The writes of one kind. */
+/** The acknowledged writes of one resource kind. */
 export class History {
   readonly #writes: Write[] = [];
   #lastRevision = 0;
@@ -48,25 +47,29 @@ export class History {
     return this.#lastRevision;
   }
 
-  /** All writes in order. @throws Error when two have one revision. */
+  /** Returns all writes in revision order. Throws if two writes share a revision. */
   ordered(): Write[] {
     const writes = this.#writes.toSorted((one, other) => one.revision - other.revision);
     for (let at = 1; at < writes.length; at++) {
       if (writes[at].revision !== writes[at - 1].revision) continue;
-      throw new Error(`one revision: ${describe(writes[at - 1])}, and ${describe(writes[at])}`);
+      throw new Error(
+        `duplicate revision: ${describe(writes[at - 1])}, and ${describe(writes[at])}`,
+      );
     }
     return writes;
   }
 }
 
-/** @throws Error when a list is older than it may be, or differs from the writes up to its revision. */
+/** Throws if a list is stale or does not match the writes up to its revision. */
 export function checkLists(writes: readonly Write[], lists: readonly List[]): void {
   const states = new Map<string, string>();
   let next = 0;
   for (const list of lists.toSorted((one, other) => one.revision - other.revision)) {
     const { revision, notBefore } = list;
     if (revision < notBefore) {
-      throw new Error(`a list is stale: of revision ${revision}, asked for after ${notBefore}`);
+      throw new Error(
+        `a list is stale: it has revision ${revision}, but ${notBefore} was acknowledged`,
+      );
     }
     for (; next < writes.length && writes[next].revision <= revision; next++) {
       const { type, name, state } = writes[next];
@@ -84,7 +87,7 @@ export function checkLists(writes: readonly Write[], lists: readonly List[]): vo
   }
 }
 
-/** @throws Error when a watch missed, repeated or changed an event up to where it came. */
+/** Throws if a watch missed, repeated or altered an event. */
 export function checkWatch(writes: readonly Write[], segments: readonly WatchSegment[]): void {
   for (const { list, events, reached } of segments) {
     const expected = writes.filter(({ revision }) =>

@@ -1,4 +1,4 @@
-/** What the Kubernetes scenario takes for a difference, on histories made up for it. */
+/** Tests the Kubernetes history checker on synthetic histories. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkLists, checkWatch, History, type List, type Write } from "./history.ts";
@@ -14,12 +14,12 @@ function list(revision: number, states: Record<string, string>, notBefore = 0): 
   return { revision, states: new Map(Object.entries(states)), notBefore };
 }
 
-/** Checks a watch from revision 10 on that told these of the writes. */
+/** Checks a watch that started at revision 10 and delivered `events`. */
 function watch(...events: readonly Write[]): void {
   checkWatch(WRITES, [{ list: list(10, { a: "1" }), events, reached: 17 }]);
 }
 
-test("lists that hold what was written up to their revision pass, in any order", () => {
+test("lists that match the writes up to their revision pass in any order", () => {
   checkLists(WRITES, [
     list(17, { a: "3" }, 17),
     list(9, {}),
@@ -28,14 +28,14 @@ test("lists that hold what was written up to their revision pass, in any order",
   ]);
 });
 
-test("a list fails that is stale, lacks an object, or has one too many or in an old state", () => {
+test("a list fails if it is stale or has a missing, extra or outdated object", () => {
   assert.throws(() => checkLists(WRITES, [list(12, { a: "1", b: "2" }, 13)]), /stale/);
   assert.throws(() => checkLists(WRITES, [list(12, { a: "1" })]), /b as absent, not as 2/);
   assert.throws(() => checkLists(WRITES, [list(17, { a: "3", b: "2" })]), /b as 2, not as absent/);
   assert.throws(() => checkLists(WRITES, [list(13, { a: "1", b: "2" })]), /a as 1, not as 3/);
 });
 
-test("a watch passes only when it tells every write after its list once, in order", () => {
+test("a watch passes only if it delivers every write after its list once and in order", () => {
   const [first, second, third, last] = WRITES;
   watch(second, third, last);
   assert.throws(() => watch(second, last), /event 2 .* is DELETED b/);
@@ -46,7 +46,7 @@ test("a watch passes only when it tells every write after its list once, in orde
   assert.throws(() => watch(second, third, last, last), /event 4 .* not absent/);
 });
 
-test("a watch that began again from a new list may lack what came between", () => {
+test("a watch that restarts from a new list may skip the events before that list", () => {
   const [, second, , last] = WRITES;
   checkWatch(WRITES, [
     { list: list(10, { a: "1" }), events: [second], reached: 12 },
@@ -54,11 +54,11 @@ test("a watch that began again from a new list may lack what came between", () =
   ]);
 });
 
-test("two writes with one revision are a difference", () => {
+test("two writes with the same revision are rejected", () => {
   const history = new History();
   for (const write of WRITES.toReversed()) history.add(write);
   assert.deepEqual(history.ordered(), WRITES);
   assert.equal(history.lastRevision, 17);
   history.add({ type: "ADDED", name: "c", state: "4", revision: 12 });
-  assert.throws(() => history.ordered(), /one revision/);
+  assert.throws(() => history.ordered(), /duplicate revision/);
 });

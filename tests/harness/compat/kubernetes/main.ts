@@ -1,9 +1,9 @@
 /**
- * Runs the Kubernetes API server on three members that speak TLS, and uses it while it and they are
- * killed. Every list and every event of every watch is compared with the writes that were acknowledged.
- * Ends with 1 at the first difference.
+ * Runs the Kubernetes API server on three members over TLS, while killing the API server and the
+ * members. Every list and watch event is checked against the acknowledged writes. Exits with code 1
+ * at the first mismatch.
  *
- *     deno task kubernetes --runtime node --kills 3
+ *     deno task compat kubernetes --runtime node --kills 3
  *
  * @module
  */
@@ -18,12 +18,12 @@ import { Option } from "commander";
 import { integer, task } from "../../../../scripts/options.ts";
 import { ApiServer } from "./api_server.ts";
 import { makeCertificates } from "./certificates.ts";
-import { MEMBER_COUNT, Members, type Store } from "./members.ts";
+import { MEMBER_COUNT, type Members, startMembers, type Store, untilCaughtUp } from "./members.ts";
 import {
   awaitCompaction,
   compareMembers,
-  countTogether,
   expireEvents,
+  incrementConcurrently,
   type Kubectl,
   kubectlAt,
   useCustomResources,
@@ -31,13 +31,13 @@ import {
 import { Resource } from "./resource.ts";
 import { findRuntime, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
 
-/** How long a member stays away that was killed. */
-const AWAY_MS = 3_000;
+/** Time before a killed member is restarted. */
+const DOWNTIME_MS = 3_000;
 
 const SYSTEMS = { deno: RUNTIMES.deno, node: RUNTIMES.node24, bun: RUNTIMES.bun };
 
 function readOptions() {
-  const values = task("kubernetes")
+  const values = task("compat kubernetes")
     .addOption(
       new Option("--runtime <name>", "member runtime").choices(Object.keys(SYSTEMS)).default(
         "node",
@@ -61,7 +61,7 @@ function readOptions() {
 
 type Options = ReturnType<typeof readOptions>;
 
-/** The version of a program. @throws Error that says how to get it when it cannot be run. */
+/** Returns a program's version. Throws with installation instructions if it cannot run. */
 function versionOf(path: string, ...args: string[]): string {
   const { status, stdout, error } = spawnSync(path, args, { encoding: "utf8" });
   const version = /\d+\.\d+\.\d+/.exec(stdout ?? "")?.[0];
@@ -85,27 +85,27 @@ function findStore({ etcd, runtime }: Options): Store & { readonly name: string 
   return { ...found, runtime: runtime.name, name: `FlareDB on ${runtime.name} ${version}` };
 }
 
-/** Kills members one after the other, the leader first, each once the one before has caught up. */
+/** Kills and restarts members in turn, leader first, waiting for each to catch up. */
 async function killInTurn(members: Members, kills: number): Promise<void> {
-  const first = await members.leader();
+  const first = await members.cluster.leader() - 1;
   for (let number = 0; number < kills; number++) {
     const member = (first + number) % MEMBER_COUNT;
-    await members.kill(member);
-    await setTimeout(AWAY_MS);
-    members.start(member);
-    await members.untilReady();
-    say(`member ${member + 1} was killed, and has caught up`);
+    const killed = await members.cluster.kill(member + 1);
+    await setTimeout(DOWNTIME_MS);
+    members.cluster.run(killed);
+    await untilCaughtUp(members.cluster);
+    log(`member ${member + 1} was killed, and has caught up`);
   }
 }
 
 const started = performance.now();
 
-function say(text: string): void {
+function log(text: string): void {
   console.log(`${((performance.now() - started) / 1000).toFixed(0).padStart(4)} s: ${text}`);
 }
 
-/** Uses the API server in every way, while it is killed and then the members. */
-async function play(
+/** Runs all workloads while killing first the API server and then the members. */
+async function runWorkloads(
   server: ApiServer,
   members: Members,
   kubectl: Kubectl,
@@ -118,19 +118,19 @@ async function play(
   for (const resource of resources) resource.start(failure.reject);
   const steps = async (): Promise<void> => {
     const revision = await resources[0].revision();
-    say(await useCustomResources(kubectl, members));
+    log(await useCustomResources(kubectl, members));
     const meanwhile = Promise.all([
-      countTogether(server).then(say),
-      expireEvents(server).then(say),
+      incrementConcurrently(server).then(log),
+      expireEvents(server).then(log),
     ]);
     meanwhile.catch(failure.reject);
     await server.restart();
-    say("kube-apiserver was killed, and is ready again");
+    log("kube-apiserver was killed, and is ready again");
     await killInTurn(members, kills);
     await meanwhile;
-    say(await awaitCompaction(resources[0], revision));
-    for (const resource of resources) say(await resource.finish());
-    say(await compareMembers(members));
+    log(await awaitCompaction(resources[0], revision));
+    for (const resource of resources) log(await resource.finish());
+    log(await compareMembers(members));
   };
   await Promise.race([failure.promise, steps()]);
 }
@@ -141,25 +141,25 @@ async function main(): Promise<void> {
   const versions = [versionOf(apiserver, "--version"), versionOf(kubectl, "version", "--client")];
   const store = findStore(options);
   console.log(`kube-apiserver ${versions[0]}, kubectl ${versions[1]}, ${store.name}`);
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-kubernetes-"));
-  if (keep) console.log(`data and logs: ${folder}`);
-  const certificates = await makeCertificates(folder, MEMBER_COUNT);
-  const members = await Members.start(store, folder, certificates);
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-kubernetes-"));
+  if (keep) console.log(`data and logs: ${directory}`);
+  const certificates = await makeCertificates(directory, MEMBER_COUNT);
+  const members = await startMembers(store, directory, certificates);
   try {
-    const server = await ApiServer.start(apiserver, folder, members.endpoints, certificates);
-    say("kube-apiserver is ready");
-    const client = kubectlAt(kubectl, server.kubectlOptions(certificates), folder);
-    await play(server, members, client, kills).finally(() => server.stop());
+    const server = await ApiServer.start(apiserver, directory, members.endpoints, certificates);
+    log("kube-apiserver is ready");
+    const client = kubectlAt(kubectl, server.kubectlOptions(certificates), directory);
+    await runWorkloads(server, members, client, kills).finally(() => server.stop());
   } finally {
     await members.stop();
-    if (!keep) rmSync(folder, { recursive: true, force: true });
+    if (!keep) rmSync(directory, { recursive: true, force: true });
   }
 }
 
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 try {
   await main();
-  say("nothing differed");
+  log("passed: no inconsistencies");
   process.exit(0);
 } catch (error) {
   console.error(`failed: ${error instanceof Error ? error.message : error}`);

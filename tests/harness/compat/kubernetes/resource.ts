@@ -1,13 +1,13 @@
 /**
- * One kind of objects while the scenario runs: clients that write, list and watch it, and note what they
- * were told.
+ * Workload for one Kubernetes resource kind: clients that write, list and watch its objects and
+ * record the results.
  *
  * @module
  */
 
 import { setTimeout } from "node:timers/promises";
 import type { EtcdClient } from "../../../../src/etcd/mod.ts";
-import type { Answer, ApiServer, Json } from "./api_server.ts";
+import type { ApiResponse, ApiServer, Json } from "./api_server.ts";
 import { checkLists, checkWatch, History, type List, type Write } from "./history.ts";
 
 const WRITERS = 3;
@@ -22,13 +22,13 @@ const PAGE = 25;
 const UNKNOWN_DEADLINE_MS = 240_000;
 const CATCH_UP_DEADLINE_MS = 120_000;
 
-/** The API server ends a watch after this time, and the client goes on with another. */
+/** Time after which the API server ends a watch and the client reconnects. */
 const WATCH_SECONDS = 25;
 
-/** The code that says that the history from there on is compacted. */
+/** HTTP status for a resource version that has been compacted. */
 const GONE = 410;
 
-/** What one client has seen of a watch so far. */
+/** The lists and events that one watcher has received. */
 type Watcher = { list: List; events: Write[]; reached: number }[];
 
 /** The objects of one kind in the namespace `default`. */
@@ -48,7 +48,7 @@ export class Resource {
   #work: Promise<void>[] = [];
   #watches: Promise<void>[] = [];
 
-  /** `plural` names a kind whose deletion is answered with the object, which tells the revision. */
+  /** `plural` must name a kind whose DELETE response contains the object and its revision. */
   constructor(server: ApiServer, store: EtcdClient, plural: string) {
     this.#server = server;
     this.#store = store;
@@ -56,7 +56,7 @@ export class Resource {
     this.#path = `/api/v1/namespaces/default/${plural}`;
   }
 
-  /** Starts all clients. `fail` is called when one was answered what cannot be. */
+  /** Starts all clients. Calls `fail` if any client receives an invalid response. */
   start(fail: (error: unknown) => void): void {
     const run = (client: Promise<void>): Promise<void> => client.catch(fail);
     for (let number = 1; number <= WATCHERS; number++) this.#watches.push(run(this.#watch()));
@@ -67,11 +67,8 @@ export class Resource {
   }
 
   /**
-   * Ends the clients, deletes all objects, and compares what lists and watches told with what was
-   * acknowledged.
-   *
-   * @returns what was compared.
-   * @throws Error at the first difference.
+   * Stops the clients, deletes all objects, checks lists and watches against the acknowledged
+   * writes, and returns a summary. Throws at the first mismatch.
    */
   async finish(): Promise<string> {
     this.#writing = false;
@@ -95,8 +92,8 @@ export class Resource {
     return (await this.#readList("")).revision;
   }
 
-  /** The answer to a list at exactly that revision. */
-  listAt(revision: number): Promise<Answer> {
+  /** Requests a list at exactly the given revision. */
+  listAt(revision: number): Promise<ApiResponse> {
     const query = `?resourceVersion=${revision}&resourceVersionMatch=Exact&limit=1`;
     return this.#server.call("GET", this.#path + query);
   }
@@ -114,7 +111,7 @@ export class Resource {
       `which connected again ${this.#reconnects} times, ${relists} of them from a new list`;
   }
 
-  /** Creates, changes and deletes objects that nobody else writes. */
+  /** Creates, updates and deletes objects that belong to one writer. */
   async #write(writer: string): Promise<void> {
     const objects = new Map<string, Json>();
     for (let number = 1; this.#writing; number++) {
@@ -129,7 +126,7 @@ export class Resource {
       } else {
         const changed = await this.#update(old, state);
         objects.set(name, changed);
-        if (number % 10 === 0) await this.#updateInVain(old);
+        if (number % 10 === 0) await this.#updateStale(old);
       }
       await setTimeout(PAUSE_MS);
     }
@@ -137,52 +134,52 @@ export class Resource {
 
   async #create(name: string, state: string): Promise<Json> {
     const body = { metadata: { name, annotations: { state } } };
-    const created = await this.#certainly("POST", this.#path, body, 201, 409);
-    return this.#note("ADDED", created ?? await this.#read(name, state));
+    const created = await this.#callUntilKnown("POST", this.#path, body, 201, 409);
+    return this.#record("ADDED", created ?? await this.#read(name, state));
   }
 
   async #update(old: Json, state: string): Promise<Json> {
     const { name } = old.metadata;
     const body = { ...old, metadata: { ...old.metadata, annotations: { state } } };
-    const updated = await this.#certainly("PUT", `${this.#path}/${name}`, body, 200, 409);
-    return this.#note("MODIFIED", updated ?? await this.#read(name, state));
+    const updated = await this.#callUntilKnown("PUT", `${this.#path}/${name}`, body, 200, 409);
+    return this.#record("MODIFIED", updated ?? await this.#read(name, state));
   }
 
-  /** Changes an object that was changed meanwhile, which must be refused. */
-  async #updateInVain(old: Json): Promise<void> {
-    const answer = await this.#server.call("PUT", `${this.#path}/${old.metadata.name}`, old);
-    if (answer.code === 200) throw new Error(`${old.metadata.name} was overwritten`);
-    if (answer.code === 409) this.#conflicts++;
+  /** Sends an update with a stale resource version, which must be rejected. */
+  async #updateStale(old: Json): Promise<void> {
+    const response = await this.#server.call("PUT", `${this.#path}/${old.metadata.name}`, old);
+    if (response.code === 200) throw new Error(`${old.metadata.name} was overwritten`);
+    if (response.code === 409) this.#conflicts++;
   }
 
   async #delete(old: Json): Promise<void> {
     const { name, uid } = old.metadata;
     const body = { preconditions: { uid } };
     const before = this.#history.lastRevision;
-    const deleted = await this.#certainly("DELETE", `${this.#path}/${name}`, body, 200, 404);
-    if (deleted !== undefined) this.#note("DELETED", deleted);
+    const deleted = await this.#callUntilKnown("DELETE", `${this.#path}/${name}`, body, 200, 404);
+    if (deleted !== undefined) this.#record("DELETED", deleted);
     else await this.#findDeletion(old, before);
   }
 
-  /** Adds a deletion of which nobody told the revision; at `there` the object still was. */
-  async #findDeletion(object: Json, there: number): Promise<void> {
+  /** Records a deletion whose revision is unknown, found by binary search after `presentAt`. */
+  async #findDeletion(object: Json, presentAt: number): Promise<void> {
     const last = writeOf("DELETED", object);
     const key = `/registry/${this.#plural}/default/${last.name}`;
     const options = { countOnly: true, deadlineMs: UNKNOWN_DEADLINE_MS };
-    let gone = Number((await this.#store.get(key, options)).header.revision);
-    while (gone - there > 1) {
-      const revision = Math.floor((there + gone) / 2);
+    let absentAt = Number((await this.#store.get(key, options)).header.revision);
+    while (absentAt - presentAt > 1) {
+      const revision = Math.floor((presentAt + absentAt) / 2);
       const { count } = await this.#store.get(key, { ...options, revision });
-      if (Number(count) === 0) gone = revision;
-      else there = revision;
+      if (Number(count) === 0) absentAt = revision;
+      else presentAt = revision;
     }
-    this.#history.add({ ...last, revision: gone });
+    this.#history.add({ ...last, revision: absentAt });
   }
 
-  /** Deletes what is left, in one request. */
+  /** Deletes all remaining objects with a collection DELETE. */
   async #deleteAll(): Promise<void> {
     const before = this.#history.lastRevision;
-    const { items } = await this.#certainly("GET", this.#path, undefined, 200);
+    const { items } = await this.#callUntilKnown("GET", this.#path, undefined, 200);
     while ((await this.#readList("")).states.size > 0) {
       await this.#server.call("DELETE", this.#path);
     }
@@ -190,12 +187,10 @@ export class Resource {
   }
 
   /**
-   * Sends a request until its outcome is known: until it is answered with `done`.
-   *
-   * @returns the object; undefined when it was refused with `repeated`, as a write is that took effect
-   * before though its answer was lost.
+   * Retries a request until it returns the status `done`, and resolves with the body. Resolves with
+   * undefined on the status `repeated`, which means that an earlier attempt was applied.
    */
-  async #certainly(
+  async #callUntilKnown(
     method: string,
     path: string,
     body: Json,
@@ -204,28 +199,28 @@ export class Resource {
   ): Promise<Json> {
     const end = performance.now() + UNKNOWN_DEADLINE_MS;
     for (;;) {
-      const answer = await this.#server.call(method, path, body);
-      if (answer.code === done) return answer.body;
-      if (answer.code === repeated) return undefined;
-      const isUnknown = answer.code === 0 || answer.code === 429 || answer.code >= 500;
+      const response = await this.#server.call(method, path, body);
+      if (response.code === done) return response.body;
+      if (response.code === repeated) return undefined;
+      const isUnknown = response.code === 0 || response.code === 429 || response.code >= 500;
       if (isUnknown && performance.now() < end) await setTimeout(5 * PAUSE_MS);
-      else throw new Error(`${method} ${path}: ${answer.code} ${JSON.stringify(answer.body)}`);
+      else throw new Error(`${method} ${path}: ${response.code} ${JSON.stringify(response.body)}`);
     }
   }
 
-  /** Reads an object whose write was not answered. @throws Error when it is in another state. */
+  /** Reads an object after a write's response was lost. Throws if the write was not applied. */
   async #read(name: string, state: string): Promise<Json> {
-    const found = await this.#certainly("GET", `${this.#path}/${name}`, undefined, 200);
+    const found = await this.#callUntilKnown("GET", `${this.#path}/${name}`, undefined, 200);
     if (found.metadata.annotations.state === state) return found;
     throw new Error(`${name} is in state ${found.metadata.annotations.state}, not ${state}`);
   }
 
-  #note(type: Write["type"], object: Json): Json {
+  #record(type: Write["type"], object: Json): Json {
     this.#history.add(writeOf(type, object));
     return object;
   }
 
-  /** Lists again and again: whole, in pages, and from the memory of the API server. */
+  /** Lists repeatedly, alternating between full, paginated and cached lists. */
   async #list(): Promise<void> {
     const queries = ["", `limit=${PAGE}`, "resourceVersion=0"];
     for (let number = 0; this.#writing; number++) {
@@ -239,7 +234,7 @@ export class Resource {
     const states = new Map<string, string>();
     for (let next = "";;) {
       const path = `${this.#path}?${query}${next && `&continue=${encodeURIComponent(next)}`}`;
-      const { metadata, items } = await this.#certainly("GET", path, undefined, 200);
+      const { metadata, items } = await this.#callUntilKnown("GET", path, undefined, 200);
       for (const object of items) {
         const { name, state } = writeOf("ADDED", object);
         if (states.has(name)) throw new Error(`a list has ${name} on two pages`);
@@ -251,7 +246,7 @@ export class Resource {
     }
   }
 
-  /** Watches as the clients of Kubernetes do: from a list on, and from a new one where that is refused. */
+  /** Lists and then watches, like a Kubernetes informer. Lists again after 410 Gone. */
   async #watch(): Promise<void> {
     const signal = this.#watching.signal;
     const watcher: Watcher = [];

@@ -1,6 +1,6 @@
 /**
- * Parts of the scenario that end by themselves: one object that many clients change, events that expire,
- * custom resources by kubectl, and the compaction that the API server asks for.
+ * Finite Kubernetes workloads: contended updates, event expiry, custom resources through kubectl,
+ * and compaction by the API server.
  *
  * @module
  */
@@ -10,6 +10,7 @@ import { setTimeout } from "node:timers/promises";
 import { type ApiServer, COMPACTION_INTERVAL_MS, EVENT_TTL_MS, type Json } from "./api_server.ts";
 import type { Members } from "./members.ts";
 import type { Resource } from "./resource.ts";
+import { until } from "../../wait.ts";
 
 const NAMESPACE = "/api/v1/namespaces/default";
 const CLIENTS = 5;
@@ -18,14 +19,14 @@ const EVENTS = 100;
 const WIDGETS = 100;
 const POLL_MS = 100;
 
-/** How much later than asked for an event may end: a new leader gives all leases their time anew. */
+/** Maximum delay of an event's expiry. Each leader change restarts all lease TTLs. */
 const EXPIRY_DEADLINE_MS = 180_000;
 const KUBECTL_DEADLINE_MS = 300_000;
 
 /** Runs kubectl with some standard input, and returns its output. */
 export type Kubectl = (args: readonly string[], input?: Json) => Promise<string>;
 
-/** kubectl at `path`, with `options` for the server. @throws Error with its words when it fails. */
+/** Creates a kubectl runner with fixed server flags. It rejects with standard error on failure. */
 export function kubectlAt(path: string, options: readonly string[], home: string): Kubectl {
   return (args, input) =>
     new Promise((resolve, reject) => {
@@ -41,8 +42,8 @@ export function kubectlAt(path: string, options: readonly string[], home: string
     });
 }
 
-/** Many clients count in one object, each by reading and changing it. */
-export async function countTogether(server: ApiServer): Promise<string> {
+/** Increments one counter from many clients by read-modify-write, and checks the total. */
+export async function incrementConcurrently(server: ApiServer): Promise<string> {
   const path = `${NAMESPACE}/configmaps/counter`;
   const body = { metadata: { name: "counter" }, data: { count: "0" } };
   await create(server, `${NAMESPACE}/configmaps`, body);
@@ -67,7 +68,7 @@ export async function countTogether(server: ApiServer): Promise<string> {
   return `${CLIENTS} clients counted to ${counted} in one object, over ${conflicts} conflicts`;
 }
 
-/** Events of Kubernetes hang on leases: none may end early, and all must end. */
+/** Checks that Kubernetes events, which use leases, all expire and never expire early. */
 export async function expireEvents(server: ApiServer): Promise<string> {
   const path = `${NAMESPACE}/events`;
   const created = new Map<string, number>();
@@ -83,23 +84,25 @@ export async function expireEvents(server: ApiServer): Promise<string> {
   }
   const end = performance.now() + EVENT_TTL_MS + EXPIRY_DEADLINE_MS;
   while (created.size > 0) {
-    const asked = performance.now();
+    const requestedAt = performance.now();
     const { code, body } = await server.call("GET", path);
     if (code !== 200) continue;
     const left = new Set(body.items.map(({ metadata }: Json) => metadata.name));
     for (const [name, start] of created) {
       if (left.has(name)) continue;
       const lived = performance.now() - start;
-      if (lived < EVENT_TTL_MS) throw new Error(`${name} ended after ${lived.toFixed(0)} ms`);
+      if (lived < EVENT_TTL_MS) {
+        throw new Error(`${name} expired after only ${lived.toFixed(0)} ms`);
+      }
       created.delete(name);
     }
-    if (asked > end) throw new Error(`${created.size} events do not end`);
+    if (requestedAt > end) throw new Error(`${created.size} events did not expire`);
     await setTimeout(POLL_MS);
   }
-  return `${EVENTS} events lived for their ${EVENT_TTL_MS / 1000} s, and ended`;
+  return `${EVENTS} events expired after their TTL of ${EVENT_TTL_MS / 1000} s`;
 }
 
-/** Defines a kind of objects, and uses it as people do. */
+/** Defines a custom resource, then creates, patches, lists and deletes its objects. */
 export async function useCustomResources(kubectl: Kubectl, members: Members): Promise<string> {
   const group = "scenario.example";
   const schema = {
@@ -137,20 +140,22 @@ export async function useCustomResources(kubectl: Kubectl, members: Members): Pr
   await kubectl(["delete", "widgets", "--all"]);
   await kubectl(["delete", "crd", definition]);
   const stored = await members.client.get(`/registry/${group}/`, { prefix: true, countOnly: true });
-  equal("what is left of the widgets", Number(stored.count), 0);
+  equal("the number of remaining widgets", Number(stored.count), 0);
   return `kubectl defined a kind, and created, patched, listed and deleted ${WIDGETS} objects of it`;
 }
 
-/** Waits until the history up to `revision` is gone. */
+/** Waits until `revision` has been compacted. */
 export async function awaitCompaction(resource: Resource, revision: number): Promise<string> {
   await until(
+    `compaction of revision ${revision}`,
     async () => (await resource.listAt(revision)).code === 410,
     5 * COMPACTION_INTERVAL_MS,
+    POLL_MS,
   );
   return `the API server has compacted revision ${revision}`;
 }
 
-/** All members must hold the same, and have found nothing wrong. */
+/** Checks that all members have the same KV hash and have logged no errors. */
 export async function compareMembers(members: Members): Promise<string> {
   members.checkLogs();
   const { client, endpoints } = members;
@@ -159,20 +164,17 @@ export async function compareMembers(members: Members): Promise<string> {
     endpoints.map((endpoint) => client.hashKv(Number(header.revision), { endpoint })),
   );
   equal("the number of different hashes", new Set(hashes.map(({ hash }) => hash)).size, 1);
-  return `all members hold the same at revision ${header.revision}`;
+  return `all members have the same KV hash at revision ${header.revision}`;
 }
 
-/** Creates an object, however often that takes. */
-function create(server: ApiServer, path: string, object: Json): Promise<void> {
-  return until(async () => [201, 409].includes((await server.call("POST", path, object)).code));
-}
-
-async function until(condition: () => Promise<boolean>, deadlineMs = 240_000): Promise<void> {
-  const end = performance.now() + deadlineMs;
-  while (!await condition()) {
-    if (performance.now() > end) throw new Error(`not within ${deadlineMs} ms: ${condition}`);
-    await setTimeout(POLL_MS);
-  }
+/** Creates an object, retrying until it exists. */
+async function create(server: ApiServer, path: string, object: Json): Promise<void> {
+  await until(
+    `creation of ${path}`,
+    async () => [201, 409].includes((await server.call("POST", path, object)).code),
+    240_000,
+    POLL_MS,
+  );
 }
 
 function equal(what: string, found: number, expected: number): void {

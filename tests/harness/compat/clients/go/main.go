@@ -1,4 +1,4 @@
-// The scenario of Go's clientv3 with its package concurrency; see ../README.md for what it prints.
+// Compatibility scenario for clientv3 and its concurrency package. See ../README.md for the output.
 package main
 
 import (
@@ -29,7 +29,7 @@ type scenario struct {
 func main() {
 	from, err := strconv.ParseInt(os.Args[2], 10, 64)
 	must(err)
-	// The client gives a lease up whose first keep-alive takes a second longer than the dial timeout.
+	// clientv3 abandons a lease if the first keep-alive exceeds the dial timeout by a second.
 	config := clientv3.Config{Endpoints: os.Args[3:], DialTimeout: 30 * time.Second}
 	config.Username = os.Getenv("ETCD_USER")
 	config.Password = config.Username
@@ -48,7 +48,7 @@ func main() {
 	working.Go(func() { s.write(running) })
 	working.Go(func() { s.lease(running) })
 	if config.Username != "" {
-		working.Go(func() { s.trespass(running) })
+		working.Go(func() { s.writeForbidden(running) })
 	}
 	for worker := range 3 {
 		name := fmt.Sprint("worker-", worker)
@@ -57,7 +57,7 @@ func main() {
 		working.Go(func() { s.transfer(running, worker) })
 	}
 	working.Wait()
-	s.insist("end", func(ctx context.Context) error {
+	s.retry("end", func(ctx context.Context) error {
 		_, err := s.client.Put(ctx, s.prefix+"end", "")
 		return err
 	})
@@ -70,14 +70,14 @@ func must(err error) {
 	}
 }
 
-func (s *scenario) say(record ...any) {
+func (s *scenario) emit(record ...any) {
 	s.output.Lock()
 	defer s.output.Unlock()
 	must(json.NewEncoder(os.Stdout).Encode(record))
 }
 
-// Tries a call again until it succeeds.
-func (s *scenario) insist(what string, call func(context.Context) error) {
+// Retries a call until it succeeds.
+func (s *scenario) retry(what string, call func(context.Context) error) {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), callDeadline)
 		err := call(ctx)
@@ -85,16 +85,16 @@ func (s *scenario) insist(what string, call func(context.Context) error) {
 		if err == nil {
 			return
 		}
-		s.say("error", what, err.Error())
+		s.emit("error", what, err.Error())
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// Runs a part again and again, a little apart; what fails is told.
+// Runs a step repeatedly with a pause in between, and reports its errors.
 func (s *scenario) repeat(running context.Context, what string, pause time.Duration, part func(int) error) {
 	for number := 0; running.Err() == nil; number++ {
 		if err := part(number); err != nil && running.Err() == nil {
-			s.say("error", what, err.Error())
+			s.emit("error", what, err.Error())
 		}
 		select {
 		case <-running.Done():
@@ -111,33 +111,33 @@ func (s *scenario) write(running context.Context) {
 		if number%10 == 9 {
 			response, err := s.client.Delete(ctx, key)
 			if err == nil && response.Deleted == 1 {
-				s.say("deleted", key, response.Header.Revision)
+				s.emit("deleted", key, response.Header.Revision)
 			}
 			return err
 		}
 		response, err := s.client.Put(ctx, key, value)
 		if err == nil {
-			s.say("put", key, value, response.Header.Revision)
+			s.emit("put", key, value, response.Header.Revision)
 		}
 		return err
 	})
 }
 
-// Users may write only keys of their own.
-func (s *scenario) trespass(running context.Context) {
-	s.repeat(running, "trespass", time.Second, func(int) error {
+// Checks that a write outside the user's key range is denied.
+func (s *scenario) writeForbidden(running context.Context) {
+	s.repeat(running, "forbidden write", time.Second, func(int) error {
 		ctx, cancel := context.WithTimeout(context.Background(), callDeadline)
 		defer cancel()
 		_, err := s.client.Put(ctx, "forbidden", "")
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {
-			s.say("refused")
+			s.emit("denied")
 			return nil
 		}
 		return err
 	})
 }
 
-// The client resumes a watch by itself; it ends only when the member that serves it has no leader.
+// Records watch events. clientv3 resumes a watch automatically unless its member has no leader.
 func (s *scenario) watch() {
 	next := s.from
 	for {
@@ -145,7 +145,7 @@ func (s *scenario) watch() {
 		for response := range s.client.Watch(ctx, s.prefix, clientv3.WithPrefix(), clientv3.WithRev(next)) {
 			for _, event := range response.Events {
 				kv := event.Kv
-				s.say("event", event.Type.String(), string(kv.Key), string(kv.Value), kv.ModRevision)
+				s.emit("event", event.Type.String(), string(kv.Key), string(kv.Value), kv.ModRevision)
 				next = kv.ModRevision + 1
 				if string(kv.Key) == s.prefix+"end" {
 					cancel()
@@ -153,7 +153,7 @@ func (s *scenario) watch() {
 				}
 			}
 			if err := response.Err(); err != nil {
-				s.say("error", "watch", err.Error())
+				s.emit("error", "watch", err.Error())
 			}
 		}
 		cancel()
@@ -161,10 +161,10 @@ func (s *scenario) watch() {
 	}
 }
 
-// A key on a lease that is kept alive, and others on leases that are not.
+// Keeps one leased key alive and lets other leased keys expire.
 func (s *scenario) lease(running context.Context) {
 	attempts := 0
-	s.insist("keep", func(ctx context.Context) error {
+	s.retry("keep", func(ctx context.Context) error {
 		attempts++
 		key := fmt.Sprint(s.prefix, "kept/", attempts)
 		lease, err := s.client.Grant(ctx, 30)
@@ -174,17 +174,17 @@ func (s *scenario) lease(running context.Context) {
 		if _, err = s.client.Put(ctx, key, "", clientv3.WithLease(lease.ID)); err != nil {
 			return err
 		}
-		answers, err := s.client.KeepAlive(context.Background(), lease.ID)
+		responses, err := s.client.KeepAlive(context.Background(), lease.ID)
 		if err != nil {
 			return err
 		}
-		s.say("kept", key)
+		s.emit("kept", key)
 		go func() {
-			answered := time.Now()
-			for range answers {
-				answered = time.Now()
+			respondedAt := time.Now()
+			for range responses {
+				respondedAt = time.Now()
 			}
-			s.say("given up", key, time.Since(answered).Milliseconds())
+			s.emit("abandoned", key, time.Since(respondedAt).Milliseconds())
 		}()
 		return nil
 	})
@@ -202,7 +202,7 @@ func (s *scenario) lease(running context.Context) {
 	})
 }
 
-// Writes some times as the holder of a lock or an office, each time only while it is that.
+// Performs three writes, each fenced by ownership of the lock or election.
 func (s *scenario) hold(section, holder string, isHolder clientv3.Cmp) error {
 	for range 3 {
 		ctx, cancel := context.WithTimeout(context.Background(), callDeadline)

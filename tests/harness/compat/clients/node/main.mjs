@@ -1,6 +1,6 @@
 /**
- * The scenario of npm's etcd3; see ../README.md for what it prints. The package is found from the
- * folder in `PACKAGES`.
+ * Compatibility scenario for npm's etcd3, which is loaded from the directory in `PACKAGES`. See
+ * ../README.md for the output.
  */
 
 import { createRequire } from "node:module";
@@ -11,7 +11,7 @@ const require = createRequire(`${process.env.PACKAGES}/`);
 const { Etcd3 } = require("etcd3");
 const { ExponentialBackoff, noop } = require("cockatiel");
 const CALL_DEADLINE_MS = 5_000;
-const PATIENCE_MS = 15_000;
+const HANG_TIMEOUT_MS = 15_000;
 
 const [prefix, from, ...hosts] = process.argv.slice(2);
 const user = process.env.ETCD_USER;
@@ -22,7 +22,7 @@ const client = new Etcd3({
   faultHandling: {
     // Circuit breakers are disabled to avoid a hang (findings/README.md).
     host: () => noop,
-    // A watch that found no member waits up to 30 seconds else, each time.
+    // By default, a watch waits up to 30 seconds between reconnection attempts.
     watchBackoff: new ExponentialBackoff({ maxDelay: 1_000 }),
   },
   defaultCallOptions: ({ isStream }) => isStream ? {} : callOptions(),
@@ -30,15 +30,15 @@ const client = new Etcd3({
 let running = true;
 process.stdin.resume().on("end", () => running = false);
 
-function say(...record) {
+function emit(...record) {
   process.stdout.write(`${JSON.stringify(record)}\n`);
 }
 
-/** Some calls of the client never settle, after members and logins have gone. */
-async function patiently(call) {
+/** Applies a timeout, because some etcd3 calls never settle under fault injection. */
+async function withTimeout(call) {
   const over = new AbortController();
-  const late = pause(PATIENCE_MS, undefined, { signal: over.signal })
-    .then(() => Promise.reject(new Error("the client does not answer")));
+  const late = pause(HANG_TIMEOUT_MS, undefined, { signal: over.signal })
+    .then(() => Promise.reject(new Error("the etcd3 call timed out")));
   late.catch(() => {});
   try {
     return await Promise.race([call, late]);
@@ -47,25 +47,25 @@ async function patiently(call) {
   }
 }
 
-/** Tries a call again until it succeeds. */
-async function insist(what, call) {
+/** Retries a call until it succeeds. */
+async function retry(what, call) {
   for (;;) {
     try {
-      return await patiently(call());
+      return await withTimeout(call());
     } catch (error) {
-      say("error", what, error.message);
+      emit("error", what, error.message);
       await pause(100);
     }
   }
 }
 
-/** Runs a part again and again, a little apart; what fails is told. */
+/** Runs a step repeatedly with a pause in between, and reports its errors. */
 async function repeat(what, pauseMs, part) {
   for (let number = 0; running; number++) {
     try {
-      await patiently(part(number));
+      await withTimeout(part(number));
     } catch (error) {
-      if (running) say("error", what, error.message);
+      if (running) emit("error", what, error.message);
     }
     await pause(pauseMs);
   }
@@ -76,47 +76,47 @@ function write() {
     const key = `${prefix}data/${number % 7}`;
     if (number % 10 === 9) {
       const { deleted, header } = await client.delete().key(key).exec();
-      if (deleted === "1") say("deleted", key, Number(header.revision));
+      if (deleted === "1") emit("deleted", key, Number(header.revision));
     } else {
       const { header } = await client.put(key).value(`${number}`).exec();
-      say("put", key, `${number}`, Number(header.revision));
+      emit("put", key, `${number}`, Number(header.revision));
     }
   });
 }
 
-/** Users may write only keys of their own. */
-async function trespass() {
-  await repeat("trespass", 1_000, async () => {
+/** Checks that a write outside the user's key range is denied. */
+async function writeForbidden() {
+  await repeat("forbidden write", 1_000, async () => {
     try {
       await client.put("forbidden").value("").exec();
     } catch (error) {
       if (error.constructor.name !== "EtcdPermissionDeniedError") throw error;
-      say("refused");
+      emit("denied");
     }
   });
 }
 
-/** The client resumes a watch by itself. */
+/** Records watch events. etcd3 resumes a watch automatically. */
 async function watch() {
   const watcher = client.watch().prefix(prefix).startRevision(from).watcher();
   const end = Promise.withResolvers();
   watcher.on("data", ({ events }) => {
     for (const { type, kv } of events) {
       const [key, value] = [kv.key.toString(), kv.value.toString()];
-      say("event", type.toUpperCase(), key, value, Number(kv.mod_revision));
+      emit("event", type.toUpperCase(), key, value, Number(kv.mod_revision));
       if (key === `${prefix}end`) end.resolve();
     }
-  }).on("error", (error) => say("error", "watch", error.message));
+  }).on("error", (error) => emit("error", "watch", error.message));
   await end.promise;
 }
 
-/** A key on a lease that is kept alive, and others on leases that are not. */
+/** Keeps one leased key alive and lets other leased keys expire. */
 async function lease() {
   let attempts = 0;
-  await insist("keep", async () => {
+  await retry("keep", async () => {
     const key = `${prefix}kept/${++attempts}`;
     await client.lease(30).put(key).value("").exec();
-    say("kept", key);
+    emit("kept", key);
   });
   await repeat("left lease", 2_000, async (number) => {
     const sent = Date.now();
@@ -125,7 +125,7 @@ async function lease() {
   });
 }
 
-/** Writes some times as the holder of a lock or an office, each time only while it is that. */
+/** Performs three writes, each fenced by ownership of the lock or election. */
 async function hold(section, holder, ...isHolder) {
   for (let count = 0; count < 3; count++) {
     const write = client.put(`${prefix}section/${section}`).value(holder);
@@ -158,7 +158,7 @@ function campaign(name) {
     campaign.on("error", () => {});
     try {
       // The timeout guards against a hang (findings/README.md).
-      await patiently(campaign.wait());
+      await withTimeout(campaign.wait());
       const key = await campaign.getCampaignKey();
       await hold("election", `${name}-${number}`, key, "Create", "==", campaign.keyRevision);
     } finally {
@@ -187,9 +187,9 @@ const workers = [0, 1, 2].flatMap((worker) => {
   const name = `worker-${worker}`;
   return [lock(name), campaign(name), transfer(worker)];
 });
-await Promise.all([write(), lease(), user && trespass(), ...workers]);
-await insist("end", () => client.put(`${prefix}end`).value("").exec());
-// The timers by which the client connects again keep no process alive.
+await Promise.all([write(), lease(), user && writeForbidden(), ...workers]);
+await retry("end", () => client.put(`${prefix}end`).value("").exec());
+// Keep the process alive: etcd3's reconnection timers do not.
 setInterval(() => {}, 1_000);
 await watching;
 process.exit(0);

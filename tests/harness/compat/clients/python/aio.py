@@ -1,6 +1,6 @@
-"""The scenario of PyPI's aetcd; see ../README.md for what it prints.
+"""Compatibility scenario for PyPI's aetcd. See ../README.md for the output.
 
-The client knows one member and resumes nothing, so the scenario goes on to the next member itself.
+The client supports only one endpoint and never resumes, so the scenario implements failover.
 """
 
 import asyncio
@@ -17,12 +17,12 @@ user = os.environ.get("ETCD_USER") or None
 running = True
 
 
-def say(*record):
+def emit(*record):
     print(json.dumps(record), flush=True)
 
 
 class Member:
-    """A client of one member at a time."""
+    """Provides a client for one member, and switches to the next member after an error."""
 
     def __init__(self, number):
         self.number = number
@@ -42,14 +42,14 @@ class Member:
 
 
 async def repeat(what, pause, part, again=lambda: running):
-    """Runs a part again and again, a little apart; what fails is told."""
+    """Runs a step repeatedly with a pause in between, and reports its errors."""
     member, number = Member(hash(what)), 0
     while again():
         try:
             async with member as client:
                 await part(client, number)
         except Exception as error:
-            say("error", what, repr(error))
+            emit("error", what, repr(error))
         number += 1
         await asyncio.sleep(pause)
 
@@ -59,20 +59,20 @@ async def write(client, number):
     if number % 10 == 9:
         response = await client.delete(key.encode())
         if response is not None:
-            say("deleted", key, response.header.revision)
+            emit("deleted", key, response.header.revision)
     else:
         response = await client.put(key.encode(), str(number).encode())
-        say("put", key, str(number), response.header.revision)
+        emit("put", key, str(number), response.header.revision)
 
 
-async def trespass(client, _):
-    """Users may write only keys of their own."""
+async def write_forbidden(client, _):
+    """Checks that a write outside the user's key range is denied."""
     try:
         await client.put(b"forbidden", b"")
     except Exception as error:
         if "permission denied" not in str(error):
             raise
-        say("refused")
+        emit("denied")
 
 
 async def watch():
@@ -82,7 +82,7 @@ async def watch():
         nonlocal position, ended
         async for event in await client.watch_prefix(prefix.encode(), start_revision=position):
             kv = event.kv
-            say("event", event.kind, kv.key.decode(), kv.value.decode(errors="replace"), kv.mod_revision)
+            emit("event", event.kind, kv.key.decode(), kv.value.decode(errors="replace"), kv.mod_revision)
             position = kv.mod_revision + 1
             if kv.key.decode() == prefix + "end":
                 ended = True
@@ -100,7 +100,7 @@ async def keep():
             granted = await client.lease(30)
             key = f"{prefix}kept/{number}"
             await client.put(key.encode(), b"", lease=granted)
-            say("kept", key)
+            emit("kept", key)
             lease = granted.id
         await client.refresh_lease(lease)
 
@@ -154,7 +154,7 @@ async def main():
     watching = asyncio.create_task(watch())
     parts = [repeat("write", 0.05, write), keep(), repeat("left lease", 2, leave)]
     if user:
-        parts.append(repeat("trespass", 1, trespass))
+        parts.append(repeat("forbidden write", 1, write_forbidden))
     for worker in range(3):
         parts.append(repeat(f"lock {worker}", 0.05, lock(f"worker-{worker}")))
         parts.append(repeat(f"transfer {worker}", 0.1, transfer(worker)))

@@ -1,6 +1,6 @@
-"""The scenario of PyPI's etcd3gw, which speaks JSON over HTTP; see ../README.md for what it prints.
+"""Compatibility scenario for etcd3gw, a JSON gateway client. See ../README.md for the output.
 
-The client knows one member and resumes nothing, so the scenario goes on to the next member itself.
+The client supports only one endpoint and never resumes, so the scenario implements failover.
 """
 
 import base64
@@ -21,31 +21,31 @@ stopped = threading.Event()
 output = threading.Lock()
 
 
-def say(*record):
+def emit(*record):
     with output:
         print(json.dumps(record), flush=True)
 
 
 class Session(requests.Session):
-    """The client waits for ever until a watch begins, unless its session does not."""
+    """Adds a default timeout, because etcd3gw sets none for creating a watch."""
 
     def request(self, *args, timeout=None, **options):
         return super().request(*args, timeout=timeout or SILENCE, **options)
 
 
 def connect(member):
-    """The client knows no users, but its session carries any header."""
+    """Connects and logs in. etcd3gw has no auth support, so the token is set as a header."""
     host, port = endpoints[member % len(endpoints)].split(":")
     client = etcd3gw.client(host, int(port), timeout=CALL_DEADLINE, session=Session())
     if user:
         body = {"name": user, "password": user}
-        answer = client.post(client.get_url("/auth/authenticate"), json=body)
-        client.session.headers["Authorization"] = answer["token"]
+        response = client.post(client.get_url("/auth/authenticate"), json=body)
+        client.session.headers["Authorization"] = response["token"]
     return client
 
 
 def repeat(what, pause, part, ended=stopped):
-    """Runs a part again and again, a little apart; what fails is told, and the next member asked."""
+    """Runs a step repeatedly. Reports each error and fails over to the next member."""
     member, number, client = hash(what), 0, None
     while not ended.is_set():
         try:
@@ -53,7 +53,7 @@ def repeat(what, pause, part, ended=stopped):
                 client = connect(member)
             part(client, number)
         except Exception as error:
-            say("error", what, getattr(error, "detail_text", None) or repr(error))
+            emit("error", what, getattr(error, "detail_text", None) or repr(error))
             member, client = member + 1, None
         number += 1
         ended.wait(pause)
@@ -70,17 +70,17 @@ def write(client, number):
         return
     body = {"key": encoded(key), "value": encoded(str(number))}
     response = client.post(client.get_url("/kv/put"), json=body)
-    say("put", key, str(number), int(response["header"]["revision"]))
+    emit("put", key, str(number), int(response["header"]["revision"]))
 
 
-def trespass(client, _):
-    """Users may write only keys of their own."""
+def write_forbidden(client, _):
+    """Checks that a write outside the user's key range is denied."""
     try:
         client.put("forbidden", "")
     except etcd3gw.exceptions.Etcd3Exception as error:
         if "permission denied" not in (error.detail_text or ""):
             raise
-        say("refused")
+        emit("denied")
 
 
 def watch():
@@ -88,7 +88,7 @@ def watch():
     position = start
 
     def follow(client, _):
-        """The client does not tell that a watch has ended, so silence means that."""
+        """etcd3gw does not report the end of a watch, so an idle timeout detects it."""
         nonlocal position
         events, cancel = client.watch_prefix(prefix, start_revision=position)
         silence = threading.Timer(SILENCE, cancel)
@@ -99,14 +99,14 @@ def watch():
             silence.start()
             kv = event["kv"]
             kind, key, revision = event.get("type", "PUT"), kv["key"].decode(), int(kv["mod_revision"])
-            say("event", kind, key, kv.get("value", b"").decode(errors="replace"), revision)
+            emit("event", kind, key, kv.get("value", b"").decode(errors="replace"), revision)
             position = revision + 1
             if key == prefix + "end":
                 ended.set()
                 cancel()
         silence.cancel()
         if not ended.is_set():
-            raise TimeoutError("the watch is silent")
+            raise TimeoutError("the watch timed out")
 
     repeat("watch", 0.1, follow, ended)
 
@@ -120,7 +120,7 @@ def keep():
             granted = client.lease(30)
             key = f"{prefix}kept/{number}"
             client.put(key, "", granted)
-            say("kept", key)
+            emit("kept", key)
             lease = granted.id
         etcd3gw.lease.Lease(lease, client).refresh()
 
@@ -168,7 +168,7 @@ def transfer(worker):
 watching = threading.Thread(target=watch)
 parts = [("write", 0.05, write), ("left lease", 2, leave)]
 if user:
-    parts.append(("trespass", 1, trespass))
+    parts.append(("forbidden write", 1, write_forbidden))
 for worker in range(3):
     parts.append((f"lock {worker}", 0.05, lock(f"worker-{worker}")))
     parts.append((f"transfer {worker}", 0.1, transfer(worker)))
@@ -190,5 +190,5 @@ def end(client, _):
 
 repeat("end", 0.1, end, done)
 watching.join()
-# Threads of watches that were given up may still read.
+# Threads of cancelled watches may still be blocked on a read.
 os._exit(0)
