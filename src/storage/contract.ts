@@ -1,16 +1,16 @@
 /**
- * The storage contract: what a node asks of the disk. A `NodeStorage` is one database of a node,
- * shared by all its regions; a `RaftStorage` is the part of one region. Reads are synchronous,
- * writes are atomic, durable when their promise resolves, and asynchronous from the first day.
+ * The storage contract. A `NodeStorage` is a node's database, shared by all its regions (Raft
+ * groups); a `RaftStorage` holds the log and state of one region. Reads are synchronous. Writes are
+ * asynchronous, atomic, and durable once their promise resolves.
  *
- * Failure is final. When a write or sync of the disk fails, every write under way and every later
- * call to any region rejects with the same `StorageError`; nothing is retried or acknowledged. A
- * write that breaks the rules of the log (a gap, a term that goes back, …) is a bug of its caller: it
- * changes nothing, and every later write to that region rejects with the same error. Reads stay
- * possible after a failure, for diagnosis, and may show what was never written. After `close` reads
- * throw and writes reject with `STORAGE_CLOSED`.
+ * Failures are permanent. After a disk write or sync fails, all in-flight and later writes to any
+ * region reject with the same `StorageError`; nothing is retried or acknowledged. A write that
+ * violates a log invariant, such as a gap or a decreasing term, is a bug in the caller: it changes
+ * nothing, and all later writes to that region reject with the same error. Reads still work after a
+ * failure, for diagnosis, but may return data that was never persisted. After `close`, reads throw
+ * and writes reject with `STORAGE_CLOSED`.
  *
- * `storageConformance` holds every promise made here as a test for authors of other storages.
+ * Use `storageConformance` to test a custom implementation against these guarantees.
  *
  * @module
  */
@@ -26,138 +26,143 @@ import type {
   SnapshotMetadata,
 } from "../raft/mod.ts";
 
-/** Who a database belongs to; written once, checked at every open. */
+/** Cluster and node that own a database. Written once and checked on every open. */
 export interface NodeIdentity {
-  /** The cluster: a non-empty string of at most 128 characters, the same on all its nodes. */
+  /** Cluster ID: 1 to 128 characters, identical on all nodes of the cluster. */
   readonly clusterId: string;
-  /** The node: an integer from 1. */
+  /** Node ID: a positive integer. */
   readonly nodeId: number;
 }
 
-/** One atomic write. Absent parts stay as they are. */
+/** An atomic write to a region. Omitted fields leave the stored values unchanged. */
 export interface LogWrite {
   /**
-   * Entries to append: contiguous, of terms that do not decrease. When the first lies at or before
-   * the last stored entry, the log is truncated there first, in the same transaction; it must lie
-   * after the commit index, as committed entries are never replaced.
+   * Entries to append, with consecutive indexes and non-decreasing terms. If they overlap the log,
+   * it is first truncated at the first new index, in the same transaction. That index must be above
+   * the commit index, because committed entries are never replaced.
    */
   readonly entries?: readonly RaftLogEntry[];
   /**
-   * The hard state as of this write. Its term is not lower than the stored one, and the vote of a
-   * term does not change once cast. A commit index lower than what is known to be committed (by the
-   * stored one, a snapshot, a configuration, a compaction) counts as that.
+   * New hard state. The term must not decrease, and a cast vote must not change within a term. The
+   * commit index is raised to the highest index already known to be committed from an earlier hard
+   * state, snapshot, configuration or compaction.
    */
   readonly hardState?: HardState | undefined;
   /**
-   * A snapshot received from a leader: replaces the whole log, the configuration and, where its metadata
-   * has them, the members. It commits up to its index, which is not lower than the commit index. The
-   * entries of the same write follow it.
+   * Snapshot received from the leader. Replaces the whole log, the configuration and, if its
+   * metadata includes them, the members. Its index must be at least the commit index and becomes
+   * the new commit index. Entries in the same write are appended after the snapshot.
    */
   readonly snapshot?: Snapshot | undefined;
-  /** What `lostTerm()` returns from then on, if that is lower. */
+  /** New value for `lostTerm()`. Ignored if lower than the stored value. */
   readonly lostTerm?: number;
 }
 
 /** The durable log and state of one replica of one region. */
 export interface RaftStorage extends LogStorage {
-  /** The region this is the storage of. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica's id in that region. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
   /**
-   * The index whose application made `initialState().confState`: configuration changes at or below
-   * it are not applied to the core again on replay.
+   * Returns the index of the entry that produced `initialState().confState`. Configuration changes
+   * at or below this index are not reapplied to the Raft core during replay.
    */
   confStateIndex(): number;
-  /** The members as of `confStateIndex()`: those that were saved, or came with a snapshot, last. */
+  /** Returns the member list as of `confStateIndex()`, from the latest save or snapshot. */
   members(): MemberList;
   /**
-   * The latest term whose leader counted on entries that this log had lost, as when its disk was put back to
-   * an earlier state; 0 when none did. Until the log has an entry of a later term, the replica must not vote.
+   * Returns the latest term whose leader relied on entries that this log has lost, for example
+   * through a disk rollback, or 0 if there is no such term. The replica must not vote until its log
+   * has an entry from a later term.
    */
   lostTerm(): number;
   /**
-   * Appends, truncates and saves in one transaction. Durable when the promise resolves. Writes
-   * take effect in the order of the calls; reads may show a write from the call on.
+   * Applies `write` in one transaction and resolves once it is durable. Writes take effect in call
+   * order and may be visible to reads before they are durable.
    *
-   * The entries are shared, not copied: nobody changes them or their bytes afterwards. The arrays
-   * stay the caller's.
+   * Entries are not copied, so neither they nor their bytes may be modified afterwards. The caller
+   * may reuse the array.
    *
-   * @throws StorageError (by rejection) when the disk fails or the write breaks a rule of
-   *   {@linkcode LogWrite}, such as `STORAGE_GAP`; final.
+   * @throws StorageError (as a rejection) if the disk fails or the write violates a rule of
+   * {@linkcode LogWrite}, such as `STORAGE_GAP`. The failure is permanent.
    */
   append(write: LogWrite): Promise<void>;
   /**
-   * Saves the configuration that applying the entry at `index` made, and its members in the same
-   * transaction. Durable when it resolves. The index lies from `confStateIndex()` to `lastIndex()`, and
-   * counts as committed. Without `members` they stay as they are.
+   * Atomically saves the configuration and members produced by the entry at `index`, and resolves
+   * once they are durable. `index` must be between `confStateIndex()` and `lastIndex()`, and is
+   * marked as committed. If `members` is omitted, the stored list is kept.
    *
-   * @throws StorageError (by rejection), final.
+   * @throws StorageError (as a rejection). The failure is permanent.
    */
   saveConfState(confState: ConfState, index: number, members?: MemberList): Promise<void>;
   /**
-   * Discards entries up to and including `index`, which must have been applied: it lies not beyond
-   * `lastIndex()` and counts as committed. The term at `index` stays known. Entries that are gone
-   * already are no error.
+   * Discards entries up to and including `index`, retaining the term at `index`. The index must
+   * have been applied and must not exceed `lastIndex()`; it is marked as committed. An already
+   * compacted index is not an error.
    *
-   * A `snapshot` is one that this replica made itself: it is saved in the same transaction and is
-   * what `snapshot()` returns from then on; the log and the configuration stay. It lies from `index`
-   * (and the last one saved) to `lastIndex()` and has the term of the entry there.
+   * `snapshot` is a locally created snapshot, saved in the same transaction and then returned by
+   * `snapshot()`. It does not replace the log or configuration. Its index must be at least `index`
+   * and the previous snapshot's index, and at most `lastIndex()`. Its term must match the log.
    *
-   * @throws StorageError (by rejection), final.
+   * @throws StorageError (as a rejection). The failure is permanent.
    */
   compact(index: number, snapshot?: Snapshot): Promise<void>;
   /**
-   * The newest snapshot that was received or saved, until compaction passes it. Otherwise one
-   * without data, which only says what it stands for: the larger of `firstIndex() - 1` and
-   * `confStateIndex()`, with its term, the configuration and the members. Hosts whose state machine makes its
-   * own snapshots replace it.
+   * Returns the latest received or saved snapshot, unless compaction has passed it. Otherwise
+   * returns a metadata-only snapshot at the larger of `firstIndex() - 1` and `confStateIndex()`.
+   * Hosts whose state machine creates snapshots substitute their own.
    */
   snapshot(): Snapshot;
 }
 
-/** What a region is created from. */
-export interface RegionBootstrap {
-  /** The region. */
+/** IDs and initial state of a new region. */
+export interface RegionInit {
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
   /**
-   * The state every first member starts from, as if it had installed a snapshot of this index, term
-   * and configuration: the log then begins at `index + 1`. Absent on a node that joins later, which
-   * starts empty, with no configuration, and waits for a leader to send it a snapshot.
+   * Starting state shared by all initial members, treated as an installed snapshot: the log begins
+   * at `index + 1`. Omit it on a node that joins later, which starts with no log or configuration
+   * and waits for a snapshot from the leader.
    */
   readonly initial?: SnapshotMetadata;
 }
 
-/** The database of one node. At most one is open on the same data at a time. */
+/** A node's database. Only one instance may have the same data open at a time. */
 export interface NodeStorage {
-  /** Who the data belongs to. */
+  /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   /**
-   * The folder of the node, in which it keeps snapshots in `snapshots`. Without one they are in memory, up to
-   * 64 MiB each, and the log of a state machine in memory is never compacted.
+   * The node's data directory; snapshots go in its `snapshots` subdirectory. If undefined,
+   * snapshots are kept in memory, up to 64 MiB each, and the log of an in-memory state machine is
+   * never compacted.
    */
   readonly directory?: string;
-  /** What was saved last by `saveBootstrap`; undefined when nothing was. */
-  bootstrap(): string | undefined;
+  /** Returns the saved cluster bootstrap record, or undefined if there is none. */
+  bootstrapRecord(): string | undefined;
   /**
-   * Saves what the node knows of the bootstrap of its cluster, in place of what was saved before: a text of
-   * its host, at most 64 KiB. Durable when it resolves, with every write that was asked for before.
+   * Replaces the node's record of the cluster bootstrap, an opaque string of at most 65,536
+   * characters. Resolves once the record and all earlier writes are durable.
    *
-   * @throws StorageError (by rejection), final.
+   * @throws StorageError (as a rejection) if the record is too long or the disk fails. A disk
+   * failure is permanent.
    */
-  saveBootstrap(bootstrap: string): Promise<void>;
-  /** The regions stored here, in ascending order. */
+  saveBootstrapRecord(record: string): Promise<void>;
+  /** Returns the IDs of all stored regions, in ascending order. */
   regionIds(): number[];
-  /** The storage of a region, or undefined when there is none. The same object at every call. */
+  /** Returns a region's storage (always the same object), or undefined if it does not exist. */
   region(regionId: number): RaftStorage | undefined;
   /**
-   * Creates a region durably; `region` knows it once this resolves.
+   * Creates a region. Resolves once it is durable and available through `region()`.
    *
-   * @throws StorageError (by rejection) with code `STORAGE_REGION_EXISTS`, which is not final.
+   * @throws StorageError (as a rejection) `STORAGE_REGION_EXISTS`. The storage remains usable.
    */
-  createRegion(bootstrap: RegionBootstrap): Promise<RaftStorage>;
-  /** Waits for writes under way, then closes the database and releases its lock. Idempotent; never rejects. */
+  createRegion(init: RegionInit): Promise<RaftStorage>;
+  /**
+   * Waits for in-flight writes, closes the database and releases its lock. Idempotent; never
+   * rejects.
+   */
   close(): Promise<void>;
 }

@@ -1,6 +1,5 @@
 /**
- * The errors of storages: one class whose `code` says what kind of failure it was. Messages say what
- * was found, where, and what can be done about it.
+ * The storage error class and its error codes.
  *
  * @module
  */
@@ -8,30 +7,30 @@
 import { RaftError } from "../raft/mod.ts";
 
 /**
- * What went wrong.
+ * Category of a storage failure.
  *
- * Of the disk, final for the whole node:
+ * Disk errors, which permanently fail the whole node:
  * - `STORAGE_IO`: a read, write or sync failed, or the files cannot be opened.
- * - `STORAGE_FULL`: no space is left, or a limit on the size of the database is reached.
- * - `STORAGE_CORRUPT`: stored data is damaged, missing or contradicts itself.
- * - `STORAGE_READ_ONLY`: the files or their directory may not be written.
+ * - `STORAGE_FULL`: the disk is full, or the database reached its size limit.
+ * - `STORAGE_CORRUPT`: stored data is corrupt, missing or inconsistent.
+ * - `STORAGE_READ_ONLY`: the files or their directory are not writable.
  *
- * Of opening, nothing was altered:
- * - `STORAGE_LOCKED`: another process, or this one, has the same data open.
+ * Errors on open, which leave the data unchanged:
+ * - `STORAGE_LOCKED`: the data is already open in this or another process.
  * - `STORAGE_IDENTITY`: the data belongs to another cluster or node.
- * - `STORAGE_FORMAT`: the data was written by another version, or is not ours.
+ * - `STORAGE_FORMAT`: the data has an unsupported version or belongs to another application.
  * - `STORAGE_OPTION`: an option or argument is invalid.
  *
- * Of a write that breaks the rules of the log, final for its region, nothing was written:
- * - `STORAGE_GAP`: the entries do not follow the log, or each other.
+ * Invalid writes, which change nothing and permanently fail their region:
+ * - `STORAGE_GAP`: the entries are not contiguous with the log or with each other.
  * - `STORAGE_COMMITTED`: the write would replace or drop committed entries.
- * - `STORAGE_REGRESSION`: a term, vote or configuration index would go back.
- * - `STORAGE_RANGE`: an index lies outside the log.
- * - `STORAGE_LIMIT`: a value exceeds what the storage can hold.
+ * - `STORAGE_REGRESSION`: a term or configuration index would decrease, or a vote would change.
+ * - `STORAGE_RANGE`: an index is outside the log.
+ * - `STORAGE_LIMIT`: a value exceeds a storage limit.
  *
- * Not final:
- * - `STORAGE_REGION_EXISTS`: the region to create exists already.
- * - `STORAGE_CLOSED`: the storage was closed.
+ * Other errors:
+ * - `STORAGE_REGION_EXISTS`: the region to create already exists.
+ * - `STORAGE_CLOSED`: the storage is closed.
  */
 export type StorageErrorCode =
   | "STORAGE_IO"
@@ -50,18 +49,18 @@ export type StorageErrorCode =
   | "STORAGE_REGION_EXISTS"
   | "STORAGE_CLOSED";
 
-/** A storage refused or failed. Its `code` is a {@linkcode StorageErrorCode}; `cause` is the driver's error, if any. */
+/** A failed or rejected storage operation. `cause` holds the driver's error, if any. */
 export class StorageError extends RaftError {
-  /** What kind of failure it was. */
+  /** Category of the failure. */
   declare readonly code: StorageErrorCode;
 
-  /** Says what was found, where, and what can be done. */
+  /** Creates an error. The message should state the problem, its location and the fix. */
   constructor(code: StorageErrorCode, message: string, options?: { cause?: unknown }) {
     super(code, message, options);
   }
 }
 
-/** The error of every call after `close`. */
+/** Creates the error for calls made after `close`. */
 export function closedError(): StorageError {
   return new StorageError(
     "STORAGE_CLOSED",

@@ -1,5 +1,6 @@
 /**
- * A log in memory, by the rules of every storage: the contents of `MemoryStorage`, and of a simulated disk.
+ * An in-memory Raft log that enforces the storage contract. Backs `MemoryStorage` and the
+ * simulator's disks.
  *
  * @module
  */
@@ -23,22 +24,21 @@ import {
   type RegionState,
 } from "./region_state.ts";
 
-/** The log of a region, with what belongs to it. */
+/** A region's log entries and metadata, held in memory. */
 export class LogImage {
   /** The entries after `truncatedIndex`. */
   entries: RaftLogEntry[] = [];
-  /** Entries that a later write replaced by others, so far. */
+  /** Number of entries overwritten by conflicting appends. */
   entriesReplaced = 0;
-  /** All but the entries. */
   state: RegionState;
   readonly #termAt = (index: number): number => this.term(index);
 
-  /** An image right after installing a snapshot of `initial`; without it an empty one. */
+  /** Creates a log that starts after the snapshot `initial`, or at index 1 without it. */
   constructor(initial?: SnapshotMetadata) {
     this.state = createRegionState(initial);
   }
 
-  /** A copy that shares the entries. */
+  /** Returns a copy that shares the entry objects. */
   clone(): LogImage {
     const copy = new LogImage();
     copy.state = this.state;
@@ -54,21 +54,25 @@ export class LogImage {
     return this.state.lastIndex;
   }
 
-  /** The term at `index`; -1 when it is not known. */
+  /** Returns the term at `index`, or -1 if the index is outside the log. */
   termAt(index: number): number {
     const { truncatedIndex, truncatedTerm } = this.state;
     if (index === truncatedIndex) return truncatedTerm;
     return this.entries[index - truncatedIndex - 1]?.term ?? -1;
   }
 
-  /** The term at `index`. @throws CompactedError, UnavailableError outside the log. */
+  /**
+   * Returns the term at `index`.
+   *
+   * @throws CompactedError or UnavailableError if the index is outside the log.
+   */
   term(index: number): number {
     if (index < this.truncatedIndex) throw new CompactedError();
     if (index > this.lastIndex) throw new UnavailableError();
     return this.termAt(index);
   }
 
-  /** Entries as `LogStorage.entries` returns them. */
+  /** Implements `LogStorage.entries`. */
   slice(low: number, high: number, sizeMax: number): RaftLogEntry[] {
     if (low <= this.truncatedIndex) throw new CompactedError();
     if (high > this.lastIndex + 1) throw new UnavailableError();
@@ -81,7 +85,11 @@ export class LogImage {
     return end < 0 ? found : found.slice(0, end);
   }
 
-  /** Makes one atomic write. @throws StorageError when it breaks a rule of the log. */
+  /**
+   * Applies a write atomically.
+   *
+   * @throws StorageError if the write violates a log invariant.
+   */
   append(write: LogWrite): void {
     const next = afterAppend(this.state, write, this.#termAt);
     if (write.snapshot !== undefined) this.entries = [];
@@ -100,7 +108,7 @@ export class LogImage {
     this.state = afterConfState(this.state, confState, index, members);
   }
 
-  /** Discards entries up to `index`, and keeps a snapshot. */
+  /** Discards entries up to `index` and records the snapshot's metadata, if given. */
   compact(index: number, snapshot?: Snapshot): void {
     const next = afterCompact(this.state, index, snapshot, this.#termAt);
     this.entries.splice(0, next.truncatedIndex - this.truncatedIndex);

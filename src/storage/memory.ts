@@ -1,7 +1,6 @@
 /**
- * Storage in memory: for tests, simulations and scripted scenarios. It keeps every promise of the
- * contract except that it does not outlive the process; a {@linkcode MemoryDisk} plays the disk that
- * storages are closed and opened on.
+ * In-memory storage for tests and simulations. It meets the storage contract, except that data is
+ * lost when the process exits. A {@linkcode MemoryDisk} retains the data across close and reopen.
  *
  * @module
  */
@@ -14,20 +13,19 @@ import type {
   RaftLogEntry,
   Snapshot,
 } from "../raft/mod.ts";
-import type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionBootstrap,
-} from "./contract.ts";
+import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
 import { LogImage } from "./log_image.ts";
 import { closedError, StorageError } from "./errors.ts";
-import { checkBootstrap, checkFounding, checkIdentity, snapshotMetadata } from "./region_state.ts";
+import {
+  checkBootstrapRecord,
+  checkIdentity,
+  checkRegionInit,
+  snapshotMetadata,
+} from "./region_state.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
-/** What a {@linkcode MemoryStorage} keeps when it is closed. */
+/** Region data that survives closing a {@linkcode MemoryStorage}. */
 interface MemoryRegion {
   readonly regionId: number;
   readonly peerId: PeerId;
@@ -35,23 +33,23 @@ interface MemoryRegion {
   snapshotData: Uint8Array;
 }
 
-/** The contents of a {@linkcode MemoryNodeStorage}, which outlive its closing. */
+/** Backing data of a {@linkcode MemoryNodeStorage}, retained across close and reopen. */
 export class MemoryDisk {
-  /** Who the contents belong to, once it was opened for the first time. */
+  /** Cluster and node that own the data. Set on first open. */
   identity: NodeIdentity | undefined = undefined;
-  /** What was saved of the bootstrap of the cluster. */
-  bootstrap: string | undefined = undefined;
-  /** Whether a storage is open on it. */
+  /** The saved cluster bootstrap record. */
+  bootstrapRecord: string | undefined = undefined;
+  /** Whether a storage has this disk open. */
   locked = false;
-  /** When set, the next write fails with this error, and so is final. */
+  /** If set, the next write rejects with this error and permanently fails the storage. */
   failNextWrite: StorageError | undefined = undefined;
   /** @internal */
   readonly regions: Map<number, MemoryRegion> = new Map();
 }
 
 /**
- * The storage of one region in memory. Writes take effect at the call; their promises resolve at
- * once. Standing alone it needs no {@linkcode MemoryNodeStorage}.
+ * In-memory storage for one region. Writes take effect synchronously, and their promises resolve
+ * immediately. Can be used without a {@linkcode MemoryNodeStorage}.
  *
  * @example
  * ```ts ignore
@@ -60,72 +58,72 @@ export class MemoryDisk {
  * ```
  */
 export class MemoryStorage implements RaftStorage {
-  /** The region. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
   readonly #region: MemoryRegion;
   readonly #owner: MemoryNodeStorage | undefined;
   #failure: StorageError | undefined = undefined;
 
-  /** Starts from `bootstrap`. The other parameters are for {@linkcode MemoryNodeStorage}. */
-  constructor(bootstrap: RegionBootstrap, owner?: MemoryNodeStorage, region?: MemoryRegion) {
-    checkBootstrap(bootstrap);
-    this.regionId = bootstrap.regionId;
-    this.peerId = bootstrap.peerId;
+  /** Creates a region. Only {@linkcode MemoryNodeStorage} passes `owner` and `region`. */
+  constructor(init: RegionInit, owner?: MemoryNodeStorage, region?: MemoryRegion) {
+    checkRegionInit(init);
+    this.regionId = init.regionId;
+    this.peerId = init.peerId;
     this.#owner = owner;
-    this.#region = region ?? createMemoryRegion(bootstrap);
+    this.#region = region ?? createMemoryRegion(init);
   }
 
-  /** What a restart begins from. */
+  /** Returns the saved hard state and configuration. */
   initialState(): InitialState {
     const { hardState, confState } = this.#log.state;
     return { hardState, confState };
   }
 
-  /** The index of the entry that made the configuration. */
+  /** Returns the index of the entry that produced the current configuration. */
   confStateIndex(): number {
     return this.#log.state.confStateIndex;
   }
 
-  /** The members as of that entry. */
+  /** Returns the member list as of `confStateIndex()`. */
   members(): MemberList {
     return this.#log.state.members;
   }
 
-  /** The latest term whose leader counted on entries that were lost here. */
+  /** Returns the latest term whose leader relied on entries that this log has lost, or 0. */
   lostTerm(): number {
     return this.#log.state.lostTerm;
   }
 
-  /** The entries from `low`, without `high`, up to `sizeMax` bytes but at least one. */
+  /** Returns the entries in [low, high), limited to `sizeMax` bytes but at least one entry. */
   entries(low: number, high: number, sizeMax: number): RaftLogEntry[] {
     return this.#log.slice(low, high, sizeMax);
   }
 
-  /** The term of an entry. */
+  /** Returns the term of the entry at `index`. */
   term(index: number): number {
     return this.#log.term(index);
   }
 
-  /** The first index at hand. */
+  /** Returns the first log index that has not been compacted. */
   firstIndex(): number {
     return this.#log.truncatedIndex + 1;
   }
 
-  /** The last index of the log. */
+  /** Returns the index of the last log entry. */
   lastIndex(): number {
     return this.#log.lastIndex;
   }
 
-  /** The newest snapshot. */
+  /** Returns the latest snapshot. */
   snapshot(): Snapshot {
     const log = this.#log;
     const metadata = snapshotMetadata(log.state, (index) => log.term(index));
     return { metadata, data: this.#region.snapshotData };
   }
 
-  /** Writes entries, state and snapshot in one step. */
+  /** Writes entries, hard state and snapshot atomically. */
   append(write: LogWrite): Promise<void> {
     return this.#write((region) => {
       region.log.append(write);
@@ -133,12 +131,12 @@ export class MemoryStorage implements RaftStorage {
     });
   }
 
-  /** Keeps the configuration that an entry made, and its members. */
+  /** Saves the configuration and members produced by the entry at `index`. */
   saveConfState(confState: ConfState, index: number, members?: MemberList): Promise<void> {
     return this.#write(({ log }) => log.saveConfState(confState, index, members));
   }
 
-  /** Drops the log up to an index. */
+  /** Discards log entries up to and including `index`. */
   compact(index: number, snapshot?: Snapshot): Promise<void> {
     return this.#write((region) => {
       region.log.compact(index, snapshot);
@@ -160,16 +158,16 @@ export class MemoryStorage implements RaftStorage {
     });
   }
 
-  /** The log, to be read. */
+  /** The log, for reads. Throws if the storage is closed. */
   get #log(): LogImage {
     if (this.#owner?.isClosed()) throw closedError();
     return this.#region.log;
   }
 }
 
-/** A {@linkcode NodeStorage} in memory. */
+/** An in-memory {@linkcode NodeStorage}. */
 export class MemoryNodeStorage implements NodeStorage {
-  /** Who the data belongs to. */
+  /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   readonly #disk: MemoryDisk;
   readonly #regions = new Map<number, MemoryStorage>();
@@ -186,7 +184,7 @@ export class MemoryNodeStorage implements NodeStorage {
     if (disk.locked) {
       throw new StorageError(
         "STORAGE_LOCKED",
-        "Cannot open the memory disk as a storage is open on it: close that one first",
+        "The memory disk is already in use: close the other storage first",
       );
     }
     const owner = disk.identity ?? identity;
@@ -207,46 +205,46 @@ export class MemoryNodeStorage implements NodeStorage {
     }
   }
 
-  /** What was saved of the bootstrap of the cluster. */
-  bootstrap(): string | undefined {
+  /** Returns the saved cluster bootstrap record, if any. */
+  bootstrapRecord(): string | undefined {
     if (this.#closed) throw closedError();
-    return this.#disk.bootstrap;
+    return this.#disk.bootstrapRecord;
   }
 
-  /** Saves what the node knows of the bootstrap of the cluster. */
-  saveBootstrap(bootstrap: string): Promise<void> {
+  /** Replaces the cluster bootstrap record. */
+  saveBootstrapRecord(record: string): Promise<void> {
     return this.#write(() => {
-      checkFounding(bootstrap);
-      this.#disk.bootstrap = bootstrap;
+      checkBootstrapRecord(record);
+      this.#disk.bootstrapRecord = record;
     });
   }
 
-  /** The regions, in ascending order. */
+  /** Returns the IDs of all regions, in ascending order. */
   regionIds(): number[] {
     if (this.#closed) throw closedError();
     return [...this.#regions.keys()].sort((a, b) => a - b);
   }
 
-  /** The storage of a region, if there is one. */
+  /** Returns a region's storage, or undefined if the region does not exist. */
   region(regionId: number): RaftStorage | undefined {
     if (this.#closed) throw closedError();
     return this.#regions.get(regionId);
   }
 
-  /** Makes the storage of a new region. */
-  createRegion(bootstrap: RegionBootstrap): Promise<RaftStorage> {
+  /** Creates a region and returns its storage. */
+  createRegion(init: RegionInit): Promise<RaftStorage> {
     return this.#write(() => {
-      checkBootstrap(bootstrap);
-      const { regionId } = bootstrap;
+      checkRegionInit(init);
+      const { regionId } = init;
       if (this.#regions.has(regionId)) {
         throw new StorageError(
           "STORAGE_REGION_EXISTS",
-          `Cannot create region ${regionId} as it exists already`,
+          `Cannot create region ${regionId}: it already exists`,
         );
       }
-      const region = createMemoryRegion(bootstrap);
+      const region = createMemoryRegion(init);
       this.#disk.regions.set(regionId, region);
-      const storage = new MemoryStorage(bootstrap, this, region);
+      const storage = new MemoryStorage(init, this, region);
       this.#regions.set(regionId, storage);
       return storage;
     });
@@ -260,7 +258,7 @@ export class MemoryNodeStorage implements NodeStorage {
     });
   }
 
-  /** Closes it; idempotent. */
+  /** Closes the storage and unlocks its disk. Idempotent. */
   close(): Promise<void> {
     if (!this.#closed) {
       this.#closed = true;
@@ -274,7 +272,10 @@ export class MemoryNodeStorage implements NodeStorage {
     return this.#closed;
   }
 
-  /** The error that the next write rejects with, if any: closed, failed before, or made to fail. */
+  /**
+   * Returns the error that the next write must reject with, if the storage is closed, has failed or
+   * has an injected fault.
+   */
   failureOfNextWrite(): StorageError | undefined {
     if (this.#closed) return closedError();
     if (this.#failure === undefined && this.#disk.failNextWrite !== undefined) {
@@ -285,11 +286,11 @@ export class MemoryNodeStorage implements NodeStorage {
   }
 }
 
-function createMemoryRegion(bootstrap: RegionBootstrap): MemoryRegion {
+function createMemoryRegion(init: RegionInit): MemoryRegion {
   return {
-    regionId: bootstrap.regionId,
-    peerId: bootstrap.peerId,
-    log: new LogImage(bootstrap.initial),
+    regionId: init.regionId,
+    peerId: init.peerId,
+    log: new LogImage(init.initial),
     snapshotData: NO_BYTES,
   };
 }

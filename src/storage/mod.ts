@@ -1,6 +1,6 @@
 /**
- * Durable storage of the log and state of replicas: the contract, and storage in memory.
- * Storage in SQLite is the sub-face `sqlite/mod.ts`, the tests for other storages `conformance/mod.ts`.
+ * The Raft storage contract and its in-memory implementation. See `sqlite/mod.ts` for durable
+ * storage, and `conformance/mod.ts` for testing a custom implementation.
  *
  * @module
  */

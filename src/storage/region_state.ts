@@ -1,7 +1,6 @@
 /**
- * What a storage knows of a region besides its entries, and how each kind of write changes it. These
- * functions are pure and hold the rules of the contract, so that every storage refuses the same
- * writes: a wrong write is a bug of its caller and must never reach a disk.
+ * Region metadata and its transitions. These pure functions enforce the storage contract, so that
+ * all implementations reject the same invalid writes before they reach the disk.
  *
  * @module
  */
@@ -18,37 +17,40 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "../raft/mod.ts";
-import type { LogWrite, NodeIdentity, RegionBootstrap } from "./contract.ts";
+import type { LogWrite, NodeIdentity, RegionInit } from "./contract.ts";
 import { StorageError, type StorageErrorCode } from "./errors.ts";
 
-/** The state of a region as of one write. Immutable: every write makes a new one. */
+/** A region's persistent state, excluding log entries. Immutable: each write creates a copy. */
 export interface RegionState {
-  /** Its commit index is at least `truncatedIndex` and `confStateIndex`. */
+  /**
+   * Term, vote and commit index. The commit index is at least `truncatedIndex` and
+   * `confStateIndex`.
+   */
   readonly hardState: HardState;
-  /** Its configuration. */
+  /** Current Raft configuration. */
   readonly confState: ConfState;
-  /** The index whose application made `confState` and `members`. */
+  /** Index of the entry that produced `confState` and `members`. */
   readonly confStateIndex: number;
-  /** Its members. */
+  /** Member list as of `confStateIndex`. */
   readonly members: MemberList;
-  /** The last index that compaction or a snapshot discarded; 0 for an untouched log. */
+  /** Last index discarded by compaction or a snapshot, or 0 if none. */
   readonly truncatedIndex: number;
-  /** The term of that entry. */
+  /** Term of the entry at `truncatedIndex`. */
   readonly truncatedTerm: number;
-  /** The last entry; equals `truncatedIndex` when the log is empty. */
+  /** Index of the last entry. Equals `truncatedIndex` if the log is empty. */
   readonly lastIndex: number;
   /** The term of the last entry. */
   readonly lastTerm: number;
-  /** The stored snapshot, at or after `truncatedIndex`; its data is kept elsewhere. */
+  /** Metadata of the stored snapshot, whose index is at least `truncatedIndex`. */
   readonly snapshot: SnapshotMetadata | undefined;
-  /** The latest term whose leader counted on entries that were lost here; 0 for none. */
+  /** Latest term whose leader relied on entries that this log has lost, or 0 if none. */
   readonly lostTerm: number;
 }
 
-/** The term of an entry, known for `truncatedIndex` to `lastIndex`. */
+/** Returns the term at an index between `truncatedIndex` and `lastIndex`. */
 export type TermLookup = (index: number) => number;
 
-/** The state a region starts from. */
+/** Returns the state of a new region. */
 export function createRegionState(initial: SnapshotMetadata | undefined): RegionState {
   const index = initial?.index ?? 0;
   const term = initial?.term ?? 0;
@@ -66,7 +68,11 @@ export function createRegionState(initial: SnapshotMetadata | undefined): Region
   };
 }
 
-/** The state after {@linkcode LogWrite}. @throws StorageError when it breaks a rule of the log. */
+/**
+ * Returns the state after applying `write`.
+ *
+ * @throws StorageError if the write violates a log invariant.
+ */
 export function afterAppend(state: RegionState, write: LogWrite, termAt: TermLookup): RegionState {
   let next = state;
   if (write.snapshot !== undefined) next = afterInstall(next, write.snapshot.metadata);
@@ -83,7 +89,7 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
   const { index, term, confState } = metadata;
   checkMetadata(metadata);
   if (index < state.hardState.commitIndex) {
-    refuse(
+    fail(
       "STORAGE_COMMITTED",
       `Cannot install a snapshot of index ${index} as entries up to ` +
         `${state.hardState.commitIndex} are committed: install a newer one`,
@@ -116,16 +122,16 @@ function afterEntries(
   const first = entries[0].index;
   checkInteger("The index of an entry", first, 1);
   if (first > state.lastIndex + 1) {
-    refuse(
+    fail(
       "STORAGE_GAP",
       `Cannot append an entry of index ${first} as the log ends at ${state.lastIndex}: ` +
         `the next index must be ${state.lastIndex + 1} or lower`,
     );
   }
   if (first <= state.hardState.commitIndex) {
-    refuse(
+    fail(
       "STORAGE_COMMITTED",
-      `Cannot replace the log from index ${first} on as entries up to ` +
+      `Cannot overwrite the log from index ${first}: entries up to ` +
         `${state.hardState.commitIndex} are committed`,
     );
   }
@@ -133,25 +139,25 @@ function afterEntries(
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i];
     if (entry.index !== first + i) {
-      refuse(
+      fail(
         "STORAGE_GAP",
         `Cannot append entries of index ${first + i - 1} and ${entry.index} in one write: ` +
-          "indices must follow each other",
+          "indexes must be consecutive",
       );
     }
     if (!Number.isSafeInteger(entry.term) || entry.term < term) {
-      refuse(
+      fail(
         "STORAGE_REGRESSION",
         `Cannot append the entry of index ${entry.index} as its term must be an integer >= ${term}, ` +
-          `that of the entry before it: current value is ${entry.term}`,
+          `the term of the previous entry: current value is ${entry.term}`,
       );
     }
     term = entry.term;
   }
   const lastIndex = first + entries.length - 1;
   checkInteger("The index of an entry", lastIndex, 1);
-  // A snapshot of its own may lie beyond a truncation only if it was taken of uncommitted entries,
-  // which compaction refuses by counting its index as committed.
+  // Truncation cannot invalidate a local snapshot: saving a snapshot commits its index, and
+  // committed entries are never truncated.
   return { ...state, lastIndex, lastTerm: term };
 }
 
@@ -162,21 +168,21 @@ function afterHardState(state: RegionState, hardState: HardState): RegionState {
   checkInteger("votedFor", votedFor, 0);
   checkInteger("commitIndex", commitIndex, 0);
   if (currentTerm < old.currentTerm) {
-    refuse(
+    fail(
       "STORAGE_REGRESSION",
       `Cannot save a current term of ${currentTerm} as ${old.currentTerm} is stored: ` +
-        "terms never go back",
+        "the term must not decrease",
     );
   }
   if (currentTerm === old.currentTerm && old.votedFor !== NO_PEER && votedFor !== old.votedFor) {
-    refuse(
+    fail(
       "STORAGE_REGRESSION",
       `Cannot save a vote for ${votedFor} as a vote for ${old.votedFor} is stored in term ` +
         `${currentTerm}: a vote never changes within a term`,
     );
   }
   if (commitIndex > state.lastIndex) {
-    refuse(
+    fail(
       "STORAGE_RANGE",
       `Cannot save a commit index of ${commitIndex} as the log ends at ${state.lastIndex}`,
     );
@@ -184,7 +190,11 @@ function afterHardState(state: RegionState, hardState: HardState): RegionState {
   return { ...state, hardState: withCommit(hardState, old.commitIndex) };
 }
 
-/** The state after `saveConfState`. @throws StorageError when the index is out of its range. */
+/**
+ * Returns the state after `saveConfState`.
+ *
+ * @throws StorageError if the index is out of range.
+ */
 export function afterConfState(
   state: RegionState,
   confState: ConfState,
@@ -193,13 +203,13 @@ export function afterConfState(
 ): RegionState {
   checkInteger("The index of a configuration", index, 0);
   if (index < state.confStateIndex) {
-    refuse(
+    fail(
       "STORAGE_REGRESSION",
-      `Cannot save the configuration of index ${index} as that of ${state.confStateIndex} is stored`,
+      `Cannot save a configuration at index ${index}: the stored one has index ${state.confStateIndex}`,
     );
   }
   if (index > state.lastIndex) {
-    refuse(
+    fail(
       "STORAGE_RANGE",
       `Cannot save the configuration of index ${index} as the log ends at ${state.lastIndex}`,
     );
@@ -208,7 +218,11 @@ export function afterConfState(
   return { ...state, hardState, confState, confStateIndex: index, members };
 }
 
-/** The state after `compact`; the same object when nothing changes. @throws StorageError when an index is out of range. */
+/**
+ * Returns the state after `compact`, or the same object if nothing changes.
+ *
+ * @throws StorageError if an index is out of range.
+ */
 export function afterCompact(
   state: RegionState,
   index: number,
@@ -217,13 +231,13 @@ export function afterCompact(
 ): RegionState {
   checkInteger("The index to compact to", index, 0);
   if (index > state.lastIndex) {
-    refuse(
+    fail(
       "STORAGE_RANGE",
       `Cannot compact to index ${index} as the log ends at ${state.lastIndex}`,
     );
   }
   let next = state;
-  if (snapshot !== undefined) next = afterOwnSnapshot(state, index, snapshot.metadata, termAt);
+  if (snapshot !== undefined) next = afterLocalSnapshot(state, index, snapshot.metadata, termAt);
   if (index <= state.truncatedIndex) return next;
   const passed = next.snapshot !== undefined && next.snapshot.index < index;
   return {
@@ -235,7 +249,7 @@ export function afterCompact(
   };
 }
 
-function afterOwnSnapshot(
+function afterLocalSnapshot(
   state: RegionState,
   compactIndex: number,
   metadata: SnapshotMetadata,
@@ -245,24 +259,24 @@ function afterOwnSnapshot(
   const { index, term } = metadata;
   const lowest = Math.max(compactIndex, state.truncatedIndex, state.snapshot?.index ?? 0);
   if (index < lowest || index > state.lastIndex) {
-    refuse(
+    fail(
       "STORAGE_RANGE",
-      `Cannot save a snapshot of index ${index}: it must lie from ${lowest} to ${state.lastIndex}`,
+      `Cannot save a snapshot at index ${index}: it must be between ${lowest} and ${state.lastIndex}`,
     );
   }
   if (termAt(index) !== term) {
-    refuse(
+    fail(
       "STORAGE_REGRESSION",
       `Cannot save a snapshot of index ${index} and term ${term} as the log has term ` +
-        `${termAt(index)} there`,
+        `${termAt(index)} at that index`,
     );
   }
   return { ...state, hardState: withCommit(state.hardState, index), snapshot: metadata };
 }
 
 /**
- * What `snapshot()` says: the stored snapshot, else one that stands for the newest index whose
- * configuration is known exactly.
+ * Returns the stored snapshot's metadata or, without a stored snapshot, metadata for the latest
+ * index whose configuration is known.
  */
 export function snapshotMetadata(state: RegionState, termAt: TermLookup): SnapshotMetadata {
   if (state.snapshot !== undefined) return state.snapshot;
@@ -271,11 +285,11 @@ export function snapshotMetadata(state: RegionState, termAt: TermLookup): Snapsh
   return { index, term: termAt(index), confState, members };
 }
 
-/** @throws StorageError (`STORAGE_OPTION`) when a field of the identity is invalid. */
+/** Throws `STORAGE_OPTION` if the cluster ID or node ID is invalid. */
 export function checkIdentity(identity: NodeIdentity): void {
   const { clusterId, nodeId } = identity;
   if (typeof clusterId !== "string" || clusterId.length === 0 || clusterId.length > 128) {
-    refuse(
+    fail(
       "STORAGE_OPTION",
       "clusterId must be a string of 1 to 128 characters: current value is " +
         `${JSON.stringify(clusterId)}`,
@@ -284,22 +298,23 @@ export function checkIdentity(identity: NodeIdentity): void {
   checkInteger("nodeId", nodeId, 1);
 }
 
-/** Most characters that a storage keeps of a bootstrap. */
+/** Maximum length of the cluster bootstrap record, in characters. */
 const BOOTSTRAP_LENGTH_MAX = 65_536;
 
-/** @throws StorageError (`STORAGE_OPTION`) when it is no text, or too long. */
-export function checkFounding(bootstrap: string): void {
-  if (typeof bootstrap === "string" && bootstrap.length <= BOOTSTRAP_LENGTH_MAX) return;
-  const found = typeof bootstrap === "string" ? `${bootstrap.length}` : typeof bootstrap;
-  const text = `bootstrap must be a text of at most ${BOOTSTRAP_LENGTH_MAX} characters: ${found}`;
-  refuse("STORAGE_OPTION", text);
+/** Throws `STORAGE_OPTION` if the bootstrap record is not a string or is too long. */
+export function checkBootstrapRecord(record: string): void {
+  if (typeof record === "string" && record.length <= BOOTSTRAP_LENGTH_MAX) return;
+  const found = typeof record === "string" ? `${record.length} characters` : typeof record;
+  const text = `The bootstrap record must be a string of at most ${BOOTSTRAP_LENGTH_MAX} ` +
+    `characters: got ${found}`;
+  fail("STORAGE_OPTION", text);
 }
 
-/** @throws StorageError (`STORAGE_OPTION`) when a field is invalid. */
-export function checkBootstrap(bootstrap: RegionBootstrap): void {
-  checkInteger("regionId", bootstrap.regionId, 1);
-  checkInteger("peerId", bootstrap.peerId, 1, PEER_ID_MAX);
-  if (bootstrap.initial !== undefined) checkMetadata(bootstrap.initial);
+/** Throws `STORAGE_OPTION` if a new region's IDs or initial state are invalid. */
+export function checkRegionInit(init: RegionInit): void {
+  checkInteger("regionId", init.regionId, 1);
+  checkInteger("peerId", init.peerId, 1, PEER_ID_MAX);
+  if (init.initial !== undefined) checkMetadata(init.initial);
 }
 
 function checkMetadata(metadata: SnapshotMetadata): void {
@@ -312,7 +327,7 @@ function withCommit(hardState: HardState, commitIndex: number): HardState {
   return { currentTerm: hardState.currentTerm, votedFor: hardState.votedFor, commitIndex };
 }
 
-/** @throws StorageError (`STORAGE_OPTION`) unless `value` is an integer from `min` to `max`. */
+/** Throws `STORAGE_OPTION` unless `value` is an integer from `min` to `max`. */
 export function checkInteger(
   name: string,
   value: number,
@@ -320,13 +335,13 @@ export function checkInteger(
   max: number = Number.MAX_SAFE_INTEGER,
 ): void {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
-    refuse(
+    fail(
       "STORAGE_OPTION",
       `${name} must be an integer from ${min} to ${max}: current value is ${String(value)}`,
     );
   }
 }
 
-function refuse(code: StorageErrorCode, message: string): never {
+function fail(code: StorageErrorCode, message: string): never {
   throw new StorageError(code, message);
 }

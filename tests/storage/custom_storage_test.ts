@@ -24,7 +24,7 @@ function makeStorage(): StorageUnderTest {
     throw new Error("the disk is broken");
   };
   return {
-    // deno-lint-ignore require-await -- a refusal must reject, not throw.
+    // deno-lint-ignore require-await -- open() must reject instead of throwing.
     open: async (identity) => new JournalStorage(join(directory.path, "journal"), identity, sync),
     breakDisk: () => broken = true,
     dispose: () => {
@@ -35,10 +35,10 @@ function makeStorage(): StorageUnderTest {
 }
 
 for (const { name, skip, run } of storageConformance(makeStorage)) {
-  test(`the journal of the examples: ${name}`, { skip }, run);
+  test(`example journal storage: ${name}`, { skip }, run);
 }
 
-test("the journal of the examples drops a torn last line, and refuses a damaged one", () =>
+test("example journal storage drops a torn last line and rejects a corrupt line", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "journal");
     let storage = new JournalStorage(path, identity);
@@ -53,7 +53,7 @@ test("the journal of the examples drops a torn last line, and refuses a damaged 
     assert.throws(() => new JournalStorage(path, identity), { code: "STORAGE_CORRUPT" });
   }));
 
-test("the journal of the examples keeps commands that are a Buffer", () =>
+test("example journal storage persists Buffer commands", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "journal");
     const storage = new JournalStorage(path, identity);
@@ -68,7 +68,7 @@ test("the journal of the examples keeps commands that are a Buffer", () =>
     await again.close();
   }));
 
-test("a conformance case that a storage cannot run is skipped, and never passes", async () => {
+test("an unsupported conformance case is skipped, and fails if run", async () => {
   const make = (): StorageUnderTest => ({
     open: (identity) => Promise.resolve(new MemoryNodeStorage(identity)),
     dispose: () => Promise.resolve(),
@@ -76,7 +76,7 @@ test("a conformance case that a storage cannot run is skipped, and never passes"
   const cases = storageConformance(make, { canBreakDisk: false });
   const skipped = cases.filter(({ skip }) => skip !== false);
   assert.ok(skipped.length > 0 && skipped.length < cases.length);
-  assert.match(String(skipped[0].skip), /cannot be made to fail/);
+  assert.match(String(skipped[0].skip), /does not support fault injection/);
   for (const { run } of skipped) await assert.rejects(run(), ConformanceError);
   assert.ok(storageConformance(make).every(({ skip }) => skip === false));
 });

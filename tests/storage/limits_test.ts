@@ -1,4 +1,4 @@
-/** The limits of the database at their edges: how many regions it holds, and how large a value. */
+/** Boundary tests for the log database's limits on region count and value size. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ import { withDirectory } from "./temporary_directory.ts";
 const identity = { clusterId: "tests", nodeId: 1 };
 const state = createRegionState(undefined);
 
-/** Writes the rows of regions 1 to `count`, as if each had been created. */
+/** Inserts regions 1 to `count` directly into the database. */
 function createRegions(directory: string, count: number): void {
   const database = connect(join(directory, "raft.db"));
   const parameters = REGION_COLUMNS.map(() => "?").join(", ");
@@ -28,7 +28,7 @@ function createRegions(directory: string, count: number): void {
 }
 
 fullTest(
-  "a database holds 131,071 regions and refuses one more",
+  "a database holds 131,071 regions and rejects one more",
   { timeout: 300_000 },
   () =>
     withDirectory(async (directory) => {
@@ -41,7 +41,7 @@ fullTest(
         await last.append({ entries: [createEntry({ index: 1, term: 1 })] });
         await assert.rejects(storage.createRegion({ regionId: SLOT_MAX + 1, peerId: 1 }), {
           code: "STORAGE_LIMIT",
-          message: /Cannot create another region in .*: at most 131071 fit/,
+          message: /Cannot create another region in .*: the limit is 131071/,
         });
         await last.append({ entries: [createEntry({ index: 2, term: 1 })] });
       } finally {
@@ -55,8 +55,8 @@ fullTest(
     }),
 );
 
-// The bytes are never looked at, so that they take no memory.
-test("an entry and a snapshot may have 512 MiB, command and context together, and not a byte more", () => {
+// The large buffers are never accessed, so they use no physical memory.
+test("snapshots and entries (command plus context) are limited to exactly 512 MiB", () => {
   const bytes = (length: number) => new Uint8Array(length);
   const entry = (command: Uint8Array, context?: Uint8Array) => ({
     entries: [createEntry({ index: 1, term: 1, command, context })],
@@ -66,19 +66,19 @@ test("an entry and a snapshot may have 512 MiB, command and context together, an
   assert.equal(checkLimits(state, entry(bytes(limit))), limit);
   assert.equal(checkLimits(state, entry(bytes(limit - 1), bytes(1))), limit);
   assert.equal(checkLimits(state, { snapshot: { metadata, data: bytes(limit) } }), 0);
-  const refused = (name: string) => ({
+  const rejected = (name: string) => ({
     code: "STORAGE_LIMIT",
-    message: `Cannot store ${name} of 536870913 bytes: at most 536870912 fit`,
+    message: `Cannot store ${name} of 536870913 bytes: the limit is 536870912`,
   });
-  assert.throws(() => checkLimits(state, entry(bytes(limit + 1))), refused("an entry"));
-  assert.throws(() => checkLimits(state, entry(bytes(limit), bytes(1))), refused("an entry"));
+  assert.throws(() => checkLimits(state, entry(bytes(limit + 1))), rejected("an entry"));
+  assert.throws(() => checkLimits(state, entry(bytes(limit), bytes(1))), rejected("an entry"));
   assert.throws(
     () => checkLimits(state, { snapshot: { metadata, data: bytes(limit + 1) } }),
-    refused("a snapshot"),
+    rejected("a snapshot"),
   );
 });
 
-test("an entry beyond the limit is refused before the disk is touched", () =>
+test("an oversized entry is rejected without writing to disk", () =>
   withDirectory(async (directory) => {
     const storage = await SqliteNodeStorage.open({ directory, identity });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });

@@ -5,7 +5,7 @@ import { MemoryDisk, MemoryNodeStorage, StorageError } from "../../src/storage/m
 function makeStorage(): StorageUnderTest {
   const disk = new MemoryDisk();
   return {
-    // deno-lint-ignore require-await -- a refusal must reject, not throw.
+    // deno-lint-ignore require-await -- open() must reject instead of throwing.
     open: async (identity) => new MemoryNodeStorage(identity, disk),
     breakDisk: () => disk.failNextWrite = new StorageError("STORAGE_IO", "the disk is broken"),
     dispose: () => Promise.resolve(),

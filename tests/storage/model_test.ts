@@ -24,10 +24,10 @@ import { withDirectory } from "./temporary_directory.ts";
 const identity = { clusterId: "tests", nodeId: 1 };
 const REGIONS = [1, 2];
 
-/** Many syncs: generous where the disk is busy. */
+/** Long timeout, because the test syncs often and the disk may be busy. */
 const SLOW = { timeout: 300_000 };
 
-/** The plainest storage there can be. `entries[i]` has index `truncated.index + 1 + i`. */
+/** Reference model of a region's storage. `entries[i]` has index `truncated.index + 1 + i`. */
 interface Model {
   truncated: { index: number; term: number };
   entries: RaftLogEntry[];
@@ -37,7 +37,7 @@ interface Model {
   snapshot: Snapshot | undefined;
 }
 
-/** A random step; the numbers are fitted to the state of the region when it is run. */
+/** A random operation. Its numbers are mapped to valid values when it runs. */
 interface Step {
   readonly kind: "append" | "hard-state" | "compact" | "conf-state" | "install" | "own" | "reopen";
   readonly region: number;
@@ -83,7 +83,7 @@ function commit(model: Model, index: number): void {
   model.hardState = { ...model.hardState, commitIndex };
 }
 
-/** Does a step to the model and starts it on the storage. */
+/** Applies a step to the model and starts the same write on the storage. */
 function perform(step: Step, model: Model, storage: RaftStorage): Promise<void> {
   const { a, b, size } = step;
   const last = lastIndex(model);
@@ -225,7 +225,7 @@ async function run(steps: readonly Step[], open: () => Promise<NodeStorage>): Pr
 
 const STEPS = fc.array(STEP, { minLength: 1, maxLength: 40 });
 
-test("memory storage does what a plain array does, under random writes and reopenings", () =>
+test("memory storage matches the reference model under random writes and reopens", () =>
   fc.assert(
     fc.property(STEPS, (steps) => {
       const disk = new MemoryDisk();
@@ -235,7 +235,7 @@ test("memory storage does what a plain array does, under random writes and reope
   ));
 
 fullTest(
-  "SQLite storage does what a plain array does, under random writes and reopenings",
+  "SQLite storage matches the reference model under random writes and reopens",
   SLOW,
   () =>
     fc.assert(

@@ -1,6 +1,6 @@
 /**
- * The sweeps over crashes, lost writes, damage and failing calls, each with a small count; the tasks
- * `crash:sweep`, `disk:sweep`, `corruption:sweep` and `fault:sweep` run them at length.
+ * Short runs of the crash, lost-write, corruption and system call fault sweeps in
+ * `tests/harness/sweeps`.
  *
  * @module
  */
@@ -17,10 +17,10 @@ import { storeSweep } from "../harness/sweeps/store_sweep.ts";
 import { straceMissing } from "../harness/sweeps/sweep.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-/** They start many processes: generous where the machine is busy. */
+/** Long timeout, because the sweeps start many processes. */
 const SLOW = { timeout: 300_000 };
 
-/** Every run is another one; a failure names its seed's place in the sweep. */
+/** The seed differs on each run. A failure reports its position in the sweep. */
 const seed = Date.now() % 1_000_000;
 
 const skip = straceMissing();
@@ -45,7 +45,7 @@ fullTest(
 );
 
 fullTest(
-  "a disk that lost un-synced writes opens with everything acknowledged",
+  "losing unsynced writes loses no acknowledged data",
   { ...SLOW, skip },
   async () => {
     const report = await diskSweep(60, seed);
@@ -55,7 +55,7 @@ fullTest(
 );
 
 fullTest(
-  "damage to any page or frame is found, harmless, or in the last transaction",
+  "corruption of any log page or frame is detected, harmless, or in the last transaction",
   SLOW,
   async () => {
     const report = await corruptionSweep(1, seed);
@@ -65,7 +65,7 @@ fullTest(
 );
 
 fullTest(
-  "damage to any page or frame of the key-value store is found, or no answer is another one",
+  "corruption of any key-value store page or frame is detected or changes no response",
   SLOW,
   async () => {
     const report = await storeSweep(1, seed);
@@ -76,13 +76,13 @@ fullTest(
 );
 
 fullTest(
-  "damage to any block of a snapshot that has arrived is found, or no state comes of it",
+  "a received snapshot with any corrupt block is never installed",
   SLOW,
   async () => {
     const report = await snapshotSweep(1, seed);
     const times = (found: RegExp) =>
       Object.entries(report).reduce(
-        (sum, [what, count]) => found.test(what) ? sum + count : sum,
+        (sum, [outcome, count]) => found.test(outcome) ? sum + count : sum,
         0,
       );
     const targets = times(/found by verify and start, (STATE_MACHINE|SNAPSHOT_STORE)$/);
@@ -94,7 +94,7 @@ fullTest(
 );
 
 fullTest(
-  "a follower goes on from a disk that lost un-synced writes of its log, its store and its snapshots",
+  "a follower recovers after losing unsynced writes to its log, store and snapshots",
   { ...SLOW, skip },
   async () => {
     const report = await followerDiskSweep(60, seed);
@@ -105,7 +105,7 @@ fullTest(
 );
 
 fullTest(
-  "a log and a store go on after a sync that failed and a kill, and lose nothing in a later power cut",
+  "the log and store recover from a failed sync and a kill, then survive a power failure",
   { ...SLOW, skip },
   async () => {
     const report = await restartDiskSweep(40, seed);
@@ -115,7 +115,7 @@ fullTest(
 );
 
 fullTest(
-  "any call that fails ends in a correct state or a typed stop",
+  "any failed system call leads to a correct state or a typed error",
   { ...SLOW, skip },
   async () => {
     const report = await faultSweep({ count: 16, seed });
@@ -124,7 +124,7 @@ fullTest(
 );
 
 fullTest(
-  "a database whose write-ahead log fails as it is opened, or that opens for reading only, is refused",
+  "open rejects a database that is read-only or whose WAL fails",
   { ...SLOW, skip },
   async () => {
     const found = await hiddenFaults();
@@ -137,13 +137,13 @@ fullTest(
   },
 );
 
-fullTest("a disk of any size that runs full ends in a typed stop", SLOW, async () => {
+fullTest("a full log database of any size fails with a typed error", SLOW, async () => {
   const report = await fullDiskSweep(3);
   assert.ok(report["STORAGE_FULL"] > 1);
 });
 
 fullTest(
-  "a store of any size that runs full ends in a typed stop, and goes on with more",
+  "a full store of any size fails with a typed error and resumes when given more space",
   SLOW,
   async () => {
     const report = await fullStoreSweep(2);

@@ -1,5 +1,5 @@
 /**
- * Temporary directories for tests of storages on disk.
+ * Temporary directories for on-disk storage tests.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Makes a new directory; call `remove` when done. */
+/** Creates a temporary directory. Call `remove` when done. */
 export function temporaryDirectory(): { path: string; remove(): void } {
   const path = mkdtempSync(join(tmpdir(), "flaredb-storage-"));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };

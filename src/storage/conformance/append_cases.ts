@@ -1,5 +1,5 @@
 /**
- * Promises about appending: order, truncation, durability, hard state, and what is refused.
+ * Conformance cases for `append`: ordering, truncation, durability, hard state and invalid writes.
  *
  * @module
  */
@@ -19,12 +19,16 @@ import {
   voters,
 } from "./harness.ts";
 
-/** Each refused write, on a log of entries 1 to 5 of term 2 with commit index 3, term 4, vote 2. */
-const REJECTED: readonly (readonly [what: string, code: string, write: LogWrite])[] = [
+/**
+ * Invalid writes to a log with entries 1-5 of term 2, commit index 3, current term 4 and vote 2.
+ */
+const REJECTED: readonly (readonly [description: string, code: string, write: LogWrite])[] = [
   ["a gap after the log", "STORAGE_GAP", { entries: [entry(7, 4)] }],
   ["a gap between entries", "STORAGE_GAP", { entries: [entry(6, 4), entry(8, 4)] }],
   ["entries in descending order", "STORAGE_GAP", { entries: [entry(6, 4), entry(5, 4)] }],
-  ["a term lower than the one before", "STORAGE_REGRESSION", { entries: [entry(6, 1)] }],
+  ["an entry with a lower term than its predecessor", "STORAGE_REGRESSION", {
+    entries: [entry(6, 1)],
+  }],
   ["terms that decrease within a write", "STORAGE_REGRESSION", {
     entries: [entry(6, 4), entry(7, 3)],
   }],
@@ -32,31 +36,31 @@ const REJECTED: readonly (readonly [what: string, code: string, write: LogWrite]
   ["a snapshot below the commit index", "STORAGE_COMMITTED", {
     snapshot: snapshotOf(2, 2, voters(1)),
   }],
-  ["a current term that goes back", "STORAGE_REGRESSION", { hardState: hardState(3, 2, 3) }],
+  ["a decreasing current term", "STORAGE_REGRESSION", { hardState: hardState(3, 2, 3) }],
   ["a vote that changes within a term", "STORAGE_REGRESSION", { hardState: hardState(4, 1, 3) }],
   ["a commit index beyond the log", "STORAGE_RANGE", { hardState: hardState(4, 2, 6) }],
 ];
 
-const REJECTIONS: Cases = Object.fromEntries(REJECTED.map(([what, code, write]) => [
-  `${what} is refused and changes nothing`,
+const REJECTIONS: Cases = Object.fromEntries(REJECTED.map(([description, code, write]) => [
+  `${description} is rejected and changes nothing`,
   async (region, scenario) => {
     const before = { entries: entriesOf(1, 5, 2), hardState: hardState(4, 2, 3) };
     await region.append(before);
     await expectRejects(region.append(write), code, "the write");
-    await scenario.keeps(region, before);
+    await scenario.expectDurable(region, before);
   },
 ]));
 
-/** Cases about `append`. */
+/** Conformance cases for `RaftStorage.append`. */
 export const APPEND_CASES: Cases = {
   "a region without an initial state starts empty at index 0": (region, scenario) =>
-    scenario.keeps(region, {
+    scenario.expectDurable(region, {
       log: "0:0",
       hardState: EMPTY_HARD_STATE,
       confState: voters(),
       confStateIndex: 0,
     }),
-  "entries come back as they were appended, with every type, context and empty bytes": async (
+  "entries round-trip with every type, context and payload size": async (
     region,
     scenario,
   ) => {
@@ -69,7 +73,7 @@ export const APPEND_CASES: Cases = {
       createEntry({ index: 6, term: Number.MAX_SAFE_INTEGER, command: new Uint8Array([9]) }),
     ];
     await region.append({ entries });
-    await scenario.keeps(region, { entries });
+    await scenario.expectDurable(region, { entries });
   },
   "entries, hard state and truncation of one write are durable together": async (
     region,
@@ -78,7 +82,7 @@ export const APPEND_CASES: Cases = {
     await region.append({ entries: entriesOf(1, 5, 1), hardState: hardState(1, 2, 2) });
     await region.append({ entries: [entry(4, 3)], hardState: hardState(3, 1, 3) });
     const entries = [...entriesOf(1, 3, 1), entry(4, 3)];
-    await scenario.keeps(region, { entries, hardState: hardState(3, 1, 3) });
+    await scenario.expectDurable(region, { entries, hardState: hardState(3, 1, 3) });
   },
   "an append at or before the last entry truncates the log there first": async (
     region,
@@ -88,33 +92,33 @@ export const APPEND_CASES: Cases = {
     await region.append({ entries: entriesOf(3, 4, 2) });
     expectContents(region, { log: "0:0 1:1 2:1 3:2 4:2" });
     await region.append({ entries: entriesOf(1, 1, 3) });
-    await scenario.keeps(region, { log: "0:0 1:3" });
+    await scenario.expectDurable(region, { log: "0:0 1:3" });
   },
-  "writes take effect in the order of the calls, however many are under way": async (
+  "concurrent writes take effect in call order": async (
     region,
     scenario,
   ) => {
     const done: number[] = [];
     const writes: Promise<void>[] = [];
     for (let i = 1; i <= 200; i++) {
-      // Each write replaces the last entry of the one before.
+      // Each write replaces the last entry of the previous write.
       const write = { entries: entriesOf(i, i + 1, i), hardState: hardState(i, 0, i - 1) };
       writes.push(region.append(write).then(() => void done.push(i)));
     }
     await Promise.all(writes);
     expectEqual(done, Array.from({ length: 200 }, (_, i) => i + 1), "the order of completion");
-    await scenario.keeps(region, {
+    await scenario.expectDurable(region, {
       entries: Array.from({ length: 201 }, (_, i) => entry(i + 1, Math.min(i + 1, 200))),
       hardState: hardState(200, 0, 199),
     });
   },
-  "writes asked for before the storage is closed are durable": async (region, scenario) => {
+  "writes issued before close are durable": async (region, scenario) => {
     const write = region.append({ entries: entriesOf(1, 100, 1) });
     const reopened = await scenario.reopenRegion();
     await write;
     expectContents(reopened, { entries: entriesOf(1, 100, 1) });
   },
-  "a write without any part resolves after the writes before it": async (region) => {
+  "an empty write resolves after all earlier writes": async (region) => {
     const done: string[] = [];
     const first = region.append({ entries: [entry(1, 1)] }).then(() => done.push("entries"));
     await region.append({ entries: [] }).then(() => done.push("nothing"));
@@ -126,22 +130,22 @@ export const APPEND_CASES: Cases = {
     const write = region.append({ entries });
     entries.length = 0;
     await write;
-    await scenario.keeps(region, { entries: entriesOf(1, 3, 1) });
+    await scenario.expectDurable(region, { entries: entriesOf(1, 3, 1) });
   },
-  "a hard state alone is durable, and a lower commit index counts as the stored one": async (
+  "a write of only the hard state is durable and never lowers the commit index": async (
     region,
     scenario,
   ) => {
     await region.append({ entries: entriesOf(1, 9, 1), hardState: hardState(4, 0, 8) });
     await region.append({ hardState: hardState(4, 7, 5) });
-    await scenario.keeps(region, { hardState: hardState(4, 7, 8) });
+    await scenario.expectDurable(region, { hardState: hardState(4, 7, 8) });
   },
-  "that entries were lost is durable, and outlives a snapshot": async (region, scenario) => {
+  "lostTerm is durable, never decreases and survives a snapshot": async (region, scenario) => {
     expectContents(region, { lostTerm: 0 });
     await region.append({ lostTerm: 7 });
     await region.append({ lostTerm: 5 });
     await region.append({ snapshot: snapshotOf(9, 6, voters(1)) });
-    await scenario.keeps(region, { lostTerm: 7 });
+    await scenario.expectDurable(region, { lostTerm: 7 });
   },
   "a large term, vote and index survive": async (_, scenario) => {
     const index = 2 ** 45;
@@ -155,14 +159,17 @@ export const APPEND_CASES: Cases = {
       hardState: hardState(term, peerId, index + 2),
     };
     await region.append(write);
-    await scenario.keeps(region, (region) => {
+    await scenario.expectDurable(region, (region) => {
       expectContents(region, write);
       expectEqual(region.term(index), term, "the term before the log");
       expectEqual([region.regionId, region.peerId], [regionId, peerId], "the ids");
     });
   },
   ...REJECTIONS,
-  "a refused write changes nothing and is final for its region alone": async (region, scenario) => {
+  "an invalid write changes nothing and permanently fails only its own region": async (
+    region,
+    scenario,
+  ) => {
     const other = await scenario.create({ regionId: 2 });
     await region.append({ entries: entriesOf(1, 3, 1) });
     const write = { entries: [entry(5, 1)], hardState: hardState(9, 9, 1) };
@@ -173,7 +180,7 @@ export const APPEND_CASES: Cases = {
       expect(isSame, "every later write rejects with the same error");
     }
     await other.append({ entries: entriesOf(1, 2, 1) });
-    await scenario.keeps(other, { entries: entriesOf(1, 2, 1) });
+    await scenario.expectDurable(other, { entries: entriesOf(1, 2, 1) });
     const before = { entries: entriesOf(1, 3, 1), hardState: EMPTY_HARD_STATE };
     expectContents(scenario.node.region(1), before);
   },

@@ -1,6 +1,5 @@
 /**
- * What the cases of the conformance suite are written with: a storage under test, a scenario around
- * it, and expectations that need no test runner.
+ * Fixtures and assertions for the storage conformance suite, independent of any test runner.
  *
  * @module
  */
@@ -14,57 +13,68 @@ import {
   type RaftLogEntry,
   type Snapshot,
 } from "../../raft/mod.ts";
-import type { NodeIdentity, NodeStorage, RaftStorage, RegionBootstrap } from "../contract.ts";
+import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
 import { StorageError } from "../errors.ts";
 
-/** Storage that is tested: data of its own, empty at first, that can be opened, closed and opened again. */
+/** An isolated, initially empty storage that the suite can open, close and reopen. */
 export interface StorageUnderTest {
-  /** Opens the data as `identity`. Called again only after the storage it returned was closed, or to see it refused. */
+  /**
+   * Opens the storage as `identity`. The suite also calls this while the storage is open, and with
+   * a wrong identity, to check that such calls are rejected.
+   */
   open(identity: NodeIdentity): Promise<NodeStorage>;
   /**
-   * Makes the next write of the open storage fail, as a broken disk would. Absent when that cannot
-   * be done: {@linkcode ConformanceOptions} says so, and the cases about failures are skipped.
+   * Makes the next write fail with a disk error. If faults cannot be injected, omit this method and
+   * set `canBreakDisk: false` in {@linkcode ConformanceOptions}.
    */
   breakDisk?(): void;
-  /** Removes the data; called once, after everything was closed. */
+  /** Deletes the data. Called once, after the storage is closed. */
   dispose(): Promise<void>;
 }
 
-/** Makes storage with no data in it. */
-export type MakeStorage = () => StorageUnderTest | Promise<StorageUnderTest>;
+/** Factory that creates an empty storage for each conformance case. */
+export type StorageFactory = () => StorageUnderTest | Promise<StorageUnderTest>;
 
-/** What the storage under test can do. */
+/** Capabilities of the storage under test. */
 export interface ConformanceOptions {
-  /** Whether it has `breakDisk`. Default true. */
+  /**
+   * Whether the storage implements `breakDisk`. If false, disk failure cases are skipped.
+   *
+   * @default {true}
+   */
   readonly canBreakDisk?: boolean;
 }
 
-/** One promise of the contract. */
+/** A test of one guarantee of the storage contract. */
 export interface ConformanceCase {
-  /** The promise, as a sentence. */
+  /** Test name, which states the guarantee. */
   readonly name: string;
-  /** Why it cannot be tested on this storage, or false. Tests report it as skipped, not as passed. */
+  /** Reason to skip the case on this storage, or false. Pass it to the test runner. */
   readonly skip: string | false;
-  /** Resolves when it is kept. @throws ConformanceError saying what was expected and found. */
+  /**
+   * Runs the case.
+   *
+   * @throws ConformanceError if the storage violates the guarantee.
+   */
   run(): Promise<void>;
 }
 
-/** What a case does, on a new storage with an empty region 1. */
+/** Body of a conformance case. Receives the empty region 1 of a new storage. */
 export type Check = (region: RaftStorage, scenario: Scenario) => Promise<void>;
 
-/** Cases by the sentences that they show. */
+/** Conformance cases, keyed by test name. */
 export type Cases = Readonly<Record<string, Check>>;
 
-/** A storage does not keep a promise of the contract. */
+/** Thrown when a storage implementation violates the storage contract. */
 export class ConformanceError extends Error {
-  /** The class. */
+  /** Error class name. */
   override readonly name = "ConformanceError";
 }
 
-/** Who the storages of the suite belong to. */
+/** Node identity that the suite opens each storage with. */
 export const IDENTITY: NodeIdentity = { clusterId: "conformance", nodeId: 1 };
 
-/** A storage under test that is open, with helpers to reopen it. */
+/** An open storage under test, with helpers to reopen it. */
 export class Scenario {
   readonly #subject: StorageUnderTest;
   #node: NodeStorage;
@@ -74,8 +84,8 @@ export class Scenario {
     this.#node = node;
   }
 
-  /** Runs a case on new storage. */
-  static async run(make: MakeStorage, check: Check): Promise<void> {
+  /** Runs a case on a new storage, then disposes of the storage. */
+  static async run(make: StorageFactory, check: Check): Promise<void> {
     const subject = await make();
     try {
       const scenario = new Scenario(subject, await subject.open(IDENTITY));
@@ -89,12 +99,11 @@ export class Scenario {
     }
   }
 
-  /** The open storage. */
   get node(): NodeStorage {
     return this.#node;
   }
 
-  /** Tries to open the data once more. */
+  /** Tries to open the same data again, without closing the current storage. */
   open(identity: NodeIdentity): Promise<NodeStorage> {
     return this.#subject.open(identity);
   }
@@ -103,32 +112,31 @@ export class Scenario {
   breakDisk(): void {
     if (this.#subject.breakDisk !== undefined) return this.#subject.breakDisk();
     throw new ConformanceError(
-      "expected that the storage under test has breakDisk: say { canBreakDisk: false } where that " +
-        "cannot be done, and this case is skipped",
+      "The storage under test has no breakDisk method: implement it, or pass " +
+        "{ canBreakDisk: false } to skip this case",
     );
   }
 
-  /** Closes the storage and opens it again. */
   async reopen(): Promise<NodeStorage> {
     await this.#node.close();
     this.#node = await this.#subject.open(IDENTITY);
     return this.#node;
   }
 
-  /** Creates a region, by default region 1 as each case has it. */
-  create(bootstrap: Partial<RegionBootstrap> = {}): Promise<RaftStorage> {
-    return this.#node.createRegion({ regionId: 1, peerId: 1, ...bootstrap });
+  /** Creates a region. The region and peer IDs default to 1. */
+  create(init: Partial<RegionInit> = {}): Promise<RaftStorage> {
+    return this.#node.createRegion({ regionId: 1, peerId: 1, ...init });
   }
 
-  /** Closes and opens the storage, and returns a region of it. */
+  /** Reopens the storage and returns the given region. */
   async reopenRegion(regionId = 1): Promise<RaftStorage> {
     const region = (await this.reopen()).region(regionId);
     expect(region !== undefined, `region ${regionId} exists after reopening`);
     return region as RaftStorage;
   }
 
-  /** Checks what a region holds now, and again after the storage was closed and reopened. */
-  async keeps(
+  /** Checks a region's contents both before and after reopening the storage. */
+  async expectDurable(
     region: RaftStorage,
     expected: Contents | ((region: RaftStorage) => void),
   ): Promise<void> {
@@ -146,7 +154,7 @@ export class Scenario {
 }
 
 const CONTENTS = {
-  /** The bounds of the log and the terms of its entries, from `firstIndex() - 1` on: `"2:1 3:1 4:2"`. */
+  /** The log as `index:term` pairs starting at `firstIndex() - 1`, such as `"2:1 3:1 4:2"`. */
   log: (region: RaftStorage): string => {
     const terms: string[] = [];
     for (let index = region.firstIndex() - 1; index <= region.lastIndex(); index++) {
@@ -166,90 +174,92 @@ const CONTENTS = {
   lostTerm: (region: RaftStorage): number => region.lostTerm(),
 };
 
-/** What a region holds, as far as a case says. */
+/** Expected contents of a region. Omitted fields are not checked. */
 export type Contents = {
   readonly [Name in keyof typeof CONTENTS]?: ReturnType<(typeof CONTENTS)[Name]>;
 };
 
-/** @throws ConformanceError unless a region holds this. */
+/** Asserts that the region exists and has the given contents. */
 export function expectContents(region: RaftStorage | undefined, contents: Contents): void {
   expect(region !== undefined, "the region exists");
   for (const [name, expected] of Object.entries(contents)) {
-    expectEqual(CONTENTS[name as keyof Contents](region!), expected, `its ${name}`);
+    expectEqual(CONTENTS[name as keyof Contents](region!), expected, `the region's ${name}`);
   }
 }
 
-/** An entry whose command tells its index and term. */
+/** Creates an entry whose command encodes its index and term. */
 export function entry(index: number, term: number): RaftLogEntry {
   return createEntry({ index, term, command: new TextEncoder().encode(`${index}/${term}`) });
 }
 
-/** Entries of one term, from `low` to `high`, both included. */
+/** Creates entries `low` to `high` (inclusive), all with the same term. */
 export function entriesOf(low: number, high: number, term: number): RaftLogEntry[] {
   const entries: RaftLogEntry[] = [];
   for (let index = low; index <= high; index++) entries.push(entry(index, term));
   return entries;
 }
 
-/** A hard state. */
+/** Creates a `HardState`. */
 export function hardState(currentTerm: number, votedFor: number, commitIndex: number): HardState {
   return { currentTerm, votedFor, commitIndex };
 }
 
-/** A configuration of these voters. */
+/** Creates a configuration with the given voters. */
 export function voters(...ids: number[]): ConfState {
   return createConfState({ voters: ids });
 }
 
-/** A snapshot with data. */
+/** Creates a snapshot with non-empty data. */
 export function snapshotOf(index: number, term: number, confState: ConfState): Snapshot {
   const data = new TextEncoder().encode(`snapshot ${index}/${term}`);
   return { metadata: { index, term, confState }, data };
 }
 
-/** @throws ConformanceError unless `condition` holds; `what` says what should. */
-export function expect(condition: boolean, what: string): void {
-  if (!condition) throw new ConformanceError(`expected that ${what}`);
+/** Throws a `ConformanceError` if `condition` is false. */
+export function expect(condition: boolean, description: string): void {
+  if (!condition) throw new ConformanceError(`expected that ${description}`);
 }
 
-/** @throws ConformanceError unless both are deeply equal. */
-export function expectEqual(actual: unknown, expected: unknown, what: string): void {
-  const [found, wanted] = [textOf(actual), textOf(expected)];
+/** Throws a `ConformanceError` unless the values are deeply equal. */
+export function expectEqual(actual: unknown, expected: unknown, description: string): void {
+  const [found, wanted] = [canonicalJson(actual), canonicalJson(expected)];
   if (found !== wanted) {
-    throw new ConformanceError(`${what}: expected ${wanted}, found ${found}`);
+    throw new ConformanceError(`${description}: expected ${wanted}, found ${found}`);
   }
 }
 
-/** @throws ConformanceError unless `call` throws an error of this code. */
-export function expectThrows(call: () => unknown, code: string, what: string): void {
+/** Asserts that `call` throws an error with the given code. */
+export function expectThrows(call: () => unknown, code: string, description: string): void {
   let result: unknown;
   try {
     result = call();
   } catch (error) {
-    return expectEqual((error as { code?: unknown }).code, code, what);
+    return expectEqual((error as { code?: unknown }).code, code, description);
   }
-  throw new ConformanceError(`${what}: expected ${code}, found ${textOf(result)}`);
+  throw new ConformanceError(`${description}: expected ${code}, found ${canonicalJson(result)}`);
 }
 
-/** Returns the error that `promise` rejects with. @throws ConformanceError unless it is a `StorageError` of this code. */
+/**
+ * Asserts that `promise` rejects with a `StorageError` of the given code, and returns the error.
+ */
 export async function expectRejects(
   promise: Promise<unknown>,
   code: string,
-  what: string,
+  description: string,
 ): Promise<StorageError> {
   let result: unknown;
   try {
     result = await promise;
   } catch (error) {
-    expectEqual((error as { code?: unknown }).code, code, what);
-    expect(error instanceof StorageError, `${what}: the error is a StorageError`);
+    expectEqual((error as { code?: unknown }).code, code, description);
+    expect(error instanceof StorageError, `${description}: the error is a StorageError`);
     return error as StorageError;
   }
-  throw new ConformanceError(`${what}: expected ${code}, found ${textOf(result)}`);
+  throw new ConformanceError(`${description}: expected ${code}, found ${canonicalJson(result)}`);
 }
 
-/** A text that two values share exactly when they are deeply equal. */
-function textOf(value: unknown): string {
+/** Serializes a value so that two values give the same string only if deeply equal. */
+function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, part) => {
     if (part instanceof Uint8Array) return `bytes ${Array.from(part).join(",")}`;
     if (part === undefined) return "undefined";

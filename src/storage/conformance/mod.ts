@@ -1,6 +1,6 @@
 /**
- * The conformance suite: every promise of the storage contract as a test that needs no particular
- * test runner. Authors of a storage run it in their own tests:
+ * Conformance suite for custom storage implementations. It tests each guarantee of the storage
+ * contract and works with any test runner:
  *
  * ```ts ignore
  * import { test } from "node:test";
@@ -17,8 +17,8 @@ import {
   type Cases,
   type ConformanceCase,
   type ConformanceOptions,
-  type MakeStorage,
   Scenario,
+  type StorageFactory,
 } from "./harness.ts";
 import { DISK_CASES, NODE_CASES } from "./node_cases.ts";
 import { READ_CASES } from "./read_cases.ts";
@@ -28,16 +28,16 @@ export {
   type ConformanceCase,
   ConformanceError,
   type ConformanceOptions,
-  type MakeStorage,
+  type StorageFactory,
   type StorageUnderTest,
 } from "./harness.ts";
 
 /**
- * All cases, bound to the storage that `makeStorage` makes; each makes its own. Cases that need what
- * it cannot do say so in `skip`, and reject when they are run all the same.
+ * Returns all conformance cases. Each case calls `makeStorage` for its own storage. Cases that need
+ * an unsupported capability have `skip` set, and reject if they are run anyway.
  */
 export function storageConformance(
-  makeStorage: MakeStorage,
+  makeStorage: StorageFactory,
   options: ConformanceOptions = {},
 ): ConformanceCase[] {
   const { canBreakDisk = true } = options;
@@ -47,6 +47,6 @@ export function storageConformance(
     ));
   return [
     ...bind({ ...APPEND_CASES, ...READ_CASES, ...SNAPSHOT_CASES, ...NODE_CASES }, false),
-    ...bind(DISK_CASES, !canBreakDisk && "this storage cannot be made to fail"),
+    ...bind(DISK_CASES, !canBreakDisk && "the storage does not support fault injection"),
   ];
 }

@@ -1,5 +1,5 @@
 /**
- * Promises about the storage of a node: its regions, its identity, closing, and failures of the disk.
+ * Conformance cases for node-level storage: regions, identity, closing and disk failures.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import {
   voters,
 } from "./harness.ts";
 
-/** Cases about `NodeStorage`. */
+/** Conformance cases for `NodeStorage`. */
 export const NODE_CASES: Cases = {
   "regions are listed in ascending order and survive reopening": async (_, scenario) => {
     for (const regionId of [30, 4, 100]) await scenario.create({ regionId });
@@ -28,25 +28,35 @@ export const NODE_CASES: Cases = {
     expectEqual(scenario.node.region(2), undefined, "a region that does not exist");
     expectEqual(scenario.node.identity, IDENTITY, "the identity");
   },
-  "what is saved of the bootstrap replaces what was, survives reopening, and is refused if too long":
-    async (_, scenario) => {
-      expectEqual(scenario.node.bootstrap(), undefined, "the bootstrap on new data");
-      await scenario.node.saveBootstrap("first");
-      await scenario.node.saveBootstrap("second, with \u00e9 and \u{1f525}");
-      expectEqual(scenario.node.bootstrap(), "second, with \u00e9 and \u{1f525}", "the bootstrap");
-      const tooLong = scenario.node.saveBootstrap("x".repeat(65_537));
-      await expectRejects(tooLong, "STORAGE_OPTION", "a bootstrap that is too long");
-      const node = await scenario.reopen();
-      expectEqual(node.bootstrap(), "second, with \u00e9 and \u{1f525}", "after reopening");
-      expectEqual(node.regionIds(), [1], "the regions");
-    },
-  "creating a region that exists is refused, and not final": async (region, scenario) => {
+  "the bootstrap record is replaceable, durable and limited in length": async (_, scenario) => {
+    expectEqual(
+      scenario.node.bootstrapRecord(),
+      undefined,
+      "the bootstrap record of a new storage",
+    );
+    await scenario.node.saveBootstrapRecord("first");
+    await scenario.node.saveBootstrapRecord("second, with \u00e9 and \u{1f525}");
+    expectEqual(
+      scenario.node.bootstrapRecord(),
+      "second, with \u00e9 and \u{1f525}",
+      "the bootstrap",
+    );
+    const tooLong = scenario.node.saveBootstrapRecord("x".repeat(65_537));
+    await expectRejects(tooLong, "STORAGE_OPTION", "an oversized bootstrap record");
+    const node = await scenario.reopen();
+    expectEqual(node.bootstrapRecord(), "second, with \u00e9 and \u{1f525}", "after reopening");
+    expectEqual(node.regionIds(), [1], "the regions");
+  },
+  "creating a duplicate region is rejected without failing the storage": async (
+    region,
+    scenario,
+  ) => {
     const again = scenario.create({ peerId: 2 });
     await expectRejects(again, "STORAGE_REGION_EXISTS", "creating region 1 again");
     await region.append({ entries: entriesOf(1, 2, 1) });
     const first = scenario.create({ regionId: 2 });
     const second = scenario.create({ regionId: 2 });
-    await expectRejects(second, "STORAGE_REGION_EXISTS", "creating region 2 twice at once");
+    await expectRejects(second, "STORAGE_REGION_EXISTS", "creating region 2 twice concurrently");
     await first;
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 2, 1) });
   },
@@ -66,14 +76,14 @@ export const NODE_CASES: Cases = {
       two.append({ entries: [entry(5, 9)], hardState: hardState(9, 2, 4) }),
       three.append({ snapshot: snapshotOf(40, 8, voters(3)) }),
     ]);
-    await scenario.keeps(one, () => {
+    await scenario.expectDurable(one, () => {
       const { node } = scenario;
       expectContents(node.region(1), { entries: entriesOf(16, 20, 1), confState: voters() });
       expectContents(node.region(2), { entries: [...entriesOf(1, 4, 2), entry(5, 9)] });
       expectContents(node.region(3), { log: "40:8" });
     });
   },
-  "appends of many regions under way at once are all durable": async (one, scenario) => {
+  "concurrent appends to many regions are all durable": async (one, scenario) => {
     const ids = Array.from({ length: 19 }, (_, i) => i + 2);
     const others = await Promise.all(ids.map((regionId) => scenario.create({ regionId })));
     const writes: Promise<void>[] = [];
@@ -88,12 +98,12 @@ export const NODE_CASES: Cases = {
     const node = await scenario.reopen();
     for (const id of [1, ...ids]) expectContents(node.region(id), { entries });
   },
-  "data that is open cannot be opened a second time": async (region, scenario) => {
+  "an open storage cannot be opened a second time": async (region, scenario) => {
     await expectRejects(scenario.open(IDENTITY), "STORAGE_LOCKED", "opening it again");
     await region.append({ entries: entriesOf(1, 3, 1) });
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 3, 1) });
   },
-  "data of another cluster or node is refused and not altered": async (region, scenario) => {
+  "data of another cluster or node is rejected and left unchanged": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 3, 1) });
     await scenario.node.close();
     for (const wrong of [{ clusterId: "other", nodeId: 1 }, { ...IDENTITY, nodeId: 2 }]) {
@@ -113,20 +123,20 @@ export const NODE_CASES: Cases = {
       region.compact(0),
       region.saveConfState(voters(1), 0),
       node.createRegion({ regionId: 9, peerId: 1 }),
-      node.saveBootstrap("late"),
+      node.saveBootstrapRecord("late"),
     ];
     for (const write of writes) await expectRejects(write, "STORAGE_CLOSED", "a write");
     expectThrows(() => region.lastIndex(), "STORAGE_CLOSED", "lastIndex");
     expectThrows(() => region.initialState(), "STORAGE_CLOSED", "initialState");
     expectThrows(() => node.regionIds(), "STORAGE_CLOSED", "regionIds");
-    expectThrows(() => node.bootstrap(), "STORAGE_CLOSED", "bootstrap");
+    expectThrows(() => node.bootstrapRecord(), "STORAGE_CLOSED", "bootstrapRecord");
     expectEqual((await scenario.reopen()).regionIds(), [1], "the regions after reopening");
   },
 };
 
-/** Cases about a disk that fails. */
+/** Conformance cases for disk failures. */
 export const DISK_CASES: Cases = {
-  "the first failed write is final for all regions, and loses nothing acknowledged": async (
+  "a disk failure permanently fails all regions and loses no acknowledged write": async (
     region,
     scenario,
   ) => {
@@ -143,13 +153,13 @@ export const DISK_CASES: Cases = {
       other.compact(0),
       other.saveConfState(voters(1), 0),
       scenario.create({ regionId: 3 }),
-      scenario.node.saveBootstrap("late"),
+      scenario.node.saveBootstrapRecord("late"),
     ];
     for (const write of later) {
       expect(await rejection(write) === error, "later writes reject with the same error");
     }
     const node = await scenario.reopen();
-    // The failed write may have reached the disk, as a whole.
+    // The failed write may have been persisted, but never partially.
     const written = node.region(1)?.lastIndex() === 6 ? entriesOf(4, 6, 2) : [];
     const entries = [...entriesOf(1, 3, 1), ...written];
     expectContents(node.region(1), { entries, hardState: hardState(2, 1, 2) });

@@ -1,5 +1,5 @@
 /**
- * Promises about reading: ranges, sizes, terms and their errors, and what the caller owns.
+ * Conformance cases for log reads: ranges, size limits, terms, errors and ownership of results.
  *
  * @module
  */
@@ -18,18 +18,18 @@ import {
 const COMPACTED = "COMPACTED";
 const UNAVAILABLE = "UNAVAILABLE";
 
-/** Cases about the synchronous reads. */
+/** Conformance cases for the synchronous read methods. */
 export const READ_CASES: Cases = {
-  "entries returns the range from low to before high": async (region, scenario) => {
+  "entries() returns the range [low, high)": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 9, 1) });
-    await scenario.keeps(region, (region) => {
+    await scenario.expectDurable(region, (region) => {
       expectEqual(region.entries(3, 6, Infinity), entriesOf(3, 5, 1), "entries 3 to 5");
       expectEqual(region.entries(9, 10, Infinity), entriesOf(9, 9, 1), "entry 9");
       expectEqual(region.entries(4, 4, Infinity), [], "no entries");
       expectEqual(region.entries(10, 10, Infinity), [], "no entries after the last");
     });
   },
-  "entries is cut to the longest prefix within sizeMax, but at least one entry": async (
+  "entries() returns the longest prefix within sizeMax, and at least one entry": async (
     region,
     scenario,
   ) => {
@@ -43,7 +43,7 @@ export const READ_CASES: Cases = {
       })
     );
     await region.append({ entries });
-    await scenario.keeps(region, (region) => {
+    await scenario.expectDurable(region, (region) => {
       for (let low = 1; low <= entries.length; low++) {
         const found = (sizeMax: number): number => region.entries(low, 7, sizeMax).length;
         expectEqual(found(0), 1, `entries within 0 bytes from ${low}`);
@@ -60,7 +60,7 @@ export const READ_CASES: Cases = {
   "reads outside the log throw CompactedError and UnavailableError": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 10, 1) });
     await region.compact(4);
-    await scenario.keeps(region, (region) => {
+    await scenario.expectDurable(region, (region) => {
       expectThrows(() => region.entries(4, 6, Infinity), COMPACTED, "entries from 4");
       expectThrows(() => region.entries(0, 1, Infinity), COMPACTED, "entries from 0");
       expectThrows(() => region.entries(5, 12, Infinity), UNAVAILABLE, "entries to 11");
@@ -70,7 +70,7 @@ export const READ_CASES: Cases = {
       expectContents(region, { entries: entriesOf(5, 10, 1) });
     });
   },
-  "the array that entries returns belongs to the caller": async (region) => {
+  "the caller owns the array that entries() returns": async (region) => {
     await region.append({ entries: entriesOf(1, 5, 1) });
     region.entries(1, 6, Infinity).length = 0;
     region.entries(1, 6, Infinity)[0] = entry(9, 9);
@@ -80,24 +80,24 @@ export const READ_CASES: Cases = {
     for (let low = 1; low <= 3000; low += 500) {
       await region.append({ entries: entriesOf(low, low + 499, low) });
     }
-    await scenario.keeps(region, (region) => {
+    await scenario.expectDurable(region, (region) => {
       let index = 1;
       while (index <= 3000) {
         const page = region.entries(index, 3001, 1000);
         expect(page.length > 0, `a page from ${index} on is not empty`);
-        for (const one of page) {
+        for (const actual of page) {
           const term = Math.floor((index - 1) / 500) * 500 + 1;
-          expectEqual(one, entry(index, term), `the entry at ${index}`);
+          expectEqual(actual, entry(index, term), `the entry at ${index}`);
           expectEqual(region.term(index), term, `the term at ${index}`);
           index++;
         }
       }
     });
   },
-  "a region reports its ids, and is the same object at every call": async (_, scenario) => {
+  "a region reports its IDs, and region() always returns the same object": async (_, scenario) => {
     const created = await scenario.create({ regionId: 7, peerId: 12 });
     expect(scenario.node.region(7) === created, "region returns what createRegion returned");
-    await scenario.keeps(created, (region) => {
+    await scenario.expectDurable(created, (region) => {
       expectEqual([region.regionId, region.peerId], [7, 12], "the ids");
       expect(scenario.node.region(7) === scenario.node.region(7), "region returns one object");
     });

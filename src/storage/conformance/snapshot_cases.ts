@@ -1,5 +1,5 @@
 /**
- * Promises about snapshots, configurations and compaction.
+ * Conformance cases for snapshots, configurations and log compaction.
  *
  * @module
  */
@@ -34,11 +34,11 @@ const MEMBERS: MemberList = {
 
 const NO_DATA = new Uint8Array(0);
 
-/** Cases about snapshots, `saveConfState` and `compact`. */
+/** Conformance cases for snapshots, `saveConfState` and `compact`. */
 export const SNAPSHOT_CASES: Cases = {
-  "a region created from an initial state begins after it": async (_, scenario) => {
+  "a new region's log starts after the index of its initial state": async (_, scenario) => {
     const initial = { index: 10, term: 3, confState: voters(1, 2, 3) };
-    await scenario.keeps(await scenario.create({ regionId: 2, initial }), {
+    await scenario.expectDurable(await scenario.create({ regionId: 2, initial }), {
       log: "10:3",
       confState: voters(1, 2, 3),
       hardState: hardState(0, 0, 10),
@@ -53,7 +53,7 @@ export const SNAPSHOT_CASES: Cases = {
     await region.append({ entries: entriesOf(1, 30, 1), hardState: hardState(1, 0, 5) });
     const snapshot = snapshotOf(20, 4, JOINT);
     await region.append({ snapshot, hardState: hardState(4, 0, 20) });
-    await scenario.keeps(region, {
+    await scenario.expectDurable(region, {
       log: "20:4",
       snapshot,
       confState: JOINT,
@@ -61,33 +61,33 @@ export const SNAPSHOT_CASES: Cases = {
       hardState: hardState(4, 0, 20),
     });
   },
-  "the entries of the same write follow the snapshot": async (region, scenario) => {
+  "entries written together with a snapshot are appended after it": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 4, 1) });
     const snapshot = snapshotOf(50, 5, voters(1, 2));
     await region.append({ snapshot, entries: entriesOf(51, 53, 6) });
     await region.append({ entries: entriesOf(54, 55, 6) });
-    await scenario.keeps(region, {
+    await scenario.expectDurable(region, {
       log: "50:5 51:6 52:6 53:6 54:6 55:6",
       entries: entriesOf(51, 55, 6),
       snapshot,
       hardState: hardState(0, 0, 50),
     });
   },
-  "entries that leave a gap after the snapshot of the same write are refused": async (
+  "a write with a gap between its snapshot and its entries is rejected": async (
     region,
     scenario,
   ) => {
     const write = { snapshot: snapshotOf(50, 5, voters(1)), entries: entriesOf(52, 53, 6) };
     await expectRejects(region.append(write), "STORAGE_GAP", "the write");
-    await scenario.keeps(region, { log: "0:0" });
+    await scenario.expectDurable(region, { log: "0:0" });
   },
   "a newer snapshot replaces an older one": async (region, scenario) => {
     await region.append({ snapshot: snapshotOf(10, 1, voters(1)), entries: entriesOf(11, 19, 1) });
     const snapshot = snapshotOf(15, 2, voters(1, 2));
     await region.append({ snapshot });
-    await scenario.keeps(region, { log: "15:2", snapshot });
+    await scenario.expectDurable(region, { log: "15:2", snapshot });
   },
-  "a configuration is durable with the index that made it, and commits that index": async (
+  "saveConfState() persists the configuration and commits its index": async (
     region,
     scenario,
   ) => {
@@ -95,14 +95,14 @@ export const SNAPSHOT_CASES: Cases = {
     await region.saveConfState(voters(1), 3);
     await region.saveConfState(JOINT, 6);
     const metadata = { index: 6, term: 1, confState: JOINT, members: NO_MEMBERS };
-    await scenario.keeps(region, {
+    await scenario.expectDurable(region, {
       confState: JOINT,
       confStateIndex: 6,
       hardState: hardState(1, 0, 6),
       snapshot: { metadata, data: NO_DATA },
     });
   },
-  "members are durable with their configuration, and stay until others are saved": async (
+  "members are persisted with their configuration and kept until replaced": async (
     region,
     scenario,
   ) => {
@@ -111,9 +111,12 @@ export const SNAPSHOT_CASES: Cases = {
     await region.saveConfState(voters(1), 3, MEMBERS);
     await region.saveConfState(JOINT, 6);
     const metadata = { index: 6, term: 1, confState: JOINT, members: MEMBERS };
-    await scenario.keeps(region, { members: MEMBERS, snapshot: { metadata, data: NO_DATA } });
+    await scenario.expectDurable(region, {
+      members: MEMBERS,
+      snapshot: { metadata, data: NO_DATA },
+    });
   },
-  "a snapshot brings its members, or leaves those that are there where it has none": async (
+  "a snapshot replaces the member list only if it includes one": async (
     region,
     scenario,
   ) => {
@@ -123,9 +126,12 @@ export const SNAPSHOT_CASES: Cases = {
     });
     expectContents(region, { members: MEMBERS });
     await region.append({ snapshot: snapshotOf(20, 1, voters(1)) });
-    await scenario.keeps(region, { members: MEMBERS });
+    await scenario.expectDurable(region, { members: MEMBERS });
   },
-  "a configuration of an older index, or beyond the log, is refused": async (region, scenario) => {
+  "a configuration with a stale index or an index beyond the log is rejected": async (
+    region,
+    scenario,
+  ) => {
     const other = await scenario.create({ regionId: 2 });
     await region.append({ entries: entriesOf(1, 9, 1) });
     await region.saveConfState(voters(1), 5);
@@ -143,40 +149,40 @@ export const SNAPSHOT_CASES: Cases = {
     await region.compact(3);
     expectContents(region, { log: "3:1 4:1 5:1 6:2 7:2 8:2 9:2" });
     await region.compact(7);
-    await scenario.keeps(region, {
+    await scenario.expectDurable(region, {
       log: "7:2 8:2 9:2",
       entries: entriesOf(8, 9, 2),
       hardState: hardState(0, 0, 7),
     });
   },
-  "compaction of the whole log leaves it empty, and it goes on from there": async (
+  "appends continue after the whole log is compacted": async (
     region,
     scenario,
   ) => {
     await region.append({ entries: entriesOf(1, 5, 3) });
     await region.compact(5);
-    await scenario.keeps(region, { log: "5:3" });
+    await scenario.expectDurable(region, { log: "5:3" });
     const emptied = scenario.node.region(1)!;
     await emptied.append({ entries: [entry(6, 4)] });
-    await scenario.keeps(emptied, { log: "5:3 6:4" });
+    await scenario.expectDurable(emptied, { log: "5:3 6:4" });
   },
-  "compaction of what is gone already changes nothing": async (region, scenario) => {
+  "compacting to an already compacted index changes nothing": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 9, 1) });
     for (const index of [5, 5, 2, 0]) await region.compact(index);
-    await scenario.keeps(region, { log: "5:1 6:1 7:1 8:1 9:1" });
+    await scenario.expectDurable(region, { log: "5:1 6:1 7:1 8:1 9:1" });
   },
   "compaction of many entries discards all of them": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 5000, 1) });
     await region.compact(4990);
     await region.append({ entries: entriesOf(5001, 5010, 1) });
-    await scenario.keeps(region, { entries: entriesOf(4991, 5010, 1) });
+    await scenario.expectDurable(region, { entries: entriesOf(4991, 5010, 1) });
   },
-  "compaction beyond the log is refused": async (region, scenario) => {
+  "compaction beyond the log is rejected": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 5, 1) });
     await expectRejects(region.compact(6), "STORAGE_RANGE", "compacting to 6");
-    await scenario.keeps(region, { entries: entriesOf(1, 5, 1) });
+    await scenario.expectDurable(region, { entries: entriesOf(1, 5, 1) });
   },
-  "a snapshot of its own is kept until compaction passes it, and leaves the log alone": async (
+  "a local snapshot leaves the log intact and is kept until compaction passes it": async (
     region,
     scenario,
   ) => {
@@ -184,14 +190,14 @@ export const SNAPSHOT_CASES: Cases = {
     const snapshot = snapshotOf(7, 2, voters(1, 2));
     await region.compact(3, snapshot);
     const log = "3:2 4:2 5:2 6:2 7:2 8:2 9:2";
-    await scenario.keeps(region, { log, snapshot, confStateIndex: 0 });
+    await scenario.expectDurable(region, { log, snapshot, confStateIndex: 0 });
     const reopened = scenario.node.region(1)!;
     await reopened.saveConfState(voters(1, 2), 5);
     await reopened.compact(8);
     const metadata = { index: 8, term: 2, confState: voters(1, 2), members: NO_MEMBERS };
-    await scenario.keeps(reopened, { snapshot: { metadata, data: NO_DATA } });
+    await scenario.expectDurable(reopened, { snapshot: { metadata, data: NO_DATA } });
   },
-  "a snapshot of its own outside the log, or of another term, is refused": async (_, scenario) => {
+  "a local snapshot outside the log or with the wrong term is rejected": async (_, scenario) => {
     const wrong = [
       ["STORAGE_RANGE", snapshotOf(10, 1, voters(1))],
       ["STORAGE_RANGE", snapshotOf(4, 1, voters(1))],

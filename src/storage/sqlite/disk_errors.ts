@@ -1,5 +1,5 @@
 /**
- * What the errors of SQLite and of the file system are called here, and what can be done about them.
+ * Maps SQLite and file system errors to `StorageError`s with recovery advice.
  *
  * @module
  */
@@ -17,26 +17,25 @@ const CODES: Readonly<Record<Failure, StorageErrorCode>> = {
 };
 
 const ADVICE: Readonly<Partial<Record<StorageErrorCode, string>>> = {
-  STORAGE_IO: "check the disk, how much of it is free, and the system's log, then start " +
-    "the node again",
-  STORAGE_FULL: "free some space, then start the node again; nothing acknowledged is lost",
+  STORAGE_IO: "check the disk, its free space and the system log, then restart the node",
+  STORAGE_FULL: "free some space, then restart the node; no acknowledged write is lost",
   STORAGE_CORRUPT: "restore the directory from a backup, or remove the node from the cluster and " +
     "add it again with an empty directory",
   STORAGE_READ_ONLY: "make the directory and its files writable for this process",
-  STORAGE_LOCKED: "stop whatever else has the database open",
+  STORAGE_LOCKED: "stop the other process that has the database open",
 };
 
-/** What can be done about damaged data; ends every message of a `STORAGE_CORRUPT` error. */
+/** Recovery advice appended to `STORAGE_CORRUPT` messages. */
 export const CORRUPT_ADVICE: string = ADVICE.STORAGE_CORRUPT as string;
 
-/** The error that says what is damaged. */
+/** Creates a `STORAGE_CORRUPT` error that includes recovery advice. */
 export function corruptError(found: string): StorageError {
   return new StorageError("STORAGE_CORRUPT", `${found}; ${CORRUPT_ADVICE}`);
 }
 
 /**
- * The typed error for `error`, caught while doing `action` ("write to the log in /data"). A
- * `StorageError` is returned as it is.
+ * Wraps `error` in a `StorageError`, unless it already is one. `action` names the failed operation,
+ * such as "write to /data/raft.db".
  */
 export function toStorageError(error: unknown, action: string): StorageError {
   if (error instanceof StorageError) return error;
@@ -47,7 +46,7 @@ export function toStorageError(error: unknown, action: string): StorageError {
   return new StorageError(code, `Cannot ${action}: ${found}; ${ADVICE[code]}`, { cause: error });
 }
 
-/** Runs `work`, turning whatever it throws into a `StorageError`; see {@linkcode toStorageError}. */
+/** Runs `work` and converts any error with {@linkcode toStorageError}. */
 export function withStorageErrors<T>(action: string, work: () => T): T {
   try {
     return work();

@@ -1,6 +1,6 @@
 /**
- * The directory of a storage and how its files are opened: what is checked before SQLite may touch
- * anything, who the data belongs to, and the settings of the connection.
+ * Opens the log database: prepares the directory, checks the WAL, format version and node identity
+ * before any write, and configures the connection.
  *
  * @module
  */
@@ -32,13 +32,17 @@ import { bootstrapChecksum, identityChecksum } from "./rows.ts";
 import { APPLICATION_ID, createTables, FORMAT_VERSION } from "./schema.ts";
 import { scanWal, type WalScan } from "./wal.ts";
 
-/** The name of the database in the storage's directory. */
+/** File name of the Raft log database in the data directory. */
 export const DATABASE_FILE = "raft.db";
 
-/** How long our connection waits for a reader's lock, in milliseconds: only tools take any. */
+/** SQLite busy timeout, in milliseconds. Only external tools take competing locks. */
 export const BUSY_TIMEOUT_MS = 1000;
 
-/** Creates the directory when it is missing. @throws StorageError when it cannot be used. */
+/**
+ * Creates the data directory if it is missing.
+ *
+ * @throws StorageError if the directory is unusable.
+ */
 export function prepareDirectory(directory: string): void {
   try {
     if (!existsSync(directory)) {
@@ -57,8 +61,8 @@ export function prepareDirectory(directory: string): void {
 }
 
 /**
- * The error for a failure to open `directory`: where it cannot be written, that is the cause, whatever
- * SQLite could not do because of it.
+ * Converts an open failure to a `StorageError`. An I/O error in an unwritable directory is reported
+ * as `STORAGE_READ_ONLY`, its root cause.
  */
 export function openError(error: unknown, directory: string): StorageError {
   const failure = toStorageError(error, `open the storage in ${directory}`);
@@ -76,16 +80,17 @@ function isWritable(directory: string): boolean {
     accessSync(directory, constants.W_OK);
     return true;
   } catch (error) {
-    // Deno asks for another permission here; without it nothing is known.
+    // Deno requires an extra permission for `access`. Without it, assume the directory is writable.
     return !["EACCES", "EPERM", "EROFS"].includes((error as { code?: string }).code ?? "");
   }
 }
 
 /**
- * Opens the database in `directory`, which is locked already, and creates its tables. What
- * it shows is on the disk then. Nothing is altered when it belongs to somebody else or is damaged.
+ * Opens or creates the database in `directory`, which the caller must have locked. All data visible
+ * afterwards is durable. A corrupt database, or one owned by another node, is not modified.
  *
- * @throws StorageError `STORAGE_CORRUPT`, `STORAGE_FORMAT`, `STORAGE_IDENTITY`, `STORAGE_READ_ONLY`, …
+ * @throws StorageError such as `STORAGE_CORRUPT`, `STORAGE_FORMAT`, `STORAGE_IDENTITY` or
+ * `STORAGE_READ_ONLY`.
  */
 export function openDatabaseFile(
   directory: string,
@@ -95,11 +100,12 @@ export function openDatabaseFile(
   return withStorageErrors(`open ${path}`, () => {
     const walScan = checkWal(path);
     const version = inspect(path, identity);
-    // SQLite would add to frames that are in memory alone, and what is acknowledged behind them be lost.
+    // WAL frames may exist only in the OS page cache. Rewrite them, or a power failure could lose
+    // acknowledged transactions appended after them.
     if (walScan.frames > 0) rewriteFile(`${path}-wal`);
     const database = connect(path, { busyTimeoutMs: BUSY_TIMEOUT_MS });
     try {
-      // Takes effect only before the first table; lets space go back to the file system later.
+      // Incremental vacuum lets the file shrink. It must be enabled before creating any table.
       if (version === 0) database.prepare("PRAGMA auto_vacuum = INCREMENTAL").all();
       configure(database);
       prepareTables(database, identity);
@@ -113,19 +119,18 @@ export function openDatabaseFile(
 }
 
 /**
- * What sets up another connection to a database that {@linkcode openDatabaseFile} has opened, for
- * the thread that writes: SQL, of which the first gives the rows for `checkJournal`.
- * Beyond `bytesMax` writes fail.
+ * Returns the SQL that configures the writer thread's connection and limits the database to
+ * `bytesMax`. Pass the first statement's result to `checkJournal`.
  */
 export function connectionSettings(bytesMax: number): string[] {
   return [JOURNAL_SQL, ...SETTINGS, sizeLimit(bytesMax)];
 }
 
 /**
- * Scans the write-ahead log of the database at `path`, which nobody may have open.
+ * Scans the write-ahead log of the database at `path`, which must not be open.
  *
- * @throws StorageError `STORAGE_CORRUPT`, naming the frame, when SQLite would drop transactions that
- *   were committed after a damaged frame
+ * @throws StorageError `STORAGE_CORRUPT`, naming the frame, if SQLite would drop transactions
+ * committed after a corrupt frame.
  */
 export function checkWal(path: string): WalScan {
   const pages = databasePages(path);
@@ -139,7 +144,7 @@ export function checkWal(path: string): WalScan {
   return scan;
 }
 
-/** The size that the database's header states, in pages; 0 when there is no database. */
+/** Returns the page count from the database header, or 0 if there is no database. */
 export function databasePages(path: string): number {
   if (!existsSync(path)) return 0;
   const header = new Uint8Array(32);
@@ -152,7 +157,10 @@ export function databasePages(path: string): number {
   return new DataView(header.buffer).getUint32(28);
 }
 
-/** Checks whose database it is through a connection that cannot write; returns its version, 0 when it is new. */
+/**
+ * Checks the database's owner over a read-only connection. Returns the format version, or 0 for a
+ * new database.
+ */
 function inspect(path: string, identity: NodeIdentity): number {
   if (databasePages(path) === 0) return 0;
   rollBack(path);
@@ -164,15 +172,15 @@ function inspect(path: string, identity: NodeIdentity): number {
 }
 
 /**
- * Ends what a crash interrupted before the database was in WAL mode, which is when it was created: a
- * rollback journal is left then. A connection that cannot write could not even read it.
+ * Recovers a rollback journal left by a crash during database creation, before WAL mode was
+ * enabled. A read-only connection cannot read the database until this is done.
  */
 function rollBack(path: string): void {
   if (!existsSync(`${path}-journal`)) return;
   whileConnected(path, {}, (database) => database.prepare("PRAGMA user_version").first());
 }
 
-/** The format's version; 0 when the database has no tables yet. */
+/** Validates and returns the format version, or 0 if the database has no tables yet. */
 export function readVersion(database: Connection, path: string): number {
   const pragma = (name: string): number =>
     database.prepare(`PRAGMA ${name}`).first()?.[0] as number;
@@ -182,21 +190,25 @@ export function readVersion(database: Connection, path: string): number {
   if (pragma("application_id") !== APPLICATION_ID) {
     throw new StorageError(
       "STORAGE_FORMAT",
-      `${path} is a database of another application: choose another directory`,
+      `${path} belongs to another application: choose another directory`,
     );
   }
   if (version !== FORMAT_VERSION) {
     throw new StorageError(
       "STORAGE_FORMAT",
-      `${path} has format version ${version}, and this program reads version ${FORMAT_VERSION} only: ` +
-        "start the program that wrote it, or save a snapshot with that and restore it here, or replace " +
-        "this member by a new one with an empty data folder",
+      `${path} has format version ${version}, but only version ${FORMAT_VERSION} is supported: ` +
+        "run the release that wrote it, save a snapshot with that release and restore it, or " +
+        "replace this member with a new one that has an empty data directory",
     );
   }
   return version;
 }
 
-/** Who the database belongs to. @throws StorageError `STORAGE_CORRUPT` when that is not known. */
+/**
+ * Reads the IDs of the cluster and node that own the database.
+ *
+ * @throws StorageError `STORAGE_CORRUPT` if the row is missing or corrupt.
+ */
 export function readIdentity(database: Connection, version: number, path: string): NodeIdentity {
   const row = database
     .prepare("SELECT cluster_id, node_id, format_version, checksum FROM node_identity")
@@ -208,12 +220,16 @@ export function readIdentity(database: Connection, version: number, path: string
   return found;
 }
 
-/** What is stored of the bootstrap of the cluster, if anything. @throws StorageError `STORAGE_CORRUPT` */
-export function readBootstrap(database: Connection, path: string): string | undefined {
+/**
+ * Reads the cluster bootstrap record, if any.
+ *
+ * @throws StorageError `STORAGE_CORRUPT` if the checksum does not match.
+ */
+export function readBootstrapRecord(database: Connection, path: string): string | undefined {
   const row = database.prepare("SELECT bootstrap, checksum FROM node_bootstrap").first();
   if (row === undefined) return undefined;
-  const bootstrap = String(row[0]);
-  if (row[1] === bootstrapChecksum(bootstrap)) return bootstrap;
+  const record = String(row[0]);
+  if (row[1] === bootstrapChecksum(record)) return record;
   throw corruptError(`In ${path}, the row of node_bootstrap fails its checksum`);
 }
 
@@ -229,7 +245,7 @@ function checkOwner(
       "STORAGE_IDENTITY",
       `${path} belongs to node ${found.nodeId} of cluster ${JSON.stringify(found.clusterId)}, ` +
         `not to node ${identity.nodeId} of cluster ${JSON.stringify(identity.clusterId)}: choose ` +
-        "the directory of this node, or correct the ids it is started with",
+        "this node's data directory, or correct the configured IDs",
     );
   }
 }
@@ -238,12 +254,13 @@ const JOURNAL_SQL = journalSql("wal");
 const SETTINGS = writeSettings({ synchronous: "full", cacheBytes: 8 * 1024 * 1024 });
 
 function configure(database: Connection): void {
-  // To the end: the change is committed after the row, and its failure would not be told otherwise.
+  // Read all rows: SQLite commits the journal mode change after returning the first row, so
+  // stopping there would hide a failure.
   checkJournal(database.prepare(JOURNAL_SQL).all(), "wal");
   for (const sql of SETTINGS) database.run(sql);
 }
 
-/** Creates the tables where there are none; takes and so tests the right to write in any case. */
+/** Creates the tables of a new database, or checks that an existing database is writable. */
 function prepareTables(database: Connection, identity: NodeIdentity): void {
   database.run("BEGIN IMMEDIATE");
   try {
@@ -259,7 +276,7 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
           identityChecksum(identity, FORMAT_VERSION),
         );
     } else {
-      // To begin is not enough: where SQLite can open the file for reading only, it begins to read.
+      // BEGIN IMMEDIATE succeeds on a read-only file, so test write access with a no-op write.
       database.run("DELETE FROM node_identity WHERE false");
     }
     database.run("COMMIT");
@@ -267,18 +284,18 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
     try {
       database.run("ROLLBACK");
     } catch {
-      // Rolled back already; the first error counts.
+      // SQLite already rolled back. Report the original error.
     }
     throw error;
   }
 }
 
-/** Makes the name of a new directory durable, where this process may look at its parent. */
+/** Syncs the parent of a new directory, if permitted, to make the directory entry durable. */
 function syncParent(directory: string): void {
   try {
     syncDirectory(dirname(directory));
   } catch {
-    // Without the permission, whoever gave it has made the directory known to the disk, or it is
-    // missing after a crash of the whole machine, which is found when the node starts.
+    // The parent directory may be inaccessible. If a power failure then loses the data directory,
+    // the node detects the loss at startup.
   }
 }

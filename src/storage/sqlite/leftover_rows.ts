@@ -1,44 +1,42 @@
 /**
- * Which rows of a region lie below its log, and wait to be deleted: what a compaction or a snapshot
- * has left behind. They are a few runs of indices with nothing between them, as a snapshot may lie far
- * beyond the end of the log that it replaces; nobody looks for rows where there never were any.
+ * Tracks log rows that await deletion after a compaction or snapshot. They are tracked as disjoint
+ * index ranges because a snapshot can be far ahead of the log it replaces, and deletion must skip
+ * the gap.
  *
  * @module
  */
 
-/** Rows of successive indices, both ends included. */
+/** An inclusive range of log indexes. */
 export interface RowRange {
-  /** The first index. */
   low: number;
-  /** The last index. */
   high: number;
 }
 
-/** The rows of one region that are left to delete. */
+/** A region's obsolete log rows that await deletion. */
 export class LeftoverRows {
-  /** What snapshots left behind, in ascending order; the run of the log itself is not among it. */
+  /** Obsolete ranges in ascending order, excluding the compacted prefix of the current log. */
   readonly #ranges: RowRange[];
-  /** Where the run that the log is the end of begins: the first of its rows that may exist. */
+  /** Lowest index of the current log, including its compacted prefix, that may still have a row. */
   #logLow: number;
 
   /**
-   * @param ranges what was found below the log, in ascending order; this owns it from now on.
-   * @param firstIndex of the log.
+   * @param ranges Obsolete rows found on open, in ascending order. Takes ownership of the array.
+   * @param firstIndex First index of the log.
    */
   constructor(ranges: RowRange[], firstIndex: number) {
     this.#ranges = ranges;
     this.#logLow = firstIndex;
   }
 
-  /** A snapshot of `index` replaces the log, whose rows end at `lastRow`. */
+  /** Records that a snapshot at `index` replaced the log, whose rows end at `lastRow`. */
   replaceLog(index: number, lastRow: number): void {
     if (this.#logLow <= lastRow) this.#ranges.push({ low: this.#logLow, high: lastRow });
     this.#logLow = index + 1;
   }
 
   /**
-   * Takes the next rows at or below `truncatedIndex`, at most `rowsMax`; undefined when there are no
-   * more.
+   * Removes and returns the next range to delete: at most `rowsMax` rows, at or below
+   * `truncatedIndex`. Returns undefined if none remain.
    */
   take(truncatedIndex: number, rowsMax: number): RowRange | undefined {
     const range = this.#ranges[0] ?? { low: this.#logLow, high: truncatedIndex };
@@ -52,7 +50,7 @@ export class LeftoverRows {
   }
 }
 
-/** Adds a row to ranges of rows that were found before it, in ascending order. */
+/** Adds `index` to `ranges`. Indexes must be added in ascending order. */
 export function addRow(ranges: RowRange[], index: number): void {
   const last = ranges[ranges.length - 1];
   if (last !== undefined && last.high === index - 1) last.high = index;

@@ -1,7 +1,7 @@
 /**
- * What is checked when a database is opened: its tables, every row's checksum, and that the log of every region
- * follows its truncated index without a gap up to the last index that was written, with terms that
- * do not decrease. Rows are read in pages, so memory is bounded by the caches they fill.
+ * Loads and validates the log database on open. Checks the schema, every row checksum, and that
+ * each region's log runs from its truncated index to its last index without gaps or decreasing
+ * terms. Rows are read in pages to bound memory use.
  *
  * @module
  */
@@ -22,21 +22,21 @@ import {
 import { RowPager, type RowPosition } from "./row_pager.ts";
 import { INDEX_MAX, SLOT_MAX, TABLES } from "./schema.ts";
 
-/** The lowest slot that a key could hold: nothing is ever stored there. */
+/** Lowest region slot that a row key can encode. Only corrupt keys have a negative slot. */
 const SLOT_MIN = -(SLOT_MAX + 1);
 
-/** A region as it was found on disk. */
+/** A region loaded from disk. */
 export interface LoadedRegion extends RegionRow {
-  /** The tail of its log. */
+  /** The most recent log entries. */
   readonly cache: LogCache;
-  /** Rows below the log that a compaction or a snapshot has left to delete. */
+  /** Rows that still await deletion after a compaction or snapshot. */
   readonly leftover: RowRange[];
-  /** The stored snapshot has no data, as far as anybody needs to know without reading it. */
+  /** True if the stored snapshot is absent or has no data, so it never needs to be read. */
   readonly snapshotEmpty: boolean;
 }
 
-/** A region while its rows are being read. */
-interface Progress extends RegionRow {
+/** State of a region whose rows are still being loaded. */
+interface LoadingRegion extends RegionRow {
   readonly cache: LogCache;
   readonly leftover: RowRange[];
   snapshotEmpty: boolean;
@@ -44,37 +44,39 @@ interface Progress extends RegionRow {
   lastTerm: number;
 }
 
-/** Takes what was found to be wrong, as a clause: `"the row of … fails its checksum"`. May throw to end the check. */
-export type ReportDamage = (found: string) => void;
+/**
+ * Receives a description of corruption, such as `"the row of … fails its checksum"`. May throw to
+ * abort the check.
+ */
+export type ReportCorruption = (found: string) => void;
 
 /**
- * Reads and checks all regions of `database`, whose path `place` names in errors.
+ * Loads and validates all regions. `path` is used in error messages.
  *
- * @throws StorageError `STORAGE_CORRUPT` saying which row is wrong and how.
+ * @throws StorageError `STORAGE_CORRUPT`, naming the first invalid row.
  */
 export function loadRegions(
   database: Connection,
   cacheBytesMax: number,
-  place: string,
+  path: string,
 ): LoadedRegion[] {
   return checkRegions(database, cacheBytesMax, (found) => {
-    throw corruptError(`In ${place}, ${found}`);
+    throw corruptError(`In ${path}, ${found}`);
   });
 }
 
 /**
- * Reads and checks all regions of `database`. What is returned can be relied on only when nothing
- * was reported.
+ * Loads all regions and reports any corruption. The result is valid only if nothing was reported.
  */
 export function checkRegions(
   database: Connection,
   cacheBytesMax: number,
-  report: ReportDamage,
+  report: ReportCorruption,
 ): LoadedRegion[] {
   for (const name of changedTables(database, TABLES)) {
-    report(`the definition of ${name} is damaged`);
+    report(`the definition of ${name} is corrupt`);
   }
-  const regions = new Map<number, Progress>();
+  const regions = new Map<number, LoadingRegion>();
   const corruptedSlots = new Set<number>();
   for (const row of database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all()) {
     const region = checkRegion(row, report);
@@ -94,7 +96,7 @@ export function checkRegions(
   return [...regions.values()];
 }
 
-function checkRegion(row: SqlValue[], report: ReportDamage): Progress | undefined {
+function checkRegion(row: SqlValue[], report: ReportCorruption): LoadingRegion | undefined {
   const decoded = decodeRegion(row);
   if (decoded === undefined) {
     report(`the row of region ${row[1]} (slot ${row[0]}) in raft_state fails its checksum`);
@@ -112,12 +114,12 @@ function checkRegion(row: SqlValue[], report: ReportDamage): Progress | undefine
   };
 }
 
-function checkState(regionId: number, state: RegionState, report: ReportDamage): void {
+function checkState(regionId: number, state: RegionState, report: ReportCorruption): void {
   const { hardState: { commitIndex }, truncatedIndex, lastIndex, confStateIndex } = state;
   const within = (name: string, index: number, low: number): void => {
     if (index >= low && index <= lastIndex) return;
     report(
-      `region ${regionId} has a ${name} of ${index}, which must lie from ${low} to its last ` +
+      `region ${regionId} has a ${name} of ${index}, which must be between ${low} and its last ` +
         `index ${lastIndex}`,
     );
   };
@@ -130,11 +132,11 @@ function checkState(regionId: number, state: RegionState, report: ReportDamage):
 }
 
 function checkRow(
-  region: Progress,
+  region: LoadingRegion,
   index: number,
   row: SqlValue[],
   cacheBytesMax: number,
-  report: ReportDamage,
+  report: ReportCorruption,
 ): void {
   if (index <= region.state.truncatedIndex) return addRow(region.leftover, index);
   checkEntry(region, index, decodeEntry(region.regionId, row), report);
@@ -155,10 +157,10 @@ function* allRows(pager: RowPager): Generator<SqlValue[]> {
 }
 
 function checkEntry(
-  region: Progress,
+  region: LoadingRegion,
   index: number,
   entry: RaftLogEntry | undefined,
-  report: ReportDamage,
+  report: ReportCorruption,
 ): void {
   const { regionId, lastIndex, lastTerm } = region;
   if (index !== lastIndex + 1) {
@@ -182,8 +184,8 @@ function checkEntry(
 
 function checkSnapshots(
   database: Connection,
-  regions: Map<number, Progress>,
-  report: ReportDamage,
+  regions: Map<number, LoadingRegion>,
+  report: ReportCorruption,
 ): void {
   const row = database.prepare('SELECT "index", data, checksum FROM raft_snapshot WHERE slot = ?');
   for (const region of regions.values()) {
@@ -202,7 +204,7 @@ function checkSnapshots(
   }
 }
 
-function checkEnd(region: Progress, report: ReportDamage): void {
+function checkEnd(region: LoadingRegion, report: ReportCorruption): void {
   const { regionId, state, lastIndex, lastTerm } = region;
   if (lastIndex !== state.lastIndex || lastTerm !== state.lastTerm) {
     report(

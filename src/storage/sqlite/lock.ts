@@ -1,7 +1,7 @@
 /**
- * One process at a time: an exclusive transaction on `lock.db`, held open for as long as the storage
- * is. The operating system releases it when the process ends, however it ends. It is a file of its
- * own so that our own connections to the log, and readers of it, are not locked out.
+ * Locks the data directory by holding an exclusive transaction on `lock.db`. The operating system
+ * releases the lock when the process exits or crashes. Using a separate file keeps the log database
+ * accessible to the writer thread and to readers.
  *
  * @module
  */
@@ -12,12 +12,12 @@ import { StorageError } from "../errors.ts";
 import { connect, type Connection } from "../../base/sqlite.ts";
 import { toStorageError } from "./disk_errors.ts";
 
-/** The name of the lock's file in the storage's directory. */
+/** Name of the lock file in the data directory. */
 export const LOCK_FILE = "lock.db";
 
 /**
- * The lock of a directory. Opening and closing the file by other means within this process would
- * release it on POSIX systems.
+ * An exclusive lock on a data directory. On POSIX systems, closing any other descriptor of the lock
+ * file in this process releases the lock.
  */
 export class DirectoryLock {
   #database: Connection | undefined;
@@ -26,15 +26,19 @@ export class DirectoryLock {
     this.#database = database;
   }
 
-  /** Takes the lock, without waiting. @throws StorageError `STORAGE_LOCKED`, or why the file cannot be opened. */
+  /**
+   * Acquires the lock without waiting.
+   *
+   * @throws StorageError `STORAGE_LOCKED` if the lock is held, or a disk error.
+   */
   static acquire(directory: string): DirectoryLock {
     let database: Connection | undefined;
     try {
       database = connect(join(directory, LOCK_FILE));
       database.prepare("PRAGMA journal_mode = MEMORY").all();
       database.run("BEGIN EXCLUSIVE");
-      // Where SQLite can open the file for reading only, that takes a shared lock and says nothing. A
-      // change, which is never committed, needs the real one.
+      // On a read-only file, BEGIN EXCLUSIVE silently takes a shared lock. This write, which is
+      // never committed, requires the exclusive lock.
       database.run("CREATE TABLE held (id INTEGER)");
       return new DirectoryLock(database);
     } catch (error) {
@@ -58,34 +62,33 @@ export class DirectoryLock {
   }
 }
 
-/** Nothing is lost with this file, so the advice for damaged data does not hold. */
+/** Creates the error for a corrupt lock file, which holds no data and can simply be removed. */
 function corruptedLock(directory: string, cause: unknown): StorageError {
   return new StorageError(
     "STORAGE_CORRUPT",
-    `Cannot lock ${join(directory, LOCK_FILE)} as it is damaged: it holds no data; remove it ` +
-      "while no node runs there, then start the node again",
+    `Cannot lock ${join(directory, LOCK_FILE)} as it is corrupt: it holds no data; remove it ` +
+      "while the node is stopped, then restart the node",
     { cause },
   );
 }
 
 /**
- * Keeps the storage in `directory` closed while `work` runs, without altering anything: a node that
- * is started meanwhile finds it open.
+ * Runs `work` under a shared lock that prevents a node from opening `directory`. Modifies no files.
  *
- * @throws StorageError `STORAGE_LOCKED` when it is open now.
+ * @throws StorageError `STORAGE_LOCKED` if the storage is already open.
  */
-export function whileClosed<T>(directory: string, work: () => T): T {
+export function withDirectoryLock<T>(directory: string, work: () => T): T {
   const path = join(directory, LOCK_FILE);
   if (!existsSync(path)) return work();
   let database: Connection | undefined;
   try {
     try {
       database = connect(path, { readOnly: true });
-      // The file is empty and never written: what counts is the shared lock that reading takes.
+      // The lock file is empty. Reading it only serves to take a shared lock.
       database.run("BEGIN");
       database.prepare("SELECT count(*) FROM sqlite_schema").all();
     } catch (error) {
-      const failure = toStorageError(error, `look at ${path}`);
+      const failure = toStorageError(error, `read ${path}`);
       if (failure.code !== "STORAGE_LOCKED") throw failure;
       throw new StorageError(
         "STORAGE_LOCKED",

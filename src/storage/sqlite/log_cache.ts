@@ -1,34 +1,34 @@
 /**
- * The tail of one region's log in memory, within a limit of bytes, so that what a healthy group asks
- * for never touches the disk.
+ * Size-limited cache of a region's most recent log entries, so that replication in a healthy group
+ * needs no disk reads.
  *
  * @module
  */
 
 import type { RaftLogEntry } from "../../raft/mod.ts";
 
-/** What an entry costs besides its bytes, about. */
+/** Approximate memory overhead of a cached entry, excluding its payload. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
-/** A run of entries that ends with the last one of the log. */
+/** A contiguous suffix of the log, held in memory. */
 export class LogCache {
-  /** Entries from `#start` on are cached; those before it are evicted and wait to be cut off. */
+  /** Cached entries begin at `#start`. Earlier slots are evicted and trimmed lazily. */
   #entries: (RaftLogEntry | undefined)[] = [];
   #start = 0;
   #first: number;
   #bytes = 0;
 
-  /** Starts empty, before the entry of index `first`. */
+  /** Creates an empty cache whose next entry has index `first`. */
   constructor(first: number) {
     this.#first = first;
   }
 
-  /** The first cached index; one past the last when nothing is cached. */
+  /** First cached index, or the last log index + 1 if the cache is empty. */
   get firstIndex(): number {
     return this.#first;
   }
 
-  /** The memory that the entries take, about. */
+  /** Approximate memory used by the cached entries. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -38,13 +38,13 @@ export class LogCache {
     return this.#entries[this.#start + index - this.#first] as RaftLogEntry;
   }
 
-  /** Appends the entry that follows the last. */
+  /** Appends an entry, which must have the next index. */
   push(entry: RaftLogEntry): void {
     this.#entries.push(entry);
     this.#bytes += sizeOf(entry);
   }
 
-  /** Forgets everything from `index` on, where the next entry will be pushed. */
+  /** Removes the entries at and after `index`. */
   truncate(index: number): void {
     if (index <= this.#first) return this.reset(index);
     const length = this.#start + index - this.#first;
@@ -54,7 +54,7 @@ export class LogCache {
     this.#entries.length = length;
   }
 
-  /** Forgets everything; the next entry will have index `first`. */
+  /** Empties the cache. The next entry must have index `first`. */
   reset(first: number): void {
     this.#entries = [];
     this.#start = 0;
@@ -62,19 +62,19 @@ export class LogCache {
     this.#bytes = 0;
   }
 
-  /** Forgets the oldest entries, up to `index` at most, while they exceed `bytesMax`. */
+  /** Evicts the oldest entries until the cache fits `bytesMax`, but none after `index`. */
   evict(bytesMax: number, index: number): void {
     while (this.#bytes > bytesMax && this.#first <= index && this.#start < this.#entries.length) {
       this.#dropFirst();
     }
-    this.#cutOff();
+    this.#trim();
   }
 
-  /** Forgets everything up to `index`, which the log no longer holds. */
+  /** Removes compacted entries, up to and including `index`. */
   discard(index: number): void {
     while (this.#first <= index && this.#start < this.#entries.length) this.#dropFirst();
     if (this.#first <= index) this.reset(index + 1);
-    this.#cutOff();
+    this.#trim();
   }
 
   #dropFirst(): void {
@@ -84,7 +84,7 @@ export class LogCache {
     this.#first++;
   }
 
-  #cutOff(): void {
+  #trim(): void {
     if (this.#start > 1024 && this.#start * 2 > this.#entries.length) {
       this.#entries.splice(0, this.#start);
       this.#start = 0;

@@ -1,11 +1,11 @@
 /**
- * Durable storage in SQLite: one database a node, `raft.db`, shared by all its regions, next to
- * `lock.db`, which keeps a second process out.
+ * Durable Raft storage on SQLite. All regions of a node share one database, `raft.db`. A second
+ * file, `lock.db`, prevents other processes from opening it.
  *
- * What it promises: a write is one transaction, synced before its promise resolves. Opening checks
- * every row and the write-ahead log, and refuses damaged data with an error that names it. The one
- * kind of damage that cannot be found is that of the very last transaction in the write-ahead log,
- * which looks like a write torn by a crash and is dropped as such.
+ * Each write is atomic and is synced before its promise resolves. Opening checks every row and the
+ * write-ahead log (WAL), and fails with an error that locates any corruption. The exception is
+ * corruption of the last WAL transaction, which is indistinguishable from a torn write and is
+ * discarded.
  *
  * @module
  */
@@ -18,8 +18,8 @@ export { SqliteRaftStorage, VALUE_BYTES_MAX } from "./region_storage.ts";
 export type { RegionRow } from "./rows.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
-export { whileClosed } from "./lock.ts";
-export { readUntouched, whileUntouched } from "./tools/read_only.ts";
+export { withDirectoryLock } from "./lock.ts";
+export { withReadOnlyConnection, withReadOnlyPath } from "./tools/read_only.ts";
 export {
   type RegionReport,
   type StorageReport,

@@ -1,6 +1,6 @@
 /**
- * The database of one node: opens, checks and closes it, and hands out the storages of its regions,
- * which share its transactions.
+ * The SQLite implementation of `NodeStorage`. Opens, validates and closes the database that a
+ * node's regions share.
  *
  * @module
  */
@@ -9,13 +9,13 @@ import { errorMessage } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
 import type { Histogram } from "../../base/histogram.ts";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
-import type { NodeIdentity, NodeStorage, RaftStorage, RegionBootstrap } from "../contract.ts";
+import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
 import { closedError, StorageError } from "../errors.ts";
 import {
-  checkBootstrap,
-  checkFounding,
+  checkBootstrapRecord,
   checkIdentity,
   checkInteger,
+  checkRegionInit,
   createRegionState,
 } from "../region_state.ts";
 import { type Connection, PAGE_BYTES, sizeLimit } from "../../base/sqlite.ts";
@@ -25,7 +25,7 @@ import {
   openDatabaseFile,
   openError,
   prepareDirectory,
-  readBootstrap,
+  readBootstrapRecord,
 } from "./files.ts";
 import { type CommitCounters, GroupCommitter } from "./writer/group_commit.ts";
 import { DirectoryLock } from "./lock.ts";
@@ -41,45 +41,58 @@ import { chooseWriter, type WriterChoice, type WriterOption } from "./writer/sel
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
 export interface SqliteStorageOptions {
-  /** Where `raft.db` and `lock.db` live; created when missing. On a local file system. */
+  /** Directory for `raft.db` and `lock.db`, on a local file system. Created if missing. */
   readonly directory: string;
-  /** Who the data belongs to: written into a new database, checked in an old one. */
+  /** Cluster and node IDs. Stored in a new database and checked against an existing one. */
   readonly identity: NodeIdentity;
   /**
-   * Most bytes of recent entries kept in memory, for each region. Entries that are not durable yet
-   * are kept beyond it, and so is the rest of a larger buffer that a command is a part of. 0 keeps
-   * nothing. Default 16 MiB; less where a node holds many regions.
+   * Size limit of each region's entry cache, in bytes; 0 disables the cache. Entries that are not
+   * yet durable are kept regardless. A command that is a view of a larger buffer retains the whole
+   * buffer. Lower the limit on nodes with many regions.
+   *
+   * @default 16 MiB
    */
   readonly cacheBytesMax?: number;
   /**
-   * A transaction that holds this many bytes of entries is full; what is written in the same turn
-   * goes into the next one. A single write is never split. Default 8 MiB.
+   * Entry bytes at which a group commit is full and further writes go into the next transaction. A
+   * single write is never split.
+   *
+   * @default 8 MiB
    */
   readonly transactionBytesMax?: number;
   /**
-   * The size of the write-ahead log, about, at which it is moved into the database, which blocks
-   * writing for as long as the disk takes. Larger: fewer of these pauses and fewer bytes written,
-   * but a longer recovery. Default 16 MiB.
+   * Approximate WAL size, in bytes, that triggers a checkpoint. Checkpoints block writes. A larger
+   * value means fewer pauses and less write amplification, but slower recovery.
+   *
+   * @default 16 MiB
    */
   readonly checkpointBytes?: number;
   /**
-   * Most bytes of the database file; beyond it writes fail with `STORAGE_FULL`, which is final.
-   * Rounded down to pages of 4096 bytes. Default: no limit but the disk's.
+   * Maximum database size in bytes, rounded down to 4096-byte pages. Exceeding it permanently fails
+   * the storage with `STORAGE_FULL`.
+   *
+   * @default unlimited
    */
   readonly databaseBytesMax?: number;
   /**
-   * Where SQLite writes: in the event loop (`direct`), in a thread of its own (`worker`), or where
-   * the disk's sync time, measured at open, suggests (`auto`). Default `auto`.
+   * Thread that performs writes: the event loop (`direct`), a worker thread (`worker`), or a choice
+   * based on the sync latency measured on open (`auto`).
+   *
+   * @default {"auto"}
    */
   readonly writer?: WriterOption;
-  /** Told how the disk is written to, and why. Default: nowhere. */
+  /**
+   * Logger that reports the selected writer mode and the reason for it.
+   *
+   * @default no logging
+   */
   readonly logger?: Logger;
 }
 
 const WRITER_OPTIONS: readonly unknown[] = ["auto", "direct", "worker"];
 
-/** What is open before the storage itself is. */
-interface OpenParts {
+/** Resources that `open` acquires and passes to the constructor. */
+interface OpenResources {
   readonly directory: string;
   readonly lock: DirectoryLock;
   readonly database: Connection;
@@ -90,16 +103,16 @@ interface OpenParts {
 
 /** Durable storage in SQLite (WAL mode, every transaction synced): one database, many regions. */
 export class SqliteNodeStorage implements NodeStorage {
-  /** Who the data belongs to. */
+  /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   /** The absolute path of the directory. */
   readonly directory: string;
-  /** What the check of the write-ahead log found when this was opened. */
+  /** Result of the write-ahead log scan performed on open. */
   readonly walScan: WalScan;
-  /** Where SQLite writes, and why. */
+  /** The selected writer mode and the reason for it. */
   readonly writer: WriterChoice;
   readonly #lock: DirectoryLock;
-  /** Reads; in mode `direct` it writes as well. */
+  /** Connection for reads. Also used for writes in `direct` mode. */
   readonly #database: Connection;
   readonly #writer: LogWriter;
   readonly #committer: GroupCommitter;
@@ -108,31 +121,34 @@ export class SqliteNodeStorage implements NodeStorage {
   readonly #slots = new Set<number>();
   /** Regions being created. */
   readonly #reserved = new Set<number>();
-  #bootstrap: string | undefined;
+  #bootstrapRecord: string | undefined;
   #closed: Promise<void> | undefined = undefined;
 
-  private constructor(options: SqliteStorageOptions, parts: OpenParts) {
+  private constructor(options: SqliteStorageOptions, resources: OpenResources) {
     const cacheBytesMax = options.cacheBytesMax ?? 16 * 1024 * 1024;
     const { clusterId, nodeId } = options.identity;
-    const { directory, database } = parts;
+    const { directory, database } = resources;
     this.identity = { clusterId, nodeId };
     this.directory = directory;
-    this.walScan = parts.walScan;
-    this.writer = parts.choice;
-    this.#lock = parts.lock;
+    this.walScan = resources.walScan;
+    this.writer = resources.choice;
+    this.#lock = resources.lock;
     this.#database = database;
-    this.#writer = parts.writer;
-    const place = join(directory, DATABASE_FILE);
-    this.#committer = new GroupCommitter(parts.writer, {
+    this.#writer = resources.writer;
+    const path = join(directory, DATABASE_FILE);
+    this.#committer = new GroupCommitter(resources.writer, {
       transactionBytesMax: options.transactionBytesMax ?? 8 * 1024 * 1024,
       checkpointBytes: options.checkpointBytes ?? 16 * 1024 * 1024,
-    }, place);
-    const reader = new LogReader(database, place);
+    }, path);
+    const reader = new LogReader(database, path);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };
-    this.#bootstrap = withStorageErrors(`read ${place}`, () => readBootstrap(database, place));
+    this.#bootstrapRecord = withStorageErrors(
+      `read ${path}`,
+      () => readBootstrapRecord(database, path),
+    );
     const regions = withStorageErrors(
-      `read ${place}`,
-      () => loadRegions(database, cacheBytesMax, place),
+      `read ${path}`,
+      () => loadRegions(database, cacheBytesMax, path),
     );
     for (const region of regions) {
       this.#slots.add(region.slot);
@@ -145,7 +161,7 @@ export class SqliteNodeStorage implements NodeStorage {
    * Opens the storage in `options.directory`, creating it when there is none, and checks every row.
    * On failure nothing stays open or locked.
    *
-   * @throws StorageError (by rejection) `STORAGE_OPTION`, `STORAGE_LOCKED`, `STORAGE_IDENTITY`,
+   * @throws StorageError (as a rejection) `STORAGE_OPTION`, `STORAGE_LOCKED`, `STORAGE_IDENTITY`,
    *   `STORAGE_FORMAT`, `STORAGE_CORRUPT`, `STORAGE_READ_ONLY`, `STORAGE_FULL`, `STORAGE_IO`.
    *
    * @example
@@ -179,53 +195,53 @@ export class SqliteNodeStorage implements NodeStorage {
     }
   }
 
-  /** What it has committed since it was opened: a copy. */
+  /** Returns a copy of the commit counters, which start at zero on open. */
   counters(): Readonly<CommitCounters> {
     return { ...this.#committer.counters };
   }
 
-  /** How long its transactions took, with their syncs, since it was opened. */
+  /** Returns the histogram of commit latency since open, in seconds, including sync time. */
   commitDurations(): Histogram {
     return this.#committer.durations;
   }
 
-  /** What is stored of the bootstrap of the cluster. */
-  bootstrap(): string | undefined {
+  /** Returns the saved cluster bootstrap record, if any. */
+  bootstrapRecord(): string | undefined {
     this.#checkOpen();
-    return this.#bootstrap;
+    return this.#bootstrapRecord;
   }
 
-  /** Stores what the node knows of the bootstrap of the cluster. */
-  async saveBootstrap(bootstrap: string): Promise<void> {
+  /** Durably replaces the cluster bootstrap record. */
+  async saveBootstrapRecord(record: string): Promise<void> {
     if (this.#committer.failure !== undefined) throw this.#committer.failure;
-    checkFounding(bootstrap);
+    checkBootstrapRecord(record);
     const group = this.#committer.group();
-    group.operations.push({ kind: "save-bootstrap", bootstrap });
+    group.operations.push({ kind: "save-bootstrap", record });
     await group.promise;
-    this.#bootstrap = bootstrap;
+    this.#bootstrapRecord = record;
   }
 
-  /** The regions, in ascending order. */
+  /** Returns the IDs of all regions, in ascending order. */
   regionIds(): number[] {
     this.#checkOpen();
     return [...this.#regions.keys()].sort((a, b) => a - b);
   }
 
-  /** The storage of a region, if there is one. */
+  /** Returns a region's storage, or undefined if the region does not exist. */
   region(regionId: number): RaftStorage | undefined {
     this.#checkOpen();
     return this.#regions.get(regionId);
   }
 
-  /** Makes the storage of a new region. */
-  async createRegion(bootstrap: RegionBootstrap): Promise<RaftStorage> {
+  /** Creates a region and returns its storage. */
+  async createRegion(init: RegionInit): Promise<RaftStorage> {
     if (this.#committer.failure !== undefined) throw this.#committer.failure;
-    checkBootstrap(bootstrap);
-    const { regionId, peerId, initial } = bootstrap;
+    checkRegionInit(init);
+    const { regionId, peerId, initial } = init;
     if (this.#regions.has(regionId) || this.#reserved.has(regionId)) {
       throw new StorageError(
         "STORAGE_REGION_EXISTS",
-        `Cannot create region ${regionId} in ${this.directory} as it exists already`,
+        `Cannot create region ${regionId} in ${this.directory}: it already exists`,
       );
     }
     if (initial !== undefined) checkInteger("The index of a snapshot", initial.index, 0, INDEX_MAX);
@@ -247,7 +263,7 @@ export class SqliteNodeStorage implements NodeStorage {
     return storage;
   }
 
-  /** Ends what is under way, then closes the files; idempotent. */
+  /** Waits for in-flight writes, then closes the files. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#closeOnce();
     return this.#closed;
@@ -266,7 +282,7 @@ export class SqliteNodeStorage implements NodeStorage {
     }
     throw new StorageError(
       "STORAGE_LIMIT",
-      `Cannot create another region in ${this.directory}: at most ${SLOT_MAX} fit`,
+      `Cannot create another region in ${this.directory}: the limit is ${SLOT_MAX}`,
     );
   }
 
@@ -296,7 +312,7 @@ function checkOptions(options: SqliteStorageOptions): void {
   }
 }
 
-/** Chooses how to write, and starts it. In mode `auto` a thread that cannot be started is done without. */
+/** Selects and starts the writer. `auto` falls back to `direct` if the worker cannot start. */
 async function startWriter(
   options: SqliteStorageOptions,
   directory: string,
@@ -316,32 +332,32 @@ async function startWriter(
       choice = {
         ...choice,
         mode: "direct",
-        reason: `${choice.reason}, yet ${errorMessage(error)}`,
+        reason: `${choice.reason}, but the worker thread is unavailable: ${errorMessage(error)}`,
       };
       logger.warn(`storage: ${choice.reason}`);
     }
   }
-  const where = choice.mode === "direct" ? "in the event loop" : "in a thread of its own";
+  const where = choice.mode === "direct" ? "in the event loop" : "in a worker thread";
   logger.info(`storage: writes to ${path} ${where}: ${choice.reason}`);
   return { writer: writer ?? new DirectWriter(database, path), choice };
 }
 
 /**
- * Closes what is open; never rejects. The last connection that closes moves the write-ahead log into
- * the database and deletes it, where it can; otherwise it stays and is recovered at the next open.
+ * Closes all resources; never rejects. The last connection to close checkpoints and deletes the
+ * WAL. If that fails, the WAL is recovered on the next open.
  */
 async function closeAll(
   database: Connection | undefined,
   writer: LogWriter | undefined,
   lock: DirectoryLock | undefined,
 ): Promise<void> {
-  // The thread, where there is one, comes last: it has the time to move the log.
+  // Close the writer's connection last, so that a worker thread performs the final checkpoint.
   const closings = [() => database?.close(), () => writer?.close(), () => lock?.release()];
   for (const close of closings) {
     try {
       await close();
     } catch {
-      // Everything acknowledged is in the write-ahead log.
+      // A failed close is safe to ignore: all acknowledged writes are already in the WAL.
     }
   }
 }

@@ -1,6 +1,5 @@
 /**
- * Reads of what is no longer cached: pages of entries, single terms, the data of a snapshot. Every
- * row read is checked again.
+ * Reads uncached entries, terms and snapshot data from disk, verifying each row's checksum.
  *
  * @module
  */
@@ -11,20 +10,19 @@ import { corruptError, withStorageErrors } from "./disk_errors.ts";
 import { decodeEntry, snapshotChecksum } from "./rows.ts";
 import { RowPager } from "./row_pager.ts";
 
-/** A region as far as a reader needs to know it. */
-interface RegionName {
+interface RegionRef {
   readonly regionId: number;
 }
 
 /** Reads rows of committed transactions through one connection. */
 export class LogReader {
-  readonly #place: string;
+  readonly #path: string;
   readonly #pager: RowPager;
   readonly #snapshot: Statement;
 
-  /** `place` names the database in errors. */
-  constructor(database: Connection, place: string) {
-    this.#place = place;
+  /** `path` identifies the database in error messages. */
+  constructor(database: Connection, path: string) {
+    this.#path = path;
     this.#pager = new RowPager(database);
     this.#snapshot = database.prepare(
       'SELECT data, checksum FROM raft_snapshot WHERE slot = ? AND "index" = ?',
@@ -32,11 +30,11 @@ export class LogReader {
   }
 
   /**
-   * The entries from `low` to before `high`, cut to `sizeMax` as `LogStorage.entries` asks, and
-   * their size; all of these rows exist.
+   * Returns the entries in [low, high) and their total size, limited by `sizeMax` as in
+   * `LogStorage.entries`. A missing row is reported as corruption.
    */
   entries(
-    region: RegionName,
+    region: RegionRef,
     slot: number,
     low: number,
     high: number,
@@ -60,8 +58,8 @@ export class LogReader {
     });
   }
 
-  /** The term at `index`, whose row exists. */
-  term(region: RegionName, slot: number, index: number): number {
+  /** Returns the term at `index`, which must be in the log. */
+  term(region: RegionRef, slot: number, index: number): number {
     return this.#read(() => {
       const [row] = this.#pager.page([slot, index], [slot, index], 0);
       if (row === undefined) this.#missing(region, index);
@@ -69,8 +67,8 @@ export class LogReader {
     });
   }
 
-  /** The data of the stored snapshot of `index`. */
-  snapshotData(region: RegionName, slot: number, index: number): Uint8Array {
+  /** Returns the data of the stored snapshot at `index`. */
+  snapshotData(region: RegionRef, slot: number, index: number): Uint8Array {
     return this.#read(() => {
       const row = this.#snapshot.first(slot, index);
       const data = row?.[0] as Uint8Array | undefined;
@@ -78,13 +76,13 @@ export class LogReader {
         row === undefined || data === undefined ||
         snapshotChecksum(region.regionId, index, data) !== row[1]
       ) {
-        this.#corrupt(`the snapshot of region ${region.regionId}, index ${index}, is damaged`);
+        this.#corrupt(`the snapshot of region ${region.regionId}, index ${index}, is corrupt`);
       }
       return data;
     });
   }
 
-  #decode(region: RegionName, index: number, row: SqlValue[]): RaftLogEntry {
+  #decode(region: RegionRef, index: number, row: SqlValue[]): RaftLogEntry {
     if (row[0] !== index) this.#missing(region, index);
     const entry = decodeEntry(region.regionId, row);
     if (entry === undefined) {
@@ -95,15 +93,15 @@ export class LogReader {
     return entry;
   }
 
-  #missing(region: RegionName, index: number): never {
+  #missing(region: RegionRef, index: number): never {
     this.#corrupt(`the row of region ${region.regionId}, index ${index} in raft_log is missing`);
   }
 
   #corrupt(found: string): never {
-    throw corruptError(`In ${this.#place}, ${found}`);
+    throw corruptError(`In ${this.#path}, ${found}`);
   }
 
   #read<T>(work: () => T): T {
-    return withStorageErrors(`read ${this.#place}`, work);
+    return withStorageErrors(`read ${this.#path}`, work);
   }
 }

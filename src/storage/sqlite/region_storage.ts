@@ -1,7 +1,6 @@
 /**
- * The storage of one region in the node's database. What it knows is in memory and follows each
- * write at the call; the rows follow with the next group commit. Only what fell out of the cache of
- * recent entries is read from the disk.
+ * The SQLite implementation of `RaftStorage`. A write updates the in-memory state immediately and
+ * is persisted by the next group commit. Reads go to disk only on a cache miss.
  *
  * @module
  */
@@ -39,47 +38,47 @@ import { INDEX_MAX } from "./schema.ts";
 import type { LoadedRegion } from "./load.ts";
 import type { SaveRegionOperation } from "./writer/operations.ts";
 
-/** The most bytes of an entry's command and context together, or of a snapshot's data: 512 MiB. */
+/** Maximum size of an entry (command plus context) or of snapshot data: 512 MiB. */
 export const VALUE_BYTES_MAX: number = 512 * 1024 * 1024;
 
-/** Rows that compaction deletes in one transaction, so that none takes long. */
+/** Maximum compacted rows deleted per transaction, to keep transactions short. */
 const SWEEP_ROWS = 1024;
 
-/** What deleting a row adds to the write-ahead log, about. */
+/** Estimated WAL growth per deleted row. */
 const SWEPT_ROW_BYTES = 16;
 
 const NO_BYTES = new Uint8Array(0);
 
-/** What a region shares with the others of its node. */
+/** Database resources shared by all regions of a node. */
 export interface SharedDatabase {
   readonly committer: GroupCommitter;
   readonly reader: LogReader;
-  /** Most bytes of entries that each region caches. */
+  /** Size limit of each region's entry cache, in bytes. */
   readonly cacheBytesMax: number;
 }
 
-/** The storage of one region in SQLite; made by `SqliteNodeStorage`. */
+/** SQLite storage for one region. Created by `SqliteNodeStorage`. */
 export class SqliteRaftStorage implements RaftStorage, GroupMember {
-  /** The region. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
   readonly #slot: number;
   readonly #shared: SharedDatabase;
   readonly #committer: GroupCommitter;
   readonly #cache: LogCache;
   #state: RegionState;
-  /** The data of the stored snapshot, or undefined when it is to be read from the database. */
+  /** Data of the stored snapshot, or undefined if it must be read from the database. */
   #snapshotData: Uint8Array | undefined;
   /** Writes that are not durable yet, in order. */
   readonly #pending: RegionWrite[] = [];
-  /** The truncated index that is durable: rows at or below it may be deleted. */
+  /** Last durable truncated index. Rows at or below it may be deleted. */
   #sweepTo: number;
   readonly #leftover: LeftoverRows;
   #failure: StorageError | undefined = undefined;
   readonly #termAt = (index: number): number => this.#lookUpTerm(index);
 
-  /** Of a region that was read and checked. */
+  /** Wraps a region that has been loaded and validated. */
   constructor(region: LoadedRegion, shared: SharedDatabase) {
     this.regionId = region.regionId;
     this.peerId = region.peerId;
@@ -94,50 +93,50 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#sweep();
   }
 
-  /** What a restart begins from. */
+  /** Returns the saved hard state and configuration. */
   initialState(): InitialState {
     this.#checkOpen();
     const { hardState, confState } = this.#state;
     return { hardState, confState };
   }
 
-  /** The index of the entry that made the configuration. */
+  /** Returns the index of the entry that produced the current configuration. */
   confStateIndex(): number {
     this.#checkOpen();
     return this.#state.confStateIndex;
   }
 
-  /** The members as of that entry. */
+  /** Returns the member list as of `confStateIndex()`. */
   members(): MemberList {
     this.#checkOpen();
     return this.#state.members;
   }
 
-  /** The latest term whose leader counted on entries that were lost here. */
+  /** Returns the latest term whose leader relied on entries that this log has lost, or 0. */
   lostTerm(): number {
     this.#checkOpen();
     return this.#state.lostTerm;
   }
 
-  /** The first index at hand. */
+  /** Returns the first log index that has not been compacted. */
   firstIndex(): number {
     this.#checkOpen();
     return this.#state.truncatedIndex + 1;
   }
 
-  /** The last index of the log. */
+  /** Returns the index of the last log entry. */
   lastIndex(): number {
     this.#checkOpen();
     return this.#state.lastIndex;
   }
 
-  /** The term of an entry. */
+  /** Returns the term of the entry at `index`. */
   term(index: number): number {
     this.#checkOpen();
     return this.#lookUpTerm(index);
   }
 
-  /** The entries from `low`, without `high`, up to `sizeMax` bytes but at least one. */
+  /** Returns the entries in [low, high), limited to `sizeMax` bytes but at least one entry. */
   entries(low: number, high: number, sizeMax: number): RaftLogEntry[] {
     this.#checkOpen();
     if (low <= this.#state.truncatedIndex) throw new CompactedError();
@@ -164,7 +163,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     return result;
   }
 
-  /** The newest snapshot. */
+  /** Returns the latest snapshot. */
   snapshot(): Snapshot {
     this.#checkOpen();
     const metadata = snapshotMetadata(this.#state, this.#termAt);
@@ -191,12 +190,12 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     });
   }
 
-  /** Keeps the configuration that an entry made, and its members. */
+  /** Saves the configuration and members produced by the entry at `index`. */
   saveConfState(confState: ConfState, index: number, members?: MemberList): Promise<void> {
     return this.#write(() => this.#record(afterConfState(this.#state, confState, index, members)));
   }
 
-  /** Drops the log up to an index. */
+  /** Discards log entries up to and including `index`. */
   compact(index: number, snapshot?: Snapshot): Promise<void> {
     return this.#write(() => {
       const next = afterCompact(this.#state, index, snapshot, this.#termAt);
@@ -210,13 +209,13 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     });
   }
 
-  /** Part of {@linkcode GroupMember}, not for hosts. */
+  /** Implements {@linkcode GroupMember}. Applications must not call this method. */
   saveOperation(state: RegionState): SaveRegionOperation {
     const { regionId, peerId } = this;
     return { kind: "save-region", slot: this.#slot, regionId, peerId, state };
   }
 
-  /** Part of {@linkcode GroupMember}, not for hosts. */
+  /** Implements {@linkcode GroupMember}. Applications must not call this method. */
   committed(write: RegionWrite): void {
     this.#pending.shift();
     if (write.state.snapshot === this.#state.snapshot && this.#snapshotData?.length !== 0) {
@@ -227,7 +226,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#sweep();
   }
 
-  /** Runs `change`, which makes or refuses a write, and returns the promise of its group. */
+  /** Runs `change`, which validates and queues a write, and returns its group commit's promise. */
   #write(change: () => WriteGroup): Promise<void> {
     const failure = this.#committer.failure ?? this.#failure;
     if (failure !== undefined) return Promise.reject(failure);
@@ -239,7 +238,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     }
   }
 
-  /** Makes `next` the state, and what the current group saves. */
+  /** Sets the region's state to `next` and adds it to the current group commit. */
   #record(next: RegionState): WriteGroup {
     const group = this.#committer.group();
     const write = group.regions.get(this);
@@ -287,7 +286,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#snapshotData = data ?? NO_BYTES;
   }
 
-  /** Shrinks the cache to its limit, but for entries that are not durable yet. */
+  /** Shrinks the cache to its limit, keeping entries that are not yet durable. */
   #evict(): void {
     const { cacheBytesMax } = this.#shared;
     if (this.#cache.bytes <= cacheBytesMax) return;
@@ -296,7 +295,9 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#cache.evict(cacheBytesMax, limit);
   }
 
-  /** Has the next rows deleted that a durable compaction or snapshot left behind. */
+  /**
+   * Queues deletion of the next batch of rows made obsolete by a durable compaction or snapshot.
+   */
   #sweep(): void {
     if (this.#committer.closing) return;
     const rows = this.#leftover.take(this.#sweepTo, SWEEP_ROWS);
@@ -317,7 +318,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     return this.#reading(() => this.#shared.reader.term(this, this.#slot, index));
   }
 
-  /** Reads from the database; damage found there is final. */
+  /** Runs a database read. A storage error permanently fails later writes to the region. */
   #reading<T>(read: () => T): T {
     try {
       return read();
@@ -332,7 +333,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   }
 }
 
-/** The bytes of a write. @throws StorageError `STORAGE_LIMIT` when it does not fit into the database. */
+/**
+ * Returns the total payload size of a write's entries, in bytes.
+ *
+ * @throws StorageError `STORAGE_LIMIT` if an index or value is too large to store.
+ */
 export function checkLimits(next: RegionState, { entries, snapshot }: LogWrite): number {
   if (next.lastIndex > INDEX_MAX) {
     throw new StorageError(
@@ -356,6 +361,6 @@ function checkValue(name: string, length: number): void {
   if (length <= VALUE_BYTES_MAX) return;
   throw new StorageError(
     "STORAGE_LIMIT",
-    `Cannot store ${name} of ${length} bytes: at most ${VALUE_BYTES_MAX} fit`,
+    `Cannot store ${name} of ${length} bytes: the limit is ${VALUE_BYTES_MAX}`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Rows of `raft_log` in pages of bounded size. A page is one call that reads all of its rows, as
- * Deno's row iterators end silently where a read fails.
+ * Reads `raft_log` in pages of bounded size. Each page is fetched with a single call, because
+ * Deno's row iterators end silently on a read error.
  *
  * @module
  */
@@ -8,26 +8,26 @@
 import type { Connection, SqlValue, Statement } from "../../base/sqlite.ts";
 import { KEY_INDEX_SQL, KEY_SLOT_SQL, KEY_SQL } from "./schema.ts";
 
-/** Most rows of a page. */
+/** Maximum number of rows per page. */
 const PAGE_ROWS = 512;
 
-/** Bytes of commands and contexts at which a page ends, at least one row. */
+/** Payload size (commands and contexts) at which a page of rows ends. */
 const PAGE_BYTES = 1024 * 1024;
 
-/** What a row holds, in this order: index, term, type, command, context, checksum, slot. */
+/** Selected columns: index, term, type, command, context, checksum, slot. */
 const COLUMNS = `${KEY_INDEX_SQL}, term, type, command, context, checksum, ${KEY_SLOT_SQL}`;
 
-/** A place in `raft_log`. */
+/** Position of a row in `raft_log`. */
 export type RowPosition = readonly [slot: number, index: number];
 
-/** Reads pages through one connection. */
+/** Reads log rows one page at a time. */
 export class RowPager {
   readonly #lengths: Statement;
   readonly #rows: Statement;
 
   constructor(database: Connection) {
     const range = `FROM raft_log WHERE key BETWEEN ${KEY_SQL} AND ${KEY_SQL} ORDER BY key LIMIT ?`;
-    // Lengths are read without the values, however long these are.
+    // SQLite computes `length()` without loading the blob.
     this.#lengths = database.prepare(
       `SELECT length(command) + ifnull(length(context), 0) ${range}`,
     );
@@ -35,8 +35,8 @@ export class RowPager {
   }
 
   /**
-   * The first rows from `low` to `high`, both included: as many as fit into `bytesMax` (and into a
-   * page), and one more, but at least one when there is any.
+   * Returns the first page of rows from `low` to `high` (inclusive). The page ends at the row limit
+   * or with the first row that exceeds the byte limit, so it is empty only if the range is.
    */
   page(low: RowPosition, high: RowPosition, bytesMax = PAGE_BYTES): SqlValue[][] {
     const limit = Math.min(bytesMax, PAGE_BYTES);

@@ -1,6 +1,6 @@
 /**
- * How entries and region states become rows and back, with a CRC-32 over everything a row says,
- * its region and index included, so that a row in the wrong place is found as well as a changed one.
+ * Row encoding for log entries and region state. Each CRC-32 also covers the region ID and index,
+ * so it detects misplaced rows as well as modified ones.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import type { NodeIdentity } from "../contract.ts";
 import type { RegionState } from "../region_state.ts";
 import type { SqlValue } from "../../base/sqlite.ts";
 
-/** The numbers of entry types on disk: those of eraftpb. */
+/** Entry types, indexed by their on-disk number, which matches eraftpb. */
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 const TYPE_NUMBERS: Readonly<Record<EntryType, number>> = {
   "normal": 0,
@@ -30,7 +30,7 @@ const ENTRY_HEADER = new DataView(new ArrayBuffer(36));
 const ENTRY_HEADER_BYTES = new Uint8Array(ENTRY_HEADER.buffer);
 const NO_CONTEXT_LENGTH = 0xffffffff;
 
-/** The number that stands for a type on disk. */
+/** Returns the on-disk number of an entry type. */
 export function entryTypeNumber(type: EntryType): number {
   return TYPE_NUMBERS[type];
 }
@@ -66,8 +66,8 @@ function setUint64(offset: number, value: number): void {
 export type EntryRow = [number, number, number, Uint8Array, Uint8Array | null, number];
 
 /**
- * The entry in a row, or undefined when its checksum or a value is wrong. Damage may give a value another
- * type: no checksum tells bytes from a text of them, or 0 from NULL.
+ * Decodes a log row, or returns undefined if it is corrupt. Column types are checked too, because
+ * the checksum cannot distinguish a BLOB from the same bytes as TEXT, or 0 from NULL.
  */
 export function decodeEntry(regionId: number, row: SqlValue[]): RaftLogEntry | undefined {
   const [index, term, number, command, context, checksum] = row as EntryRow;
@@ -85,13 +85,13 @@ function isBytes(value: SqlValue): boolean {
 
 /** A row of `raft_state`, decoded. */
 export interface RegionRow {
-  /** The number that stands for the region in the keys of `raft_log`. */
+  /** Small integer that identifies the region in `raft_log` keys. */
   readonly slot: number;
-  /** The region. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
-  /** What is kept of it. */
+  /** Persistent state of the region. */
   readonly state: RegionState;
 }
 
@@ -115,11 +115,11 @@ export const REGION_COLUMNS: readonly string[] = [
   "checksum",
 ];
 
-const texts = new WeakMap<ConfState | MemberList | SnapshotMetadata, string>();
+const jsonCache = new WeakMap<ConfState | MemberList | SnapshotMetadata, string>();
 
-/** The JSON of a configuration, its members, or a snapshot's metadata, made once an object. */
-function textOf(value: ConfState | MemberList | SnapshotMetadata): string {
-  let text = texts.get(value);
+/** Serializes a configuration, member list or snapshot metadata to JSON, cached per object. */
+function toJson(value: ConfState | MemberList | SnapshotMetadata): string {
+  let text = jsonCache.get(value);
   if (text === undefined) {
     text = JSON.stringify(
       "confState" in value
@@ -128,7 +128,7 @@ function textOf(value: ConfState | MemberList | SnapshotMetadata): string {
         ? value
         : confStateFields(value),
     );
-    texts.set(value, text);
+    jsonCache.set(value, text);
   }
   return text;
 }
@@ -143,7 +143,7 @@ function metadataFields(metadata: SnapshotMetadata): SnapshotMetadata {
   return { index, term, confState: confStateFields(confState), members };
 }
 
-/** The values of a region's row, its checksum last. */
+/** Encodes a region as a `raft_state` row, with the checksum last. */
 export function encodeRegion(
   slot: number,
   regionId: number,
@@ -157,21 +157,21 @@ export function encodeRegion(
     state.hardState.currentTerm,
     state.hardState.votedFor,
     state.hardState.commitIndex,
-    textOf(state.confState),
+    toJson(state.confState),
     state.confStateIndex,
-    textOf(state.members),
+    toJson(state.members),
     state.truncatedIndex,
     state.truncatedTerm,
     state.lastIndex,
     state.lastTerm,
     state.lostTerm,
-    state.snapshot === undefined ? null : textOf(state.snapshot),
+    state.snapshot === undefined ? null : toJson(state.snapshot),
   ];
   row.push(crc32(row.join("\n")));
   return row;
 }
 
-/** The region in a row of all {@linkcode REGION_COLUMNS}, or undefined when it is damaged. */
+/** Decodes a row of {@linkcode REGION_COLUMNS}, or returns undefined if it is corrupt. */
 export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
   if (crc32(row.slice(0, -1).join("\n")) !== row[row.length - 1]) return undefined;
   const [slot, regionId, peerId, currentTerm, votedFor, commitIndex] = row as number[];
@@ -199,20 +199,20 @@ export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
   };
 }
 
-/** The checksum of a snapshot's row; none fits data that damage made a text of. */
+/** Returns a snapshot row's checksum, or NaN (which never matches) if `data` is not a BLOB. */
 export function snapshotChecksum(regionId: number, index: number, data: Uint8Array): number {
   if (!isBytes(data)) return NaN;
   const head = crc32(`${regionId}\n${index}\n${data.length}`);
-  // Node 22 gives 0 for an empty blob as SQLite hands it out.
+  // On Node 22, `crc32` returns 0 for an empty blob read from SQLite.
   return data.length > 0 ? crc32(data, head) : head;
 }
 
-/** The checksum of the identity's row. */
+/** Returns the checksum of the `node_identity` row. */
 export function identityChecksum(identity: NodeIdentity, formatVersion: number): number {
   return crc32(`${identity.clusterId}\n${identity.nodeId}\n${formatVersion}`);
 }
 
-/** The checksum of what is stored of the bootstrap of the cluster; none fits what damage made bytes of. */
-export function bootstrapChecksum(bootstrap: string): number {
-  return isBytes(bootstrap) ? NaN : crc32(bootstrap);
+/** Returns the bootstrap record's checksum, or NaN if corruption turned the record into a BLOB. */
+export function bootstrapChecksum(record: string): number {
+  return isBytes(record) ? NaN : crc32(record);
 }

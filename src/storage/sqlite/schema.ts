@@ -1,38 +1,40 @@
 /**
- * The layout of `raft.db`: its tables, their versions, and how a log entry's region and index are
- * packed into one integer key.
+ * Schema, format version and row key encoding of `raft.db`.
  *
- * Every region has a *slot*, a small integer given to it when it is created. A log row's key is
- * `slot << 46 | index`: the rows of a region lie together, in order, in one B-tree without a second
- * index. This limits a node to {@linkcode SLOT_MAX} regions and an index to {@linkcode INDEX_MAX}
- * (22 years at 100,000 entries a second). SQLite computes the key from the two numbers, as it does
- * not fit into a JavaScript number.
+ * Each region is assigned a *slot*, a small integer, when it is created. A log row's key is `slot
+ * << 46 | index`, which keeps a region's rows adjacent and ordered in one B-tree without a
+ * secondary index. This limits a node to {@linkcode SLOT_MAX} regions and log indexes to {@linkcode
+ * INDEX_MAX} (22 years at 100,000 entries per second). The key is computed in SQL because it does
+ * not fit in a JavaScript number.
  *
  * @module
  */
 
 import type { Connection } from "../../base/sqlite.ts";
 
-/** The largest index an entry may have here: 2^46-1. */
+/** Largest log index that the SQLite storage supports: 2^46-1. */
 export const INDEX_MAX: number = 2 ** 46 - 1;
 
-/** The largest slot: 2^17-1 regions fit into one database. */
+/** Largest region slot, and thus the maximum number of regions per database: 2^17-1. */
 export const SLOT_MAX: number = 2 ** 17 - 1;
 
-/** The key of the slot and the index that are bound in its place, in this order. */
+/** SQL expression that builds a row key from two parameters: region slot and log index. */
 export const KEY_SQL = "((? << 46) | ?)";
 
-/** The slot in a key. */
+/** SQL expression that extracts the region slot from a row key. */
 export const KEY_SLOT_SQL = "(key >> 46)";
 
-/** The index in a key. */
+/** SQL expression that extracts the log index from a row key. */
 export const KEY_INDEX_SQL = `(key & ${INDEX_MAX})`;
 
-/** Marks the file as ours in SQLite's header ("flrd"). */
+/** SQLite `application_id` that identifies a Raft log database ("flrd"). */
 export const APPLICATION_ID = 0x666c7264;
 
-/** The version of the format that this code reads and writes; all others are refused. */
-export const FORMAT_VERSION = 1;
+/**
+ * On-disk format version. Databases with any other version are rejected. Increment it when the
+ * tables or the encoding of log entries change.
+ */
+export const FORMAT_VERSION = 2;
 
 /** The statements that create the tables. */
 export const TABLES: readonly string[] = [
@@ -80,7 +82,7 @@ export const TABLES: readonly string[] = [
     bootstrap TEXT NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT`,
-  // For people with the sqlite3 shell.
+  // This view exists only for inspecting the log with the sqlite3 shell.
   `CREATE VIEW raft_log_by_region AS
     SELECT region_id, ${KEY_INDEX_SQL} AS "index", term, type, command, context, raft_log.checksum
     FROM raft_log LEFT JOIN raft_state ON slot = ${KEY_SLOT_SQL}`,

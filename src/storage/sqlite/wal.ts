@@ -1,18 +1,18 @@
 /**
- * A check of SQLite's write-ahead log before SQLite opens it. SQLite ends recovery at the first
- * damaged frame without a word, and so drops every transaction committed after it; this scan finds
- * such damage and refuses to go on.
+ * Checks SQLite's write-ahead log (WAL) before SQLite opens it. SQLite silently ends recovery at
+ * the first corrupt frame and drops all later transactions. This scan raises an error instead.
  *
- * The file (https://sqlite.org/fileformat2.html#walformat) is a header of 32 bytes and frames of 24
- * bytes and a page. Frames of the current generation carry the header's two salts, and a checksum
- * that continues the one of the frame before. Older frames may follow: they have other salts.
+ * The file (https://sqlite.org/fileformat2.html#walformat) has a 32-byte header followed by frames,
+ * each a 24-byte header and one page. Frames of the current generation carry the header's two salts
+ * and a checksum chained from the previous frame. Stale frames with other salts may follow.
  *
- * A transaction is synced before the next one begins. So a damaged frame in the *last* transaction
- * may be a write that a crash tore, which was never acknowledged, and is left to SQLite to drop; an
- * intact frame after the damaged transaction proves that it had been synced. Where the frame that
- * ended a transaction is wiped out as a whole, a page that occurs twice shows that there were two.
- * (That the last transaction was acknowledged and damaged afterwards cannot be told from a torn write;
- * nor can that the only frame of the last but one was wiped out as a whole, header and page.)
+ * Each transaction is synced before the next begins. A corrupt frame in the *last* transaction may
+ * therefore be a torn, unacknowledged write, which SQLite may drop. An intact frame after the
+ * corrupt transaction proves that the transaction had been synced. If a commit frame is wiped
+ * entirely, a repeated page number still reveals the transaction boundary.
+ *
+ * Two cases are indistinguishable from a torn write: corruption of the last transaction after it
+ * was acknowledged, and a single-frame, second-to-last transaction that is wiped entirely.
  *
  * @module
  */
@@ -25,42 +25,43 @@ const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 const READ_BYTES = 1024 * 1024;
 
-/** The magic number, whose lowest bit says that checksums read words as big-endian. */
+/** WAL magic numbers. The lowest bit is set if checksums use big-endian words. */
 const MAGIC_LITTLE_ENDIAN = 0x377f0682;
 const MAGIC_BIG_ENDIAN = 0x377f0683;
 const WAL_VERSION = 3007000;
 
-/** What a scan found. */
+/** Result of a write-ahead log scan. */
 export interface WalScan {
-  /** Intact frames from the start on. */
+  /** Number of consecutive intact frames at the start of the WAL. */
   readonly frames: number;
   /** Transactions that SQLite will recover. */
   readonly transactions: number;
-  /** The frame, from 1, at which a torn last transaction begins to be damaged; 0 when all is intact. */
+  /** 1-based number of the first corrupt frame of a torn last transaction, or 0 if none. */
   readonly tornFrame: number;
 }
 
 const EMPTY_SCAN: WalScan = { frames: 0, transactions: 0, tornFrame: 0 };
 
-/** A frame's header, and whether its checksum holds. */
+/** A WAL frame's header and the result of verifying its checksum. */
 interface Frame {
-  /** From 1, as SQLite counts. */
+  /** 1-based frame number, as in SQLite. */
   readonly number: number;
   readonly offset: number;
   readonly page: number;
-  /** Whether it belongs to the current generation. */
+  /** Whether the frame was written since the last WAL reset. */
   readonly current: boolean;
   readonly intact: boolean;
-  /** The database's size in pages after the commit that this frame ends; 0 in all other frames. */
+  /** Database size in pages if this is a commit frame, otherwise 0. */
   readonly commit: number;
 }
 
 /**
- * Scans the write-ahead log at `path`, which may be absent, with bounded memory.
+ * Scans the write-ahead log at `path`, if it exists, using bounded memory.
  *
- * @param databasePages the number of pages of the database, about: helps to recognize a damaged
- *   frame that ended a transaction.
- * @throws StorageError `STORAGE_CORRUPT`, naming the frame, when committed transactions would be lost.
+ * @param databasePages Approximate page count of the database, used to recognize a corrupt commit
+ * frame.
+ * @throws StorageError `STORAGE_CORRUPT`, naming the frame, if committed transactions would be
+ * lost.
  */
 export function scanWal(path: string, databasePages: number): WalScan {
   let file: number;
@@ -87,10 +88,10 @@ class WalReader {
   #pageBytes = 0;
   #salt1 = 0;
   #salt2 = 0;
-  /** The stored checksum of the frame (or header) before the next one. */
+  /** Stored checksum of the previous frame or the header, which seeds the next checksum. */
   #seed0 = 0;
   #seed1 = 0;
-  /** Whether the frame before the next one (or the header) is of the current generation. */
+  /** Whether the previous frame was written since the last WAL reset. Initially true. */
   #previousCurrent = true;
   /** The result of the last {@linkcode WalReader.#sum}. */
   #sum0 = 0;
@@ -108,17 +109,17 @@ class WalReader {
     let frames = 0;
     let transactions = 0;
     let pages = databasePages;
-    let damaged: Frame | undefined;
-    // Whether the transaction that the damaged frame belongs to has ended.
+    let corrupt: Frame | undefined;
+    // Whether the transaction containing the corrupt frame has ended.
     let ended = false;
-    // The pages in frames that look like one transaction: none has the same page twice.
+    // Pages seen in the current transaction. A repeated page implies a new transaction.
     const written = new Set<number>();
     for (const frame of this.#frames(() => pages)) {
-      if (damaged !== undefined && frame.current) {
+      if (corrupt !== undefined && frame.current) {
         ended ||= written.has(frame.page);
         written.add(frame.page);
       }
-      if (damaged === undefined && frame.intact) {
+      if (corrupt === undefined && frame.intact) {
         frames++;
         written.add(frame.page);
         if (frame.commit > 0) {
@@ -126,18 +127,18 @@ class WalReader {
           pages = frame.commit;
           written.clear();
         }
-      } else if (damaged === undefined) {
-        damaged = frame;
+      } else if (corrupt === undefined) {
+        corrupt = frame;
         ended = frame.current && frame.commit > 0;
       } else if (frame.intact && ended) {
-        this.#refuse(damaged, frame);
+        this.#throwCorrupt(corrupt, frame);
       } else if (frame.current && frame.commit > 0) {
         ended = true;
       }
     }
-    // Frames of an older generation after the last transaction are no damage.
-    const torn = damaged !== undefined && (damaged.current || ended);
-    return { frames, transactions, tornFrame: torn ? (damaged as Frame).number : 0 };
+    // Stale frames from before the last WAL reset are not corruption.
+    const torn = corrupt !== undefined && (corrupt.current || ended);
+    return { frames, transactions, tornFrame: torn ? (corrupt as Frame).number : 0 };
   }
 
   #readHeader(): void {
@@ -155,9 +156,9 @@ class WalReader {
       view.getUint32(4) === WAL_VERSION;
     const intact = this.#sum0 === this.#seed0 && this.#sum1 === this.#seed1;
     if (known && intact) return;
-    // It is synced before the first frame is written, so frames prove that it was whole.
+    // The header is synced before the first frame is written, so this cannot be a torn write.
     throw corruptError(
-      `The header of the write-ahead log ${this.#path} is damaged (offset 0) and ` +
+      `The header of the write-ahead log ${this.#path} is corrupt (offset 0) and ` +
         `${this.#size - HEADER_BYTES} bytes follow it: SQLite would drop every transaction in it`,
     );
   }
@@ -189,8 +190,8 @@ class WalReader {
     };
     const salted = view.getUint32(at + 8) === this.#salt1 &&
       view.getUint32(at + 12) === this.#salt2;
-    // The checksum does not cover the salts: where it continues that of a current frame, wrong
-    // salts are damage and not the sign of an older generation.
+    // The checksum does not cover the salts. If it chains from a current frame, mismatched salts
+    // indicate corruption rather than a stale frame.
     const summed = page > 0 && (salted || this.#previousCurrent) && matches();
     const intact = salted && summed;
     const current = salted || summed;
@@ -202,8 +203,8 @@ class WalReader {
   }
 
   /**
-   * Whether a frame whose checksum fails would be intact as the end of a transaction: then the
-   * damage is in its commit mark, and the transaction had ended here.
+   * Detects a commit frame whose database size field was zeroed, by trying sizes near `pages`.
+   * Returns the size that makes the checksum match, or 0.
    */
   #lostCommit(at: number, pages: number, matches: () => boolean): number {
     for (let size = Math.max(1, pages - 256); size <= pages + 256; size++) {
@@ -214,7 +215,7 @@ class WalReader {
     return 0;
   }
 
-  /** Continues SQLite's checksum of pairs of 32-bit words over `length` bytes from `at` on. */
+  /** Updates SQLite's WAL checksum with `length` bytes starting at offset `at`. */
   #sum(sum0: number, sum1: number, at: number, length: number): void {
     const view = this.#view;
     const littleEndian = this.#littleEndian;
@@ -240,12 +241,11 @@ class WalReader {
     }
   }
 
-  #refuse(damaged: Frame, intact: Frame): never {
+  #throwCorrupt(corrupt: Frame, intact: Frame): never {
     throw corruptError(
-      `Frame ${damaged.number} of the write-ahead log ${this.#path} is damaged (offset ` +
-        `${damaged.offset}, page ${damaged.page}), yet frame ${intact.number} after its ` +
-        "transaction is intact: SQLite would drop committed transactions from the damaged frame " +
-        `on`,
+      `Frame ${corrupt.number} of the write-ahead log ${this.#path} is corrupt (offset ` +
+        `${corrupt.offset}, page ${corrupt.page}), but frame ${intact.number} of a later ` +
+        "transaction is intact: SQLite would drop committed transactions",
     );
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Starts `storage_process.ts` on the runtime that runs the tests, and reads what it prints.
+ * Runs `storage_process.ts` as a child process on the current runtime and collects its output.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import { fileURLToPath } from "node:url";
 
 const SCRIPT = fileURLToPath(new URL("./storage_process.ts", import.meta.url));
 
-/** How long a child may take to print what a test waits for, in milliseconds. */
+/** Timeout for expected child output, in milliseconds. */
 const DEADLINE_MS = 120_000;
 
 /** A running `storage_process.ts`. */
 export class StorageChild {
-  /** The whole lines it has printed. */
+  /** Complete lines that the child has written to stdout. */
   readonly lines: string[] = [];
   readonly #process: ChildProcess;
   readonly #exited: Promise<void>;
@@ -59,13 +59,13 @@ export class StorageChild {
     }
   }
 
-  /** Kills it without any chance to clean up, and waits until it is gone. */
+  /** Sends SIGKILL and waits for the child to exit. */
   async kill(): Promise<void> {
     this.#process.kill("SIGKILL");
     await this.#exited;
   }
 
-  /** Waits until it ends by itself. */
+  /** Waits for the child to exit. */
   exit(): Promise<void> {
     return this.#exited;
   }

@@ -35,8 +35,7 @@ for (const writer of ["direct", "worker"] as const) {
   }
 }
 
-// Nothing stays in memory, every write is a transaction of its own and every transaction is
-// followed by a checkpoint: all reads come from rows.
+// With no cache, no batching and a checkpoint after every transaction, all reads go to disk.
 const TIGHT: Limits = {
   writer: "direct",
   cacheBytesMax: 0,

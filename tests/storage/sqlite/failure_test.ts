@@ -18,7 +18,7 @@ function entriesOf(low: number, high: number, bytes: number): RaftLogEntry[] {
   return entries;
 }
 
-test("a full disk is a typed and final error, and everything acknowledged is there afterwards", () =>
+test("a full disk fails permanently with STORAGE_FULL and loses no acknowledged write", () =>
   withDirectory(async (directory) => {
     const databaseBytesMax = 100 * 4096;
     let storage = await SqliteNodeStorage.open({ directory, identity, databaseBytesMax });
@@ -51,7 +51,7 @@ test("a full disk is a typed and final error, and everything acknowledged is the
     await storage.close();
   }));
 
-test("every write that waits for the failed transaction, or after it, rejects with its error", () =>
+test("writes in or after a failed transaction reject with the same error", () =>
   withDirectory(async (directory) => {
     const options = { directory, identity, databaseBytesMax: 40 * 4096, transactionBytesMax: 1 };
     const storage = await SqliteNodeStorage.open(options);
@@ -77,7 +77,7 @@ test("every write that waits for the failed transaction, or after it, rejects wi
     await reopened.close();
   }));
 
-test("damage that is met while reading is a typed error, and final for its region", () =>
+test("corruption found by a read throws STORAGE_CORRUPT and fails only its region", () =>
   withDirectory(async (directory) => {
     const storage = await SqliteNodeStorage.open({ directory, identity, cacheBytesMax: 0 });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
@@ -95,7 +95,7 @@ test("damage that is met while reading is a typed error, and final for its regio
     await storage.close();
   }));
 
-test("the tail of the log is read without the disk, and what lies before it from the disk", () =>
+test("recent entries are read from the cache, and older entries from disk", () =>
   withDirectory(async (directory) => {
     const options = { directory, identity, cacheBytesMax: 10_000 };
     const entries = entriesOf(1, 100, 1000);
@@ -106,7 +106,7 @@ test("the tail of the log is read without the disk, and what lies before it from
       for (let index = 95; index <= 100; index++) assert.equal(region.term(index), 1);
     };
     await first.close();
-    // The cache is filled by what is appended as well as when the storage is opened.
+    // Both opening and appending fill the cache.
     for (const opened of [true, false]) {
       const storage = await SqliteNodeStorage.open(options);
       const region = storage.region(1) as RaftStorage;
@@ -124,7 +124,7 @@ test("the tail of the log is read without the disk, and what lies before it from
     }
   }));
 
-test("an index beyond what a key can hold is refused", () =>
+test("an index above INDEX_MAX is rejected", () =>
   withDirectory(async (directory) => {
     const storage = await SqliteNodeStorage.open({ directory, identity });
     const confState = { voters: [1], learners: [], votersOutgoing: [], learnersNext: [] };
@@ -146,7 +146,7 @@ test("an index beyond what a key can hold is refused", () =>
     await storage.close();
   }));
 
-test("writes of one turn of the event loop, of all regions, share one transaction", () =>
+test("writes to all regions in one event loop turn share a transaction", () =>
   withDirectory(async (directory) => {
     const storage = await SqliteNodeStorage.open({ directory, identity });
     const regions = await Promise.all(
@@ -154,7 +154,7 @@ test("writes of one turn of the event loop, of all regions, share one transactio
     );
     const promises = regions.map((region) => region.append({ entries: entriesOf(1, 3, 10) }));
     promises.push(regions[0].append({ entries: entriesOf(4, 5, 10) }));
-    // They share the promise of their transaction.
+    // Writes in the same transaction share one promise.
     assert.equal(new Set(promises).size, 1);
     await promises[0];
     assert.notEqual(regions[0].append({}), promises[0]);

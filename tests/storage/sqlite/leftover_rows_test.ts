@@ -15,10 +15,10 @@ import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { addRow, LeftoverRows, type RowRange } from "../../../src/storage/sqlite/leftover_rows.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-/** Thousands of rows: generous where the machine is busy. */
+/** Long timeout, because the tests write thousands of rows. */
 const SLOW = { timeout: 300_000 };
 
-/** Turns of the event loop without a transaction, after which none will follow. */
+/** Number of probe syncs without a new transaction after which the storage is considered idle. */
 const IDLE_SYNCS = 20;
 
 const identity = { clusterId: "tests", nodeId: 1 };
@@ -41,10 +41,7 @@ function open(directory: string): Promise<SqliteNodeStorage> {
   return SqliteNodeStorage.open({ directory, identity, writer: "direct" });
 }
 
-/**
- * Waits until the storage writes nothing more by itself: for as long as several syncs take. Returns the
- * transactions it has made.
- */
+/** Waits until background deletion has finished, and returns the total transaction count. */
 async function transactionsOf(storage: SqliteNodeStorage, directory: string): Promise<number> {
   const file = await openFile(join(directory, "probe"), "w");
   let transactions: number;
@@ -59,7 +56,7 @@ async function transactionsOf(storage: SqliteNodeStorage, directory: string): Pr
   return transactions;
 }
 
-/** How many rows raft_log has, of a storage that is closed. */
+/** Counts the `raft_log` rows of a closed storage. */
 function rowsIn(directory: string): number {
   const database = new DatabaseSync(join(directory, "raft.db"));
   try {
@@ -77,14 +74,14 @@ test("a snapshot far beyond an empty log is installed in a few transactions", ()
     await region.append({ entries: entriesOf(1_000_001, 1_000_010) });
     await region.compact(1_000_008);
     const transactions = await transactionsOf(storage, directory);
-    // The region, the snapshot, the entries, the compaction, and the rows it left.
+    // One transaction each for the region, snapshot, entries, compaction and row deletion.
     assert.equal(transactions, 5);
     await storage.close();
     assert.equal(rowsIn(directory), 2);
   }));
 
 test(
-  "what a snapshot leaves of the log is deleted, and no more is looked for",
+  "rows obsoleted by a snapshot are deleted without scanning the gap after them",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -94,7 +91,7 @@ test(
       const before = storage.counters().transactions;
       await region.append({ snapshot: snapshotAt(1_000_000) });
       const added = await transactionsOf(storage, directory) - before;
-      // The snapshot, and 1024 rows at a time.
+      // One transaction for the snapshot, then five that delete up to 1,024 rows each.
       assert.equal(added, 1 + 5);
       await storage.close();
       assert.equal(rowsIn(directory), 0);
@@ -102,7 +99,7 @@ test(
 );
 
 test(
-  "what two snapshots left of two logs is deleted after a restart",
+  "rows obsoleted by two snapshots are deleted after a restart",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -116,7 +113,7 @@ test(
         entries: entriesOf(2_000_001, 2_000_007),
       });
       await storage.close();
-      assert.ok(rowsIn(directory) > 3000, "the storage was closed before it had deleted all");
+      assert.ok(rowsIn(directory) > 3000, "obsolete rows remain when the storage is closed");
       storage = await open(directory);
       const transactions = await transactionsOf(storage, directory);
       assert.ok(transactions > 2 && transactions < 10, `${transactions} transactions`);
@@ -130,7 +127,7 @@ test(
     }),
 );
 
-/** A log as the set of its rows, and how each kind of write changes it. */
+/** Reference model that tracks which log indexes have a row. */
 class LogModel {
   readonly rows = new Set<number>();
   lastIndex = 0;
@@ -145,7 +142,7 @@ class LogModel {
     this.truncatedIndex = this.lastIndex = index;
   }
 
-  /** Checks that all these rows are there, and below the log; then they are gone. */
+  /** Asserts that all rows in the range exist and are obsolete, then deletes them. */
   take({ low, high }: RowRange): void {
     assert.ok(low <= high && high <= this.truncatedIndex, `${low} to ${high} lies below the log`);
     for (let row = low; row <= high; row++) {
@@ -167,7 +164,7 @@ const STEP = fc.record({
   amount: fc.integer({ min: 0, max: 30 }),
 });
 
-test("rows that are left are found once each, and none where there are none", () =>
+test("LeftoverRows returns each obsolete row exactly once, and no other rows", () =>
   fc.assert(fc.property(fc.array(STEP, { maxLength: 60 }), (steps) => {
     const model = new LogModel();
     let leftover = model.restarted();

@@ -24,6 +24,7 @@ import {
   entryChecksum,
   REGION_COLUMNS,
 } from "../../../src/storage/sqlite/rows.ts";
+import { FORMAT_VERSION } from "../../../src/storage/sqlite/schema.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
 const identity = { clusterId: "tests", nodeId: 1 };
@@ -52,8 +53,8 @@ function execute(directory: string, ...statements: string[]): void {
   database.close();
 }
 
-/** Opens the storage, which must be refused; returns the error. Nothing is altered or left locked. */
-async function refusal(
+/** Asserts that opening fails without modifying the database, and returns the error. */
+async function expectOpenError(
   directory: string,
   options: { identity?: typeof identity } = {},
 ): Promise<StorageError> {
@@ -71,7 +72,7 @@ async function refusal(
   return error;
 }
 
-test("a byte flipped in a row of raft_log is found when opening, and the row is named", () =>
+test("open detects a flipped bit in raft_log and names the row", () =>
   withDirectory(async (directory) => {
     await populate(directory);
     const path = join(directory, "raft.db");
@@ -80,7 +81,7 @@ test("a byte flipped in a row of raft_log is found when opening, and the row is 
     assert.ok(offset > 0);
     file[offset + 20] ^= 0x04;
     writeFileSync(path, file);
-    const error = await refusal(directory);
+    const error = await expectOpenError(directory);
     assert.equal(error.code, "STORAGE_CORRUPT");
     assert.match(
       error.message,
@@ -89,7 +90,7 @@ test("a byte flipped in a row of raft_log is found when opening, and the row is 
   }));
 
 const KEY_2 = "(2 << 46)";
-const DAMAGES: [what: string, sql: string, message: RegExp][] = [
+const CORRUPTIONS: [description: string, sql: string, message: RegExp][] = [
   [
     "a missing row",
     `DELETE FROM raft_log WHERE key = ${KEY_2} + 50`,
@@ -103,7 +104,7 @@ const DAMAGES: [what: string, sql: string, message: RegExp][] = [
   ],
   ["an empty log", "DELETE FROM raft_log", /region 1 ends at index 5 /],
   [
-    "a row more at the end",
+    "an extra row at the end",
     `INSERT INTO raft_log SELECT key + 1, term, type, command, context, checksum FROM raft_log ` +
     `WHERE key = ${KEY_2} + 205`,
     /region 2, index 206 .*checksum/,
@@ -111,18 +112,18 @@ const DAMAGES: [what: string, sql: string, message: RegExp][] = [
   ["a changed term", `UPDATE raft_log SET term = 3 WHERE key = ${KEY_2} + 9`, /region 2, index 9 /],
   ["a changed type", `UPDATE raft_log SET type = 1 WHERE key = ${KEY_2} + 9`, /region 2, index 9 /],
   [
-    "a context out of nowhere",
+    "an added context",
     `UPDATE raft_log SET context = x'' WHERE key = ${KEY_2} + 9`,
     /region 2, index 9 .*checksum/,
   ],
   [
-    "rows that changed places",
+    "a row copied from another index",
     `UPDATE raft_log SET command = (SELECT command FROM raft_log WHERE key = ${KEY_2} + 10), ` +
     `checksum = (SELECT checksum FROM raft_log WHERE key = ${KEY_2} + 10) WHERE key = ${KEY_2} + 9`,
     /region 2, index 9 .*checksum/,
   ],
   [
-    "a row of no region",
+    "a row of an unknown region",
     `UPDATE raft_log SET key = (9 << 46) + 1 WHERE key = ${KEY_2} + 205`,
     /slot 9/,
   ],
@@ -151,23 +152,27 @@ const DAMAGES: [what: string, sql: string, message: RegExp][] = [
   ["a changed identity", "UPDATE node_identity SET node_id = 2", /node_identity .*checksum/],
 ];
 
-for (const [what, sql, message] of DAMAGES) {
-  test(`${what} is found when opening`, () =>
+for (const [description, sql, message] of CORRUPTIONS) {
+  test(`open detects ${description}`, () =>
     withDirectory(async (directory) => {
       await populate(directory);
       execute(directory, sql);
-      const error = await refusal(directory);
+      const error = await expectOpenError(directory);
       assert.equal(error.code, "STORAGE_CORRUPT");
       assert.match(error.message, message);
     }));
 }
 
-/** What the state of region 1 must not be, even where its checksum holds. */
-const STATES: [what: string, change: (state: RegionState) => Partial<RegionState>, RegExp][] = [
+/** Region states that are inconsistent even though their checksum is valid. */
+const STATES: [
+  description: string,
+  change: (state: RegionState) => Partial<RegionState>,
+  RegExp,
+][] = [
   [
     "a commit index beyond the log",
     ({ hardState }) => ({ hardState: { ...hardState, commitIndex: 206 } }),
-    /region 1 has a commit index of 206.* from 5 to its last index 205/,
+    /region 1 has a commit index of 206.* between 5 and its last index 205/,
   ],
   [
     "a commit index before the truncated index",
@@ -177,14 +182,14 @@ const STATES: [what: string, change: (state: RegionState) => Partial<RegionState
   ["a configuration beyond the log", () => ({ confStateIndex: 999 }), /configuration index of 999/],
   ["a truncated index beyond the log", () => ({ truncatedIndex: 999 }), /truncated index of 999/],
   [
-    "a last term that the log does not have",
+    "a last term that does not match the log",
     () => ({ lastTerm: 3 }),
     /ends at index 205 of term 2/,
   ],
 ];
 
-for (const [what, change, message] of STATES) {
-  test(`${what} is found when opening`, () =>
+for (const [description, change, message] of STATES) {
+  test(`open detects ${description}`, () =>
     withDirectory(async (directory) => {
       await populate(directory);
       const database = new DatabaseSync(join(directory, "raft.db"));
@@ -196,13 +201,13 @@ for (const [what, change, message] of STATES) {
         .prepare(`REPLACE INTO raft_state VALUES (${REGION_COLUMNS.map(() => "?")})`)
         .run(...encodeRegion(row.slot, row.regionId, row.peerId, state));
       database.close();
-      const error = await refusal(directory);
+      const error = await expectOpenError(directory);
       assert.equal(error.code, "STORAGE_CORRUPT");
       assert.match(error.message, message);
     }));
 }
 
-test("a term that decreases along the log is found when opening", () =>
+test("open detects a decreasing term in the log", () =>
   withDirectory(async (directory) => {
     await populate(directory);
     const command = new Uint8Array(3);
@@ -211,10 +216,13 @@ test("a term that decreases along the log is found when opening", () =>
       .prepare(`UPDATE raft_log SET term = 1, command = ?, checksum = ? WHERE key = ${KEY_2} + 9`)
       .run(command, entryChecksum(2, 9, 1, 0, command, undefined));
     database.close();
-    assert.match((await refusal(directory)).message, /region 2 has term 1 at index 9 after term 2/);
+    assert.match(
+      (await expectOpenError(directory)).message,
+      /region 2 has term 1 at index 9 after term 2/,
+    );
   }));
 
-test("rows that a compaction had no time to delete are no damage, and are deleted", () =>
+test("compacted rows left at close are accepted on open and then deleted", () =>
   withDirectory(async (directory) => {
     await populate(directory);
     let storage = await SqliteNodeStorage.open({ directory, identity });
@@ -233,57 +241,62 @@ test("rows that a compaction had no time to delete are no damage, and are delete
     database.close();
   }));
 
-test("the data of another node or cluster is refused and not altered", () =>
+test("the data of another node or cluster is rejected and left unchanged", () =>
   withDirectory(async (directory) => {
     await populate(directory);
-    const node = await refusal(directory, { identity: { clusterId: "tests", nodeId: 2 } });
+    const node = await expectOpenError(directory, { identity: { clusterId: "tests", nodeId: 2 } });
     assert.equal(node.code, "STORAGE_IDENTITY");
     assert.match(node.message, /belongs to node 1 of cluster "tests", not to node 2/);
-    const cluster = await refusal(directory, { identity: { clusterId: "other", nodeId: 1 } });
+    const cluster = await expectOpenError(directory, {
+      identity: { clusterId: "other", nodeId: 1 },
+    });
     assert.equal(cluster.code, "STORAGE_IDENTITY");
   }));
 
-test("the data of another format is refused with what to do, and not altered", () =>
+test("older and newer format versions are rejected with advice and left unchanged", () =>
   withDirectory(async (directory) => {
     await populate(directory);
-    execute(directory, "PRAGMA user_version = 2");
-    for (const _ of ["at first", "and again"]) {
-      const error = await refusal(directory);
+    for (const version of [1, FORMAT_VERSION + 1]) {
+      execute(directory, `PRAGMA user_version = ${version}`);
+      const error = await expectOpenError(directory);
       assert.equal(error.code, "STORAGE_FORMAT");
-      assert.match(error.message, /format version 2.*save a snapshot .*replace this member/);
+      assert.match(
+        error.message,
+        new RegExp(`format version ${version},.*save a snapshot .*replace this member`),
+      );
     }
   }));
 
-test("the database of another application is refused and not altered", () =>
+test("the database of another application is rejected and left unchanged", () =>
   withDirectory(async (directory) => {
     execute(directory, "CREATE TABLE theirs (id INTEGER PRIMARY KEY)");
-    const error = await refusal(directory);
+    const error = await expectOpenError(directory);
     assert.equal(error.code, "STORAGE_FORMAT");
     assert.match(error.message, /another application/);
   }));
 
-test("a file that is no database is refused and not altered", () =>
+test("a file that is not a database is rejected and left unchanged", () =>
   withDirectory(async (directory) => {
     writeFileSync(join(directory, "raft.db"), "this is not a database ".repeat(500));
-    const error = await refusal(directory);
+    const error = await expectOpenError(directory);
     assert.equal(error.code, "STORAGE_CORRUPT");
     assert.match(error.message, /not a database/);
   }));
 
-test("a damaged lock file is named, with what to do, as it holds no data", () =>
+test("the error for a corrupt lock file advises removing it", () =>
   withDirectory(async (directory) => {
     await (await SqliteNodeStorage.open({ directory, identity })).close();
     const lock = join(directory, "lock.db");
     writeFileSync(lock, "x".repeat(5_000));
     await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
       code: "STORAGE_CORRUPT",
-      message: /lock\.db as it is damaged: it holds no data; remove it/,
+      message: /lock\.db as it is corrupt: it holds no data; remove it/,
     });
     rmSync(lock);
     await (await SqliteNodeStorage.open({ directory, identity })).close();
   }));
 
-test("a file in the place of the directory is refused", () =>
+test("a data directory path that is a file is rejected", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "file");
     writeFileSync(path, "");
@@ -304,7 +317,7 @@ test("a missing directory is created, with its parents", () =>
   }));
 
 const root = process.getuid?.() === 0;
-test("a read-only directory is refused", {
+test("a read-only directory is rejected", {
   skip: root ? "root may write everywhere" : process.platform === "win32",
 }, () =>
   withDirectory(async (parent) => {
@@ -313,20 +326,20 @@ test("a read-only directory is refused", {
     await populate(directory);
     chmodSync(directory, 0o500);
     try {
-      assert.equal((await refusal(directory)).code, "STORAGE_READ_ONLY");
+      assert.equal((await expectOpenError(directory)).code, "STORAGE_READ_ONLY");
     } finally {
       chmodSync(directory, 0o700);
     }
   }));
 
-test("a database that a crash left while it was being created opens", () =>
+test("open recovers from a crash during database creation", () =>
   withDirectory(async (directory) => {
     const [made, left] = [join(directory, "made.db"), join(directory, "left")];
     const database = new DatabaseSync(made);
     for (const sql of ["PRAGMA cache_size = 5", "CREATE TABLE t (x)", "DROP TABLE t", "BEGIN"]) {
       database.exec(sql);
     }
-    // More than the cache holds: a part is in the file already, and the journal can undo it.
+    // Overflow the page cache, so that uncommitted pages reach the file and need a rollback.
     database.exec("CREATE TABLE t (x)");
     for (let i = 0; i < 100; i++) database.exec("INSERT INTO t VALUES (zeroblob(3000))");
     mkdirSync(left);
@@ -340,7 +353,7 @@ test("a database that a crash left while it was being created opens", () =>
     assert.deepEqual(readdirSync(left).sort(), ["lock.db", "raft.db"]);
   }));
 
-test("invalid options are refused before anything is created", () =>
+test("invalid options are rejected before anything is created", () =>
   withDirectory(async (parent) => {
     const directory = join(parent, "data");
     const wrong = [

@@ -1,4 +1,4 @@
-/** Whatever is kept is for its owner alone, also what SQLite puts beside its databases. */
+/** All data files, including SQLite's auxiliary files, are accessible only to their owner. */
 
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
@@ -11,9 +11,9 @@ import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { KvStore } from "../../../src/kv/mod.ts";
 import { put, withDirectory } from "../../kv/support.ts";
 
-const skip = process.platform === "win32" && "there are no such permissions";
+const skip = process.platform === "win32" && "Windows has no POSIX permissions";
 
-/** The permissions of everything in a folder, by name. */
+/** Returns the octal mode of every entry under a directory, by relative path. */
 function modesIn(directory: string): Record<string, string> {
   const names = readdirSync(directory, { recursive: true }) as string[];
   return Object.fromEntries(
@@ -22,7 +22,7 @@ function modesIn(directory: string): Record<string, string> {
 }
 
 test(
-  "log, store and snapshots are files of 0600 in folders of 0700",
+  "log, store and snapshot files have mode 0600, and their directories 0700",
   { skip },
   () =>
     withDirectory(async (root) => {
@@ -39,8 +39,8 @@ test(
       const writer = await snapshots.create(1, metadata);
       const modes = modesIn(root);
       const expected = Object.keys(modes).map((name) => {
-        const isFolder = statSync(join(root, name)).isDirectory();
-        return [name, isFolder ? "700" : "600"];
+        const isDirectory = statSync(join(root, name)).isDirectory();
+        return [name, isDirectory ? "700" : "600"];
       });
       assert.deepEqual(modes, Object.fromEntries(expected));
       for (const name of ["raft.db", "lock.db", "kv.db", "kv.db-wal"]) {
@@ -53,28 +53,32 @@ test(
 );
 
 test(
-  "a file that is created is new, whatever somebody has put at its place",
+  "createPrivateFile() replaces an existing symlink instead of following it",
   { skip },
   () =>
     withDirectory(async (directory) => {
       const [target, path] = [join(directory, "target"), join(directory, "backup.part")];
-      writeFileSync(target, "of somebody else");
+      writeFileSync(target, "another user's data");
       symlinkSync(target, path);
       const file = await createPrivateFile(path);
       await file.writeFile("mine");
       await file.close();
-      assert.equal(statSync(target).size, "of somebody else".length);
+      assert.equal(statSync(target).size, "another user's data".length);
       assert.equal(statSync(path).mode & 0o777, 0o600);
     }),
 );
 
-test("a folder that others may use is found", { skip }, () =>
-  withDirectory((directory) => {
-    const path = join(directory, "data");
-    mkdirSync(path);
-    for (const [mode, isOpen] of [[0o755, true], [0o701, true], [0o750, false]] as const) {
-      chmodSync(path, mode);
-      assert.equal(isOpenToOthers(path), isOpen, mode.toString(8));
-    }
-    assert.equal(isOpenToOthers(join(directory, "none")), false);
-  }));
+test(
+  "isOpenToOthers() detects a world-accessible directory",
+  { skip },
+  () =>
+    withDirectory((directory) => {
+      const path = join(directory, "data");
+      mkdirSync(path);
+      for (const [mode, isOpen] of [[0o755, true], [0o701, true], [0o750, false]] as const) {
+        chmodSync(path, mode);
+        assert.equal(isOpenToOthers(path), isOpen, mode.toString(8));
+      }
+      assert.equal(isOpenToOthers(join(directory, "none")), false);
+    }),
+);

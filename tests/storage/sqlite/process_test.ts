@@ -6,13 +6,13 @@ import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "./child.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-/** Starts processes: generous where the machine is busy. */
+/** Long timeout, because the tests start child processes. */
 const SLOW = { timeout: 300_000 };
 
 const identity = { clusterId: "tests", nodeId: 1 };
 
 test(
-  "a second process cannot open the data, and can once the first was killed",
+  "the directory lock excludes a second process until the first is killed",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -26,7 +26,7 @@ test(
         } finally {
           await second.kill();
         }
-        assert.match(second.lines[0], /^refused STORAGE_LOCKED .*open already/);
+        assert.match(second.lines[0], /^rejected STORAGE_LOCKED .*open already/);
         assert.ok(second.lines[0].includes(directory), "the message names the directory");
         await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
           code: "STORAGE_LOCKED",
@@ -40,7 +40,7 @@ test(
 );
 
 test(
-  "a process cannot open data that this process has open, also after this one has tried again",
+  "a failed second open in the same process does not release the lock",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -52,7 +52,7 @@ test(
         const child = new StorageChild("hold", directory);
         await Promise.race([child.waitForLines(1), child.exit()]);
         await child.kill();
-        assert.match(child.lines[0], /^refused STORAGE_LOCKED/);
+        assert.match(child.lines[0], /^rejected STORAGE_LOCKED/);
       } finally {
         await storage.close();
       }
@@ -61,7 +61,7 @@ test(
 
 for (const writer of ["direct", "worker"] as const) {
   test(
-    `whatever was acknowledged before SIGKILL is there afterwards, writer ${writer}`,
+    `acknowledged writes survive SIGKILL, writer ${writer}`,
     SLOW,
     () =>
       withDirectory(async (directory) => {
@@ -74,13 +74,13 @@ for (const writer of ["direct", "worker"] as const) {
             await child.kill();
           }
           const [index, term] = child.lines[child.lines.length - 1].split(" ").map(Number);
-          assert.ok(term > acknowledged, "the writer went on where it was killed");
+          assert.ok(term > acknowledged, "the writer resumed from its previous state");
           acknowledged = term;
           const storage = await SqliteNodeStorage.open({ directory, identity });
           try {
             const region = storage.region(1);
             assert.ok(region !== undefined);
-            // At most one more write had been under way.
+            // At most one unacknowledged write was in flight.
             const { hardState } = region.initialState();
             assert.ok(hardState.currentTerm === term || hardState.currentTerm === term + 1);
             assert.equal(hardState.votedFor, 1);
@@ -102,7 +102,7 @@ for (const writer of ["direct", "worker"] as const) {
 }
 
 test(
-  "a byte flipped in the middle of the WAL of a killed process is found and named",
+  "open detects a flipped bit in the middle of a killed process's WAL and names the frame",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -121,14 +121,14 @@ test(
       const current = Array.from({ length: frames }, (_, i) => 32 + i * frameBytes)
         .filter((offset) => wal.subarray(offset + 8, offset + 16).equals(salts));
       const commits = current.filter((offset) => wal.readUInt32BE(offset + 4) > 0);
-      assert.ok(commits.length > 2, "it holds several transactions");
+      assert.ok(commits.length > 2, "the WAL holds several transactions");
       const offset = commits[0];
       const number = (offset - 32) / frameBytes + 1;
       wal[offset + 24 + 1000] ^= 0x10;
       writeFileSync(path, wal);
       await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
         code: "STORAGE_CORRUPT",
-        message: new RegExp(`^Frame ${number} of the write-ahead log .*raft.db-wal is damaged`),
+        message: new RegExp(`^Frame ${number} of the write-ahead log .*raft.db-wal is corrupt`),
       });
       assert.deepEqual(readFileSync(path), wal, "nothing was altered");
       wal[offset + 24 + 1000] ^= 0x10;

@@ -1,4 +1,4 @@
-/** What damage makes of a row's values besides other bytes: values of another type. */
+/** Detection of corruption that changes a column's type but not its bytes. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ import type { SqlValue } from "../../../src/base/sqlite.ts";
 const text = "the same bytes";
 const bytes = new TextEncoder().encode(text);
 
-test("an entry is damaged where a value has another type, though the checksum fits", () => {
+test("decodeEntry() rejects a column of the wrong type even if the checksum matches", () => {
   const row: SqlValue[] = [5, 2, 0, bytes, bytes, entryChecksum(1, 5, 2, 0, bytes, bytes)];
   assert.equal(decodeEntry(1, row)?.type, "normal");
   for (const [column, value] of [[2, null], [3, text], [3, null], [4, text], [4, 0]] as const) {
@@ -21,7 +21,7 @@ test("an entry is damaged where a value has another type, though the checksum fi
   }
 });
 
-test("no checksum fits a snapshot that is a text, or a bootstrap that is bytes", () => {
+test("checksums never match TEXT snapshot data or a BLOB bootstrap record", () => {
   assert.equal(snapshotChecksum(1, 5, text as unknown as Uint8Array), NaN);
   assert.equal(bootstrapChecksum(bytes as unknown as string), NaN);
 });

@@ -1,13 +1,14 @@
 /**
- * A process that opens a storage, for tests that need a second one or kill it. It is started as
- * `storage_process.ts <hold | write | grow> <directory> <auto | direct | worker>` and prints a line for each step it has done:
+ * Child process for locking and crash tests. Usage: `storage_process.ts <hold | write | grow>
+ * <directory> <auto | direct | worker>`.
  *
- * - `open` once the storage is open, or `refused <code> <message>`.
- * - in mode `write`: `<index> <term>` once the log up to there, with this term as the current one,
- *   is acknowledged, on and on, with truncations and compactions in between.
- * - in mode `grow`: the same, and the write-ahead log keeps all that was written.
+ * Prints `rejected <code> <message>` if the storage cannot be opened. Otherwise prints `open` and
+ * runs until killed:
  *
- * It ends when it is killed.
+ * - `hold` keeps the storage open.
+ * - `write` appends, truncates and compacts, printing `<index> <term>` for each acknowledged
+ *   append.
+ * - `grow` is like `write`, but lets the WAL grow instead of checkpointing frequently.
  *
  * @module
  */
@@ -18,7 +19,7 @@ import { createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { StorageError } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage, type WriterOption } from "../../../src/storage/sqlite/mod.ts";
 
-/** A command that tells which entry it belongs to. */
+/** Creates a command that encodes its entry's index and term. */
 function commandOf(index: number, term: number): Uint8Array {
   return new TextEncoder().encode(`entry ${index} of term ${term} `.repeat(1 + index % 20));
 }
@@ -56,11 +57,11 @@ async function main(mode: string, directory: string, writer: WriterOption): Prom
     });
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;
-    return print(`refused ${error.code} ${error.message}`);
+    return print(`rejected ${error.code} ${error.message}`);
   }
   print("open");
   if (mode !== "hold") await write(storage);
-  // A storage that nothing refers to any more is collected, and its lock is released.
+  // Keep a reference to the storage, because garbage collection would release its lock.
   await new Promise(() => setInterval(() => storage.identity, 1000));
 }
 

@@ -15,7 +15,7 @@ import {
 import { StorageChild } from "./child.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-/** Starts a process: generous where the machine is busy. */
+/** Long timeout, because the test starts a child process. */
 const SLOW = { timeout: 300_000 };
 
 const identity = { clusterId: "tests", nodeId: 7 };
@@ -29,7 +29,7 @@ function entriesOf(low: number, high: number): RaftLogEntry[] {
   return entries;
 }
 
-/** Two regions, the second one with a snapshot; `keepOpen` runs while the storage is open. */
+/** Creates two regions, the second with a snapshot. Runs `keepOpen` before closing the storage. */
 async function makeStorage(
   directory: string,
   keepOpen: () => void | Promise<void> = () => {},
@@ -68,14 +68,14 @@ function dump(options: DumpOptions): DumpRecord[] {
   return records;
 }
 
-test("verify reports sound data and alters nothing", () =>
+test("verify accepts valid data and modifies nothing", () =>
   withDirectory(async (directory) => {
     await makeStorage(directory);
     const before = stateOf(directory);
     const parent = statSync(directory).mtimeMs;
     const report = verifyStorage({ directory, appliedIndex: (id) => id === 1 ? 8 : undefined });
     assert.deepEqual(report.problems, []);
-    assert.ok(report.sound && !report.locked);
+    assert.ok(report.valid && !report.locked);
     assert.deepEqual(report.identity, identity);
     assert.deepEqual(
       report.regions.map((
@@ -89,7 +89,7 @@ test("verify reports sound data and alters nothing", () =>
     assert.equal(statSync(directory).mtimeMs, parent);
   }));
 
-test("verify and dump read what is in the write-ahead log after a crash, and leave it there", () =>
+test("verify and dump read the WAL after a crash without modifying it", () =>
   withDirectory(async (directory) => {
     const crashed = join(directory, "crashed");
     await makeStorage(join(directory, "live"), () => {
@@ -105,15 +105,15 @@ test("verify and dump read what is in the write-ahead log after a crash, and lea
     assert.equal(report.regions[1].lastIndex, 23);
     assert.equal(dump({ directory: crashed }).length, 1 + 1 + 10 + 1 + 3);
     assert.deepEqual(stateOf(crashed), before);
-    // A byte in the middle of it.
+    // Corrupt a byte in the first WAL frame.
     const wal = readFileSync(join(crashed, "raft.db-wal"));
     wal[32 + 24 + 500] ^= 4;
     writeFileSync(join(crashed, "raft.db-wal"), wal);
-    const damaged = verifyStorage({ directory: crashed });
-    assert.ok(!damaged.sound);
-    assert.match(damaged.problems.join(), /Frame 1 of the write-ahead log/);
+    const corrupted = verifyStorage({ directory: crashed });
+    assert.ok(!corrupted.valid);
+    assert.match(corrupted.problems.join(), /Frame 1 of the write-ahead log/);
     const [first] = dump({ directory: crashed });
-    assert.deepEqual(first, { kind: "problem", problem: damaged.problems[0], omitted: 0 });
+    assert.deepEqual(first, { kind: "problem", problem: corrupted.problems[0], omitted: 0 });
   }));
 
 test(
@@ -125,13 +125,13 @@ test(
       try {
         await child.waitForLines(1);
         const report = verifyStorage({ directory });
-        assert.ok(report.locked && !report.sound);
+        assert.ok(report.locked && !report.valid);
         assert.match(report.problems.join(), /has the storage in .* open: stop it first/);
         assert.throws(() => dump({ directory }), { code: "STORAGE_LOCKED" });
       } finally {
         await child.kill();
       }
-      assert.ok(verifyStorage({ directory }).sound);
+      assert.ok(verifyStorage({ directory }).valid);
     }),
 );
 
@@ -142,8 +142,8 @@ test("verify lists every problem, not only the first", () =>
     change(directory, "UPDATE raft_log SET command = x'00' WHERE key & 255 = 6");
     change(directory, "UPDATE raft_log SET term = 9 WHERE key & 255 = 22");
     change(directory, "UPDATE raft_snapshot SET data = x'00'");
-    const { problems, sound } = verifyStorage({ directory, appliedIndex: () => 30 });
-    assert.ok(!sound);
+    const { problems, valid } = verifyStorage({ directory, appliedIndex: () => 30 });
+    assert.ok(!valid);
     const expected = [
       /region 1 has a gap: index 5 follows 3/,
       /region 1, index 6 in raft_log fails its checksum/,
@@ -155,10 +155,10 @@ test("verify lists every problem, not only the first", () =>
     for (const [i, pattern] of expected.entries()) assert.match(problems[i], pattern);
     assert.equal(problems.length, expected.length);
     const records = dump({ directory, regionId: 1 });
-    assert.equal(records.filter((record) => record.kind === "damaged").length, 1);
+    assert.equal(records.filter((record) => record.kind === "corrupt").length, 1);
   }));
 
-test("verify finds a changed table, state, index and lost entries below what was applied", () =>
+test("verify detects a modified schema, state, identity or row key, and missing entries", () =>
   withDirectory(async (directory) => {
     const cases: [sql: string, problem: RegExp][] = [
       ["DROP VIEW raft_log_by_region", /definition of raft_log_by_region/],
@@ -170,8 +170,8 @@ test("verify finds a changed table, state, index and lost entries below what was
       const copy = join(directory, String(number));
       await makeStorage(copy);
       change(copy, sql);
-      const { sound, problems } = verifyStorage({ directory: copy });
-      assert.ok(!sound);
+      const { valid, problems } = verifyStorage({ directory: copy });
+      assert.ok(!valid);
       assert.match(problems.join("\n"), problem);
     }
     const copy = join(directory, "applied");
@@ -180,7 +180,7 @@ test("verify finds a changed table, state, index and lost entries below what was
     assert.match(report.problems.join(), /region 2 has applied index 5, but its log begins at 21/);
   }));
 
-test("verify and dump refuse a directory without a storage, and create nothing there", () =>
+test("verify and dump reject a directory without a storage, and create nothing there", () =>
   withDirectory((directory) => {
     const missing = join(directory, "missing");
     for (const wrong of [directory, missing]) {
@@ -192,11 +192,11 @@ test("verify and dump refuse a directory without a storage, and create nothing t
     assert.ok(!existsSync(missing));
   }));
 
-test("dump hands out the node, the regions, and the entries within its limits", () =>
+test("dump emits the node, its regions and the entries that match its filters", () =>
   withDirectory(async (directory) => {
     await makeStorage(directory);
     const all = dump({ directory });
-    assert.deepEqual(all[0], { kind: "node", formatVersion: 1, ...identity });
+    assert.deepEqual(all[0], { kind: "node", formatVersion: 2, ...identity });
     const entriesIn = (records: DumpRecord[], id: number) =>
       records.flatMap((record) => {
         if (record.kind !== "entry" || record.regionId !== id) return [];

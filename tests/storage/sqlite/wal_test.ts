@@ -7,16 +7,16 @@ import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { scanWal } from "../../../src/storage/sqlite/wal.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-/** Scans hundreds of files: generous where the machine is busy. */
+/** Long timeout, because the test scans hundreds of files. */
 const SLOW = { timeout: 300_000 };
 
 const identity = { clusterId: "tests", nodeId: 1 };
 const FRAME_BYTES = 24 + 4096;
 const TRANSACTIONS = 8;
-/** About the size of the databases here. */
+/** Approximate page count of the test databases. */
 const SOME_PAGES = 8;
 
-/** The files of a storage as a crash leaves them: many transactions in the write-ahead log. */
+/** Copies an open storage's files to simulate a crash with several transactions in the WAL. */
 async function crashImage(directory: string, checkpoint = false): Promise<string> {
   const [live, image] = [join(directory, "live"), join(directory, "image")];
   const checkpointBytes = checkpoint ? 16 * 4096 : undefined;
@@ -52,25 +52,25 @@ function framesOf(wal: Uint8Array): FrameInfo[] {
 
 /** Scans a copy of `wal` with one byte changed. */
 function scanCorrupted(path: string, wal: Uint8Array, offset: number, mask: number) {
-  const damaged = new Uint8Array(wal);
-  damaged[offset] ^= mask;
-  writeFileSync(path, damaged);
+  const corrupted = new Uint8Array(wal);
+  corrupted[offset] ^= mask;
+  writeFileSync(path, corrupted);
   return scanWal(path, SOME_PAGES);
 }
 
-test("an intact write-ahead log is counted", () =>
+test("scanWal() counts the frames and transactions of an intact WAL", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory), "raft.db-wal");
     const frames = framesOf(readFileSync(path));
     const scan = scanWal(path, SOME_PAGES);
     assert.equal(scan.frames, frames.length);
     assert.equal(scan.transactions, frames.filter((frame) => frame.commit).length);
-    // The tables, the region, and the appends.
+    // Schema creation and region creation each add one transaction.
     assert.equal(scan.transactions, TRANSACTIONS + 2);
     assert.equal(scan.tornFrame, 0);
   }));
 
-test("a missing, empty or unfinished write-ahead log is no damage", () =>
+test("scanWal() accepts a missing, empty or frameless WAL", () =>
   withDirectory((directory) => {
     const path = join(directory, "raft.db-wal");
     const empty = { frames: 0, transactions: 0, tornFrame: 0 };
@@ -82,7 +82,7 @@ test("a missing, empty or unfinished write-ahead log is no damage", () =>
   }));
 
 test(
-  "any byte damaged in any frame but the last transaction's is found, and the frame named",
+  "scanWal() detects and names any corrupt frame before the last transaction",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -91,34 +91,35 @@ test(
       const frames = framesOf(wal);
       const lastButOne = frames.filter((frame) => frame.commit).at(-2)?.number ?? 0;
       for (const { number, offset } of frames) {
-        // Each field of the header (page, commit mark, salts, checksums), then the page.
+        // Corrupt each frame header field (page number, commit mark, salts, checksums), then the
+        // page.
         for (const at of [0, 3, 6, 8, 12, 16, 20, 24, 24 + number * 61 % 4096, 24 + 4095]) {
-          // Not the highest bit: SQLite's checksum lets two of them cancel out, so that a page
-          // damaged there looks like a lost commit mark and is refused, which is safe as well.
-          const damage = () => scanCorrupted(path, wal, offset + at, 1 << (number % 7));
-          const refused = {
+          // Skip the top bit. Two such flips can cancel in SQLite's checksum, so the frame would
+          // look like it had lost its commit mark and be rejected, which is also safe.
+          const scanWithFlip = () => scanCorrupted(path, wal, offset + at, 1 << (number % 7));
+          const rejected = {
             code: "STORAGE_CORRUPT",
             message: new RegExp(`^Frame ${number} of the write-ahead log`),
           };
           if (number <= lastButOne) {
-            assert.throws(damage, refused, `frame ${number}, byte ${at}`);
+            assert.throws(scanWithFlip, rejected, `frame ${number}, byte ${at}`);
           } else if (at === 6 && number < frames.length) {
-            // A commit mark where the transaction had none is no torn write.
-            assert.throws(damage, refused, `frame ${number}, byte ${at}`);
+            // A spurious commit mark cannot result from a torn write.
+            assert.throws(scanWithFlip, rejected, `frame ${number}, byte ${at}`);
           } else {
-            assert.equal(damage().tornFrame, number, `frame ${number}, byte ${at}`);
+            assert.equal(scanWithFlip().tornFrame, number, `frame ${number}, byte ${at}`);
           }
         }
       }
     }),
 );
 
-test("a commit mark that was wiped out does not hide its transaction", () =>
+test("scanWal() detects a zeroed commit mark", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory), "raft.db-wal");
     const wal = readFileSync(path);
     const commits = framesOf(wal).filter((frame) => frame.commit);
-    // Without its mark, the last transaction but one would look like the beginning of the last.
+    // Without its commit mark, the second-to-last transaction appears to be part of the last.
     const { number, offset } = commits[commits.length - 2];
     wal.fill(0, offset + 4, offset + 8);
     writeFileSync(path, wal);
@@ -128,12 +129,12 @@ test("a commit mark that was wiped out does not hide its transaction", () =>
     });
   }));
 
-test("a frame wiped out as a whole does not hide the transaction that it ended", () =>
+test("scanWal() detects a fully zeroed commit frame", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory), "raft.db-wal");
     const wal = readFileSync(path);
     const { number, offset } = framesOf(wal).filter((frame) => frame.commit).at(-2) as FrameInfo;
-    // Nothing of it is left; but a page occurs twice in what then looks like one transaction.
+    // With the frame zeroed, only a repeated page number reveals the transaction boundary.
     wal.fill(0, offset, offset + FRAME_BYTES);
     writeFileSync(path, wal);
     assert.throws(() => scanWal(path, SOME_PAGES), {
@@ -142,7 +143,7 @@ test("a frame wiped out as a whole does not hide the transaction that it ended",
     });
   }));
 
-test("any byte damaged in the header is found", () =>
+test("scanWal() detects corruption of any header byte", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory), "raft.db-wal");
     const wal = readFileSync(path);
@@ -155,7 +156,7 @@ test("any byte damaged in the header is found", () =>
     }
   }));
 
-test("the write-ahead log may end anywhere, as a crash leaves it", () =>
+test("scanWal() accepts a WAL truncated at any point", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory), "raft.db-wal");
     const wal = readFileSync(path);
@@ -168,7 +169,7 @@ test("the write-ahead log may end anywhere, as a crash leaves it", () =>
     }
   }));
 
-test("frames of an older generation after the last transaction are no damage", () =>
+test("scanWal() ignores stale frames after the last transaction", () =>
   withDirectory(async (directory) => {
     const path = join(await crashImage(directory, true), "raft.db-wal");
     const frames = framesOf(readFileSync(path));
@@ -178,7 +179,7 @@ test("frames of an older generation after the last transaction are no damage", (
     assert.equal(scan.tornFrame, 0);
   }));
 
-test("a torn last transaction is dropped, and everything before it is there", () =>
+test("a torn last transaction is dropped and earlier transactions are kept", () =>
   withDirectory(async (directory) => {
     const image = await crashImage(directory);
     const path = join(image, "raft.db-wal");
@@ -192,7 +193,7 @@ test("a torn last transaction is dropped, and everything before it is there", ()
     await storage.close();
   }));
 
-test("a write-ahead log whose database is missing or empty is refused and kept", () =>
+test("a write-ahead log whose database is missing or empty is rejected and kept", () =>
   withDirectory(async (directory) => {
     const image = await crashImage(directory);
     const wal = readFileSync(join(image, "raft.db-wal"));

@@ -23,7 +23,7 @@ import { BatchReader, RUN } from "../../../src/storage/sqlite/writer/log_writer_
 import { excessPages, VacuumPlan } from "../../../src/storage/sqlite/tools/vacuum.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-/** Starts threads: generous where the machine is busy. */
+/** Long timeout, because the tests start worker threads. */
 const SLOW = { timeout: 300_000 };
 
 const identity = { clusterId: "tests", nodeId: 1 };
@@ -36,8 +36,8 @@ function entriesOf(low: number, high: number, bytes: number): RaftLogEntry[] {
   return entries;
 }
 
-/** A run of a statement, as the thread reads it; its SQL comes with the first one. */
-type Run = readonly [statement: number | string, how: number, values: SqlValue[]];
+/** A statement execution, as decoded by the writer thread. */
+type Run = readonly [statement: number | string, mode: number, values: SqlValue[]];
 
 function runsOf(buffer: ArrayBuffer, known: string[]): Run[] {
   const reader = new BatchReader(buffer);
@@ -48,7 +48,7 @@ function runsOf(buffer: ArrayBuffer, known: string[]): Run[] {
   });
 }
 
-test("a batch crosses to the thread that writes as it is, in a buffer that is used again", () => {
+test("a statement batch round-trips and reuses its buffer", () => {
   const known: string[] = [];
   const batch = new StatementBatch();
   const [insert, update] = ["INSERT …", "UPDATE …"].map((sql) => batch.prepare(sql));
@@ -60,26 +60,31 @@ test("a batch crosses to the thread that writes as it is, in a buffer that is us
   batch.prepare("PRAGMA …").run(2);
   const first = batch.take();
   assert.deepEqual(runsOf(first, known), [
-    ["INSERT …", RUN.toTheEnd, values],
-    ["UPDATE …", RUN.changingOneRow, [1]],
-    ["INSERT …", RUN.toTheEnd, []],
-    ["PRAGMA …", RUN.toTheEnd, [2]],
+    ["INSERT …", RUN.unchecked, values],
+    ["UPDATE …", RUN.singleRow, [1]],
+    ["INSERT …", RUN.unchecked, []],
+    ["PRAGMA …", RUN.unchecked, [2]],
   ]);
   batch.reuse(first);
   assert.equal(batch.prepare("UPDATE …"), update);
   update.run(3);
   const second = batch.take();
   assert.equal(second, first);
-  assert.deepEqual(runsOf(second, known), [["UPDATE …", RUN.toTheEnd, [3]]]);
+  assert.deepEqual(runsOf(second, known), [["UPDATE …", RUN.unchecked, [3]]]);
   assert.deepEqual(known, ["INSERT …", "UPDATE …", "PRAGMA …"]);
   batch.reuse(second);
   const large = new Uint8Array(3 * second.byteLength).fill(7);
   insert.run(1, large, large, 2);
-  assert.deepEqual(runsOf(batch.take(), known), [["INSERT …", RUN.toTheEnd, [1, large, large, 2]]]);
+  assert.deepEqual(runsOf(batch.take(), known), [["INSERT …", RUN.unchecked, [
+    1,
+    large,
+    large,
+    2,
+  ]]]);
   assert.deepEqual(runsOf(batch.take(), known), []);
 });
 
-test("the log says which writer was chosen and why, by the time a sync takes", () =>
+test("the writer mode is selected by sync latency and logged with the reason", () =>
   withDirectory(async (directory) => {
     const lines: string[] = [];
     const logger: Logger = { ...SILENT_LOGGER, info: (line) => void lines.push(line) };
@@ -90,7 +95,7 @@ test("the log says which writer was chosen and why, by the time a sync takes", (
     assert.equal(mode, fast ? "direct" : "worker");
     assert.equal(lines.length, 1);
     assert.ok(lines[0].endsWith(reason));
-    assert.match(lines[0], mode === "direct" ? /in the event loop/ : /in a thread of its own/);
+    assert.match(lines[0], mode === "direct" ? /in the event loop/ : /in a worker thread/);
     await storage.close();
     assert.deepEqual(readdirSync(directory).sort(), ["lock.db", "raft.db"]);
     await assert.rejects(
@@ -100,7 +105,7 @@ test("the log says which writer was chosen and why, by the time a sync takes", (
   }));
 
 test(
-  "an error of the thread that writes arrives typed, with its cause, and is final",
+  "a writer thread error becomes a permanent StorageError with its cause",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -133,7 +138,7 @@ test(
 );
 
 test(
-  "the event loop goes on while the thread writes, and close waits for all of it",
+  "the writer thread does not block the event loop, and close() waits for its writes",
   SLOW,
   () =>
     withDirectory(async (directory) => {
@@ -160,7 +165,7 @@ test(
 
 for (const writer of ["direct", "worker"] as const) {
   test(
-    `a write to a region whose row is gone changes nothing and says so, writer ${writer}`,
+    `a write to a region with a missing row fails and changes nothing, writer ${writer}`,
     SLOW,
     () =>
       withDirectory(async (directory) => {
@@ -174,7 +179,7 @@ for (const writer of ["direct", "worker"] as const) {
           for (const write of writes) {
             await assert.rejects(write, {
               code: "STORAGE_CORRUPT",
-              message: /The row of region 8 in raft_state is gone; restore/,
+              message: /The row of region 8 in raft_state is missing; restore/,
             });
           }
           assert.deepEqual(other.prepare("SELECT count(*) FROM raft_log").first(), [0]);
@@ -186,7 +191,7 @@ for (const writer of ["direct", "worker"] as const) {
   );
 
   test(
-    `compaction gives space back to the file system, writer ${writer}`,
+    `compaction returns space to the file system, writer ${writer}`,
     SLOW,
     () =>
       withDirectory(async (directory) => {
@@ -201,7 +206,7 @@ for (const writer of ["direct", "worker"] as const) {
         assert.ok(before > 12_000_000, `${before} bytes before`);
         await region.compact(495);
         const deadline = Date.now() + 120_000;
-        // What is kept: 4 MiB of free pages.
+        // Vacuuming keeps 4 MiB of free pages.
         while (statSync(path).size > 5_000_000 && Date.now() < deadline) {
           await new Promise((resolve) => setTimeout(resolve, 5));
         }
@@ -215,7 +220,7 @@ for (const writer of ["direct", "worker"] as const) {
   );
 }
 
-test("space is given back until a quarter of what is in use, or 4 MiB, is left free", () => {
+test("vacuuming keeps 25% of the used size free, and at least 4 MiB", () => {
   assert.equal(excessPages({ pages: 2000, freePages: 1024 }), 0);
   assert.equal(excessPages({ pages: 2000, freePages: 1034 }), 10);
   assert.equal(excessPages({ pages: 100_000, freePages: 20_000 }), 0);
@@ -224,26 +229,26 @@ test("space is given back until a quarter of what is in use, or 4 MiB, is left f
   plan.update({ pages: 3000, freePages: 1100 });
   assert.deepEqual([plan.next(), plan.next(), plan.next()], [false, false, true]);
   assert.equal(plan.pending, false);
-  // A plan that changed nothing is not repeated.
+  // A vacuum plan that released no pages is not repeated.
   plan.update({ pages: 3000, freePages: 1100 });
   assert.equal(plan.pending, false);
 });
 
 test(
-  "a bundled program does not start a worker of its own as the thread that writes",
+  "a bundled program does not mistake its own worker.js for the writer thread",
   SLOW,
   () =>
-    withDirectory(async (folder) => {
-      const outfile = join(folder, "main.js");
+    withDirectory(async (root) => {
+      const outfile = join(root, "main.js");
       const entry = join(PROJECT_ROOT, "src/storage/sqlite/mod.ts");
       buildSync({ entryPoints: [entry], outfile, bundle: true, format: "esm", platform: "node" });
-      // It would never answer, and opening would wait for ever.
-      writeFileSync(join(folder, "worker.js"), "setInterval(() => {}, 1000);");
+      // This worker never responds, so starting it by mistake would hang `open`.
+      writeFileSync(join(root, "worker.js"), "setInterval(() => {}, 1000);");
       const bundle: { SqliteNodeStorage: typeof SqliteNodeStorage } = await import(
         pathToFileURL(outfile).href
       );
       const open = bundle.SqliteNodeStorage.open({
-        directory: join(folder, "data"),
+        directory: join(root, "data"),
         identity,
         writer: "worker",
       });

@@ -1,7 +1,7 @@
 /**
- * Reading a database without altering anything: neither its files nor their directory. SQLite itself
- * recovers the write-ahead log, and writes to do so; so a database with a log is copied and the copy
- * is read, and one without is opened as a file that nobody changes.
+ * Reads a database without modifying its files or directory. SQLite writes during WAL recovery, so
+ * a database with a WAL is read from a temporary copy. A database without a WAL is opened as
+ * immutable.
  *
  * @module
  */
@@ -13,18 +13,17 @@ import { pathToFileURL } from "node:url";
 import { type Connection, whileConnected } from "../../../base/sqlite.ts";
 
 /**
- * Runs `read` on the database at `path`, which nobody may write meanwhile.
+ * Runs `read` on the database at `path` without modifying it. There must be no concurrent writer.
  *
- * @param scratchDirectory where the copy goes, when one is needed: as large as the database and its
- *   log. Default: the system's directory for temporary files. (On file systems that can share blocks
- *   between files, within one of them, it takes no space.)
+ * @param scratchDirectory Directory for a temporary copy of the database and its WAL, if needed.
+ * Defaults to the system's temporary directory. The copy is a reflink where supported.
  */
-export function readUntouched<T>(
+export function withReadOnlyConnection<T>(
   path: string,
   read: (database: Connection) => T,
   scratchDirectory?: string,
 ): T {
-  return whileUntouched(
+  return withReadOnlyPath(
     path,
     (location) => whileConnected(location, { readOnly: true }, read),
     scratchDirectory,
@@ -32,10 +31,10 @@ export function readUntouched<T>(
 }
 
 /**
- * Like {@linkcode readUntouched}, for those who open the database themselves, read-only: `use` is
- * told where it is, which is a URL of SQLite's or a path.
+ * Like {@linkcode withReadOnlyConnection}, but passes `use` a path or SQLite URI to open read-only, instead
+ * of a connection.
  */
-export function whileUntouched<T>(
+export function withReadOnlyPath<T>(
   path: string,
   use: (location: string | URL) => T,
   scratchDirectory: string = tmpdir(),
@@ -53,7 +52,7 @@ export function whileUntouched<T>(
   }
 }
 
-/** SQLite takes no lock on such a file, and makes no others beside it. */
+/** Returns an `immutable` URI, for which SQLite takes no locks and creates no auxiliary files. */
 function immutable(path: string): URL {
   const url = pathToFileURL(path);
   url.searchParams.set("immutable", "1");

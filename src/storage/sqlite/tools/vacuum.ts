@@ -1,56 +1,57 @@
 /**
- * Gives space back to the file system: what compaction deleted leaves free pages in the database,
- * which later rows fill again; what exceeds that need is cut off the end of the file, a few pages a
- * transaction, so that no write waits long for it. (The file itself shrinks at the next checkpoint.)
+ * Plans incremental vacuuming after log compaction. Some free pages are kept for reuse. The excess
+ * is released a few pages per transaction, to keep write latency low, and the file shrinks at the
+ * next checkpoint.
  *
  * @module
  */
 
 import type { DatabaseSpace } from "../writer/writer.ts";
 
-/** Pages (of 4096 bytes) that one transaction takes off the file, at most. */
+/** Maximum number of 4096-byte pages released per vacuum transaction. */
 export const VACUUM_PAGES = 32;
 
-/** The pause between such transactions, in milliseconds: about 12 MiB a second go back. */
+/** Delay between vacuum transactions, in milliseconds. Limits the rate to about 12 MiB/s. */
 export const VACUUM_INTERVAL_MS = 10;
 
 /** Free pages that are always kept: 4 MiB. */
 const FREE_PAGES_MIN = 1024;
 
-/** Free pages that are kept for each page in use: a log that is compacted regularly needs them again. */
-const FREE_PART = 0.25;
+/** Free pages to keep per used page, because a regularly compacted log soon reuses them. */
+const FREE_RATIO = 0.25;
 
-/** How many free pages are too many. */
+/** Returns the number of free pages to release to the file system. */
 export function excessPages({ pages, freePages }: DatabaseSpace): number {
-  const kept = Math.max(FREE_PAGES_MIN, Math.ceil((pages - freePages) * FREE_PART));
+  const kept = Math.max(FREE_PAGES_MIN, Math.ceil((pages - freePages) * FREE_RATIO));
   return Math.max(0, freePages - kept);
 }
 
-/** What is left to take off the file. */
+/** Tracks the remaining vacuum transactions. */
 export class VacuumPlan {
-  #turns = 0;
-  /** The free pages when the plan was made; 0 when there is none. */
+  #remaining = 0;
+  /** Number of free pages when the vacuum was planned, or 0 if none is planned. */
   #freePages = 0;
 
-  /** Whether transactions are still to be made. */
+  /** Whether any vacuum transactions remain. */
   get pending(): boolean {
-    return this.#turns > 0;
+    return this.#remaining > 0;
   }
 
   /**
-   * Makes or changes the plan after rows were deleted or the last one was carried out; a plan that
-   * changed nothing is not repeated.
+   * Replans the vacuum after rows are deleted or a plan completes. A plan that released no pages is
+   * not repeated.
    */
   update(space: DatabaseSpace): void {
-    const stuck = this.#turns === 0 && this.#freePages > 0 && space.freePages >= this.#freePages;
+    const stuck = this.#remaining === 0 && this.#freePages > 0 &&
+      space.freePages >= this.#freePages;
     const excess = stuck ? 0 : excessPages(space);
-    this.#turns = Math.ceil(excess / VACUUM_PAGES);
+    this.#remaining = Math.ceil(excess / VACUUM_PAGES);
     this.#freePages = excess > 0 ? space.freePages : 0;
   }
 
-  /** Takes the next transaction; returns whether it is the last one. */
+  /** Counts one vacuum transaction and returns true if it is the last. */
   next(): boolean {
-    this.#turns--;
-    return this.#turns === 0;
+    this.#remaining--;
+    return this.#remaining === 0;
   }
 }

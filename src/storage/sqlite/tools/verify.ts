@@ -1,7 +1,7 @@
 /**
- * The whole check of a stored node, for people and scripts: everything that opening checks, the
- * structure of the database's pages, and what state machines have applied. It reports all it finds
- * instead of the first, and alters nothing.
+ * Read-only verification of a stopped node's storage. Runs the checks performed on open, SQLite's
+ * integrity check, and a check of each state machine's applied index. Reports all problems instead
+ * of stopping at the first.
  *
  * @module
  */
@@ -19,130 +19,143 @@ import type { NodeIdentity } from "../../contract.ts";
 import { StorageError } from "../../errors.ts";
 import type { Connection } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
-import { checkWal, DATABASE_FILE, readBootstrap, readIdentity, readVersion } from "../files.ts";
+import {
+  checkWal,
+  DATABASE_FILE,
+  readBootstrapRecord,
+  readIdentity,
+  readVersion,
+} from "../files.ts";
 import { checkRegions, type LoadedRegion } from "../load.ts";
-import { whileClosed } from "../lock.ts";
-import { readUntouched } from "./read_only.ts";
+import { withDirectoryLock } from "../lock.ts";
+import { withReadOnlyConnection } from "./read_only.ts";
 import type { WalScan } from "../wal.ts";
 
-/** Most problems that a report lists; more are counted. */
+/** Maximum number of problems listed in a report. Further problems are only counted. */
 const PROBLEMS_MAX = 100;
 
-/** Most problems that SQLite looks for in the structure of its pages. */
+/** Maximum number of errors requested from SQLite's `integrity_check`. */
 const PAGE_PROBLEMS_MAX = 20;
 
-/** What to verify. */
+/** Options for {@linkcode verifyStorage}. */
 export interface VerifyOptions {
   /** The directory of the storage. */
   readonly directory: string;
   /**
-   * What the state machine of a region has applied, as far as that is known. Called while the storage
-   * is kept closed; what it throws is a problem.
+   * Returns the applied index of a region's state machine, if known. Called with the directory
+   * locked. A thrown error is reported as a problem.
    */
   readonly appliedIndex?: (regionId: number) => number | undefined;
   /**
-   * Whether a received snapshot of this index and term lies beside the storage, from which the state
-   * machine of the region is restored when the node starts: an installation that a crash interrupted
-   * (`checkStoredSnapshot` of `@flaredb/raft/node` says so). Asked where the state machine is behind
-   * the log; what it throws is a problem.
+   * Returns whether a received snapshot with this index and term is on disk, so that startup can
+   * finish an installation interrupted by a crash. See `checkStoredSnapshot` in
+   * `@flaredb/raft/node`. Called if the state machine is behind the start of the log. A thrown
+   * error is reported as a problem.
    */
-  readonly snapshotArrived?: (regionId: number, index: number, term: number) => boolean;
+  readonly hasReceivedSnapshot?: (regionId: number, index: number, term: number) => boolean;
   /**
-   * Checks what lies beside the storage, such as the files of state machines; each call of `report`
-   * adds a problem. Called while the storage is kept closed, with the regions of the log, or undefined
-   * when they could not be read; what it throws is a problem too.
+   * Checks other files in the data directory, such as state machine databases, and calls `report`
+   * for each problem. Called with the directory locked. `regions` is undefined if the log is
+   * unreadable. A thrown error is also reported as a problem.
    */
-  readonly checkBeside?: (
+  readonly checkOtherFiles?: (
     report: (problem: string) => void,
     regions: readonly RegionReport[] | undefined,
   ) => void;
-  /** Where a copy may be made of a database with a write-ahead log. Default: that of temporary files. */
+  /**
+   * Directory for the temporary copy needed to read a database that has a WAL.
+   *
+   * @default the system's temporary directory
+   */
   readonly scratchDirectory?: string;
 }
 
 /** The log and state of one region. */
 export interface RegionReport {
-  /** The region. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
-  /** What it must not forget. */
+  /** Persisted term, vote and commit index. */
   readonly hardState: HardState;
-  /** Its configuration. */
+  /** Current Raft configuration. */
   readonly confState: ConfState;
-  /** The index of the entry that made it. */
+  /** Index of the entry that produced `confState`. */
   readonly confStateIndex: number;
-  /** Its members as of that entry. */
+  /** Member list as of `confStateIndex`. */
   readonly members: MemberList;
   /** The first index of the log; one past `lastIndex` when it is empty. */
   readonly firstIndex: number;
-  /** The last index of the log. */
+  /** Index of the last log entry. */
   readonly lastIndex: number;
-  /** The term of that entry. */
+  /** Term of the last log entry. */
   readonly lastTerm: number;
-  /** Whether entries are lost that it had acknowledged: it has no vote until a later leader brings them. */
+  /**
+   * Whether the replica lost acknowledged entries. If so, it cannot vote until a leader of a later
+   * term restores them.
+   */
   readonly hasLostEntries: boolean;
   /** The index of the stored snapshot, if there is one. */
   readonly snapshotIndex: number | undefined;
-  /** What the state machine has applied, when that is known; 0 when it has no state yet. */
+  /** Applied index of the state machine: 0 if it has no state yet, undefined if unknown. */
   readonly appliedIndex: number | undefined;
 }
 
-/** What a verification found. */
+/** Result of {@linkcode verifyStorage}. */
 export interface StorageReport {
-  /** The folder that was checked. */
+  /** The directory that was verified. */
   readonly directory: string;
-  /** Whether everything holds: there are no problems. */
-  readonly sound: boolean;
-  /** Whether a node has the storage open; nothing else was looked at then. */
+  /** True if no problems were found. */
+  readonly valid: boolean;
+  /** True if a running node has the storage open, in which case nothing was verified. */
   readonly locked: boolean;
-  /** What does not hold, as sentences; at most 100. */
+  /** Descriptions of the first 100 problems. */
   readonly problems: readonly string[];
-  /** How many more there are. */
+  /** Number of problems not listed in `problems`. */
   readonly problemsOmitted: number;
-  /** Who the data belongs to, when that could be read. */
+  /** Cluster and node that own the data, if readable. */
   readonly identity: NodeIdentity | undefined;
-  /** The version of the format, when that could be read. */
+  /** On-disk format version, if readable. */
   readonly formatVersion: number | undefined;
   /** The size of the database file. */
   readonly databaseBytes: number;
-  /** Of these, how many hold nothing. */
+  /** Unused bytes in the database file. */
   readonly freeBytes: number | undefined;
   /** The size of the write-ahead log. */
   readonly walBytes: number;
-  /** The write-ahead log, where it is sound. */
+  /** Result of the write-ahead log scan, or undefined if it did not succeed. */
   readonly wal: WalScan | undefined;
   /** The regions that could be read, in ascending order. */
   readonly regions: readonly RegionReport[];
 }
 
-/** A report while it is being made. */
+/** A mutable report under construction. */
 type Draft = { -readonly [Key in keyof StorageReport]: StorageReport[Key] } & {
   problems: string[];
 };
 
 /**
- * Verifies the storage in a directory. The node must be stopped: while one runs, the report says so
- * and nothing else; a node that is started meanwhile is refused.
+ * Verifies the storage in a directory. If the node is running, the report only says so. A node
+ * cannot start during verification.
  *
- * Found are: damage to any row, table, or page that is in use; gaps; terms that decrease; indices that
- * contradict each other; damage to the write-ahead log before its last transaction.
+ * Detects corrupt rows, tables and used pages, log gaps, decreasing terms, inconsistent indexes,
+ * and WAL corruption before the last transaction.
  *
- * @throws StorageError when there is no storage in the directory, or it cannot be read at all.
+ * @throws StorageError if the directory has no storage or is unreadable.
  */
 export function verifyStorage(options: VerifyOptions): StorageReport {
   const directory = resolve(options.directory);
   const path = join(directory, DATABASE_FILE);
   checkPresence(directory, path);
   try {
-    return whileClosed(directory, () => verifyClosed(directory, path, options));
+    return withDirectoryLock(directory, () => verifyClosed(directory, path, options));
   } catch (error) {
     if (!(error instanceof StorageError && error.code === "STORAGE_LOCKED")) throw error;
     return { ...emptyDraft(directory, path), locked: true, problems: [error.message] };
   }
 }
 
-/** Verifies a storage that the caller keeps closed. */
+/** Verifies a storage whose directory the caller has already locked. */
 export function verifyClosed(
   directory: string,
   path: string,
@@ -155,18 +168,22 @@ export function verifyClosed(
   };
   draft.wal = attempt(report, path, () => checkWal(path));
   let regions: RegionReport[] | undefined;
-  // Without an intact log SQLite would show a state that is not the last one.
+  // With a corrupt WAL, SQLite would return stale data, so skip the database checks.
   if (draft.wal !== undefined) {
     const read = (database: Connection) => inspect(database, path, options, draft, report);
-    regions = attempt(report, path, () => readUntouched(path, read, options.scratchDirectory));
+    regions = attempt(
+      report,
+      path,
+      () => withReadOnlyConnection(path, read, options.scratchDirectory),
+    );
   }
   draft.regions = regions ?? [];
-  attempt(report, path, () => options.checkBeside?.(report, regions));
-  draft.sound = draft.problems.length === 0;
+  attempt(report, path, () => options.checkOtherFiles?.(report, regions));
+  draft.valid = draft.problems.length === 0;
   return draft;
 }
 
-/** @throws StorageError unless `path` is the database of a storage in `directory`. */
+/** Throws `STORAGE_FORMAT` if neither the database nor its WAL exists. */
 export function checkPresence(directory: string, path: string): void {
   if (existsSync(path) || existsSync(`${path}-wal`)) return;
   throw new StorageError(
@@ -179,7 +196,7 @@ function emptyDraft(directory: string, path: string): Draft {
   const size = (file: string): number => existsSync(file) ? statSync(file).size : 0;
   return {
     directory,
-    sound: false,
+    valid: false,
     locked: false,
     problems: [],
     problemsOmitted: 0,
@@ -193,19 +210,19 @@ function emptyDraft(directory: string, path: string): Draft {
   };
 }
 
-/** Runs a step of the check; what it throws is a problem. */
+/** Runs a verification step and reports any thrown error as a problem. */
 function attempt<T>(report: (problem: string) => void, path: string, step: () => T): T | undefined {
   try {
     return step();
   } catch (error) {
     const failure = error instanceof RaftError ? error : toStorageError(error, `read ${path}`);
-    // What can be done is the same for all of a report's problems.
+    // Strip the recovery advice, which would be repeated for every problem.
     report(failure.message.replace(`; ${CORRUPT_ADVICE}`, ""));
     return undefined;
   }
 }
 
-/** Checks the database; the regions, when they could be read. */
+/** Verifies the database and returns its regions, or undefined if they are unreadable. */
 function inspect(
   database: Connection,
   path: string,
@@ -217,12 +234,12 @@ function inspect(
   draft.formatVersion = version;
   if (version === undefined) return undefined;
   if (version === 0) {
-    report(`${path} has no tables: it was never opened to the end`);
+    report(`${path} has no tables: its initialization did not complete`);
     return undefined;
   }
   attempt(report, path, () => checkPages(database, path, draft, report));
   draft.identity = attempt(report, path, () => readIdentity(database, version, path));
-  attempt(report, path, () => readBootstrap(database, path));
+  attempt(report, path, () => readBootstrapRecord(database, path));
   const regions = attempt(
     report,
     path,
@@ -230,11 +247,11 @@ function inspect(
   );
   return regions
     ?.map((region) => {
-      const ask = <T>(what: () => T): T | undefined => attempt(report, path, what);
-      const applied = ask(() => options.appliedIndex?.(region.regionId));
+      const guarded = <T>(callback: () => T): T | undefined => attempt(report, path, callback);
+      const applied = guarded(() => options.appliedIndex?.(region.regionId));
       const { truncatedIndex: index, truncatedTerm: term } = region.state;
       const arrived = (): boolean =>
-        ask(() => options.snapshotArrived?.(region.regionId, index, term)) === true;
+        guarded(() => options.hasReceivedSnapshot?.(region.regionId, index, term)) === true;
       return regionReport(region, applied, arrived, report);
     })
     .sort((a, b) => a.regionId - b.regionId);
@@ -249,14 +266,18 @@ function checkPages(
   const first = (sql: string): number => database.prepare(sql).first()?.[0] as number;
   draft.freeBytes = first("PRAGMA freelist_count") * first("PRAGMA page_size");
   for (const [found] of database.prepare(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`).all()) {
-    if (found !== "ok") report(`In ${path}, SQLite finds: ${String(found).replaceAll("\n", " ")}`);
+    if (found !== "ok") {
+      report(
+        `In ${path}, SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`,
+      );
+    }
   }
 }
 
 function regionReport(
   { regionId, peerId, state }: LoadedRegion,
   appliedIndex: number | undefined,
-  snapshotArrived: () => boolean,
+  hasReceivedSnapshot: () => boolean,
   report: (problem: string) => void,
 ): RegionReport {
   const { hardState, confState, confStateIndex, members } = state;
@@ -269,10 +290,10 @@ function regionReport(
   }
   // A new replica starts at index 1, before its state machine has applied anything.
   const behind = appliedIndex !== undefined && appliedIndex < truncatedIndex && truncatedIndex > 1;
-  if (behind && !snapshotArrived()) {
+  if (behind && !hasReceivedSnapshot()) {
     report(
       `The state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
-        `begins at ${truncatedIndex + 1}: the entries between are gone`,
+        `begins at ${truncatedIndex + 1}: the entries in between are missing`,
     );
   }
   return {

@@ -1,6 +1,6 @@
 /**
- * Group commit: writes of all regions that are asked for in one turn of the event loop, or while a
- * transaction is under way, share the next transaction, and with it one sync and one promise.
+ * Group commit. Writes from all regions that arrive in the same event loop turn, or while a
+ * transaction is in flight, share the next transaction, its sync and its promise.
  *
  * @module
  */
@@ -14,19 +14,19 @@ import { VACUUM_INTERVAL_MS, VACUUM_PAGES, VacuumPlan } from "../tools/vacuum.ts
 import type { LogWriter } from "./writer.ts";
 import type { SaveRegionOperation, WriteOperation } from "./operations.ts";
 
-/** What one group writes for one region. */
+/** One region's share of a group commit. */
 export interface RegionWrite {
   /** The state as of the last write in the group. */
   state: RegionState;
-  /** The lowest index whose row the group writes or deletes for good; `Infinity` when none. */
+  /** Lowest log index that the group appends or overwrites, or `Infinity` if none. */
   lowIndex: number;
 }
 
-/** A region, as the committer sees it. */
+/** Callbacks of a region that participates in group commits. */
 export interface GroupMember {
-  /** The operation that saves a state of the region. */
+  /** Returns the operation that persists the given region state. */
   saveOperation(state: RegionState): SaveRegionOperation;
-  /** Told once `write` is durable. */
+  /** Called once `write` is durable. */
   committed(write: RegionWrite): void;
 }
 
@@ -34,13 +34,13 @@ export interface GroupMember {
 export interface WriteGroup {
   readonly operations: WriteOperation[];
   readonly regions: Map<GroupMember, RegionWrite>;
-  /** Resolves once all of it is durable. */
+  /** Resolves once all writes in the group are durable. */
   readonly promise: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: StorageError) => void;
-  /** The bytes of its entries and snapshots. */
+  /** Total size of the group's entries and snapshots. */
   bytes: number;
-  /** Whether it deletes rows, so that there may be space to give back afterwards. */
+  /** Whether the group deletes rows, which may leave space to reclaim. */
   frees: boolean;
 }
 
@@ -48,35 +48,34 @@ export interface WriteGroup {
 export interface GroupCommitLimits {
   /** A group that holds this many bytes is full; later writes go into the next. */
   readonly transactionBytesMax: number;
-  /** The size of the write-ahead log, about, at which it is moved into the database. */
+  /** Approximate WAL size, in bytes, that triggers a checkpoint. */
   readonly checkpointBytes: number;
 }
 
-/** What a {@linkcode GroupCommitter} has committed since it began. */
+/** Cumulative group commit counters. */
 export interface CommitCounters {
-  /** Transactions, each with a sync. */
+  /** Number of committed transactions. Each requires one sync. */
   transactions: number;
-  /** Entries in them; `entries / transactions` is the batching. */
+  /** Number of entries written. `entries / transactions` is the mean batch size. */
   entries: number;
 }
 
-/** What a transaction adds to the write-ahead log besides its rows, about: two pages a region touched. */
+/** Estimated WAL overhead for each region that a transaction modifies: two pages. */
 const REGION_WAL_BYTES = 2 * 4096;
 
-/** What taking a page off the file adds to the write-ahead log, about: itself and what points to it. */
+/** Estimated WAL growth per vacuumed page: the page itself and the page that points to it. */
 const VACUUM_WAL_BYTES = 2 * 4096;
 
-/** Collects writes into groups and has them committed one after the other. */
+/** Batches writes into groups and commits the groups sequentially. */
 export class GroupCommitter {
-  /** What was committed so far. */
   readonly counters: Readonly<CommitCounters>;
-  /** How long transactions took, with their syncs. */
+  /** Commit latency in seconds, including sync time. */
   readonly durations: Histogram = new Histogram();
   readonly #counters: CommitCounters = { transactions: 0, entries: 0 };
   readonly #writer: LogWriter;
   readonly #limits: GroupCommitLimits;
   readonly #action: string;
-  /** Groups to commit, in order; only the last one still takes writes. */
+  /** Queued groups, in commit order. Only the last accepts more writes. */
   readonly #groups: WriteGroup[] = [];
   #scheduled = false;
   #walBytes = 0;
@@ -88,15 +87,15 @@ export class GroupCommitter {
   #idle: (() => void) | undefined = undefined;
   readonly #flush = (): void => this.#start();
 
-  /** `place` names the database in errors. */
-  constructor(writer: LogWriter, limits: GroupCommitLimits, place: string) {
+  /** `path` identifies the database in error messages. */
+  constructor(writer: LogWriter, limits: GroupCommitLimits, path: string) {
     this.#writer = writer;
     this.#limits = limits;
-    this.#action = `write to ${place}`;
+    this.#action = `write to ${path}`;
     this.counters = this.#counters;
   }
 
-  /** The error that every write rejects with now, if any. */
+  /** The error to reject writes with if the committer has failed or is closing. */
   get failure(): StorageError | undefined {
     return this.#closing ? closedError() : this.#failure;
   }
@@ -106,7 +105,7 @@ export class GroupCommitter {
     return this.#closing;
   }
 
-  /** The group that takes writes now; it is committed after the current turn of the event loop. */
+  /** Returns the group that accepts writes. It commits after the current event loop turn. */
   group(): WriteGroup {
     const last = this.#groups[this.#groups.length - 1];
     if (last !== undefined && last.bytes < this.#limits.transactionBytesMax) return last;
@@ -116,14 +115,14 @@ export class GroupCommitter {
     return group;
   }
 
-  /** Looks for space to give back to the file system, and goes on giving it back over time. */
+  /** Starts a background vacuum if the database has excess free pages. */
   reclaim(): void {
     if (this.failure !== undefined) return;
     this.#spaceUnknown = true;
     this.#schedule();
   }
 
-  /** Refuses writes from now on, and resolves once those asked for before are done or have failed. */
+  /** Rejects new writes and resolves once all earlier writes have committed or failed. */
   close(): Promise<void> {
     this.#closing = true;
     const done = new Promise<void>((resolve) => this.#idle = resolve);
@@ -140,7 +139,7 @@ export class GroupCommitter {
   #start(): void {
     if (this.#walBytes >= this.#limits.checkpointBytes) {
       this.#walBytes = 0;
-      return this.#carryOut(() => this.#writer.checkpoint(), () => this.#next());
+      return this.#execute(() => this.#writer.checkpoint(), () => this.#next());
     }
     if (this.#spaceUnknown && !this.#closing) return this.#planVacuum();
     const group = this.#groups.shift();
@@ -150,7 +149,7 @@ export class GroupCommitter {
 
   #planVacuum(): void {
     this.#spaceUnknown = false;
-    this.#carryOut(() => this.#writer.space(), (space) => {
+    this.#execute(() => this.#writer.space(), (space) => {
       this.#vacuum.update(space);
       this.#scheduleVacuum();
       this.#next();
@@ -161,9 +160,9 @@ export class GroupCommitter {
     for (const [region, write] of group.regions) {
       group.operations.push(region.saveOperation(write.state));
     }
-    const begunAt = performance.now();
-    this.#carryOut(() => this.#writer.commit(group.operations), () => {
-      this.durations.observe((performance.now() - begunAt) / 1000);
+    const startedAt = performance.now();
+    this.#execute(() => this.#writer.commit(group.operations), () => {
+      this.durations.observe((performance.now() - startedAt) / 1000);
       this.#count(group);
       this.#walBytes += group.bytes + (1 + group.regions.size) * REGION_WAL_BYTES;
       this.#spaceUnknown ||= group.frees;
@@ -180,7 +179,7 @@ export class GroupCommitter {
     }
   }
 
-  #carryOut<T>(work: () => T | Promise<T>, done: (value: T) => void, group?: WriteGroup): void {
+  #execute<T>(work: () => T | Promise<T>, done: (value: T) => void, group?: WriteGroup): void {
     try {
       const pending = work();
       if (!(pending instanceof Promise)) return done(pending);
@@ -190,17 +189,19 @@ export class GroupCommitter {
     }
   }
 
-  /** The timer keeps no process alive: what is left is given back the next time. */
+  /**
+   * Schedules the next vacuum step on an unref'd timer. Unfinished work resumes after a restart.
+   */
   #scheduleVacuum(): void {
     if (this.#vacuumScheduled || !this.#vacuum.pending) return;
     this.#vacuumScheduled = true;
     setTimeout(() => {
       this.#vacuumScheduled = false;
-      if (this.failure === undefined && this.#vacuum.pending) this.#vacuumSome();
+      if (this.failure === undefined && this.#vacuum.pending) this.#vacuumStep();
     }, VACUUM_INTERVAL_MS).unref();
   }
 
-  #vacuumSome(): void {
+  #vacuumStep(): void {
     const last = this.#vacuum.next();
     const group = this.group();
     group.operations.push({ kind: "vacuum", pagesMax: VACUUM_PAGES });
@@ -208,7 +209,7 @@ export class GroupCommitter {
     group.promise.then(() => {
       if (this.failure !== undefined) return;
       if (!last) return this.#scheduleVacuum();
-      // The file shrinks only now; then see whether there is more.
+      // Force a checkpoint, which shrinks the file, then check for more free pages.
       this.#walBytes = this.#limits.checkpointBytes;
       this.reclaim();
     }, () => {});
@@ -238,7 +239,8 @@ export class GroupCommitter {
 
 function createGroup(): WriteGroup {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  // Whoever ignores the promise meets the same error at the next call.
+  // Avoid an unhandled rejection. A caller that ignores the promise gets the error on its next
+  // write.
   promise.catch(() => {});
   return { operations: [], regions: new Map(), promise, resolve, reject, bytes: 0, frees: false };
 }

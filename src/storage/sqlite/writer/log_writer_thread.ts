@@ -1,14 +1,13 @@
 /**
- * The thread that writes, when SQLite runs outside the event loop: a connection of its own, on which
- * it runs the statements that {@linkcode WorkerWriter} sends, one request at a time. What they mean is
- * known on the other side alone. It imports nothing but the runtime's own modules, so that a process
- * with limited permissions (on Deno) must be allowed to read this one file for it and no other.
+ * Worker thread that executes the SQL sent by {@linkcode WorkerWriter} on its own connection, one
+ * request at a time. It imports only built-in modules, so on Deno it needs read permission for this
+ * source file alone.
  *
- * The layout of a batch, whose numbers are 32-bit where nothing else is said: how many runs; then of
- * each run its statement, {@link RUN how} to run it, how many values, and the values, of each its
- * {@link VALUE kind} and what the kind asks for (64 bits of a float, which holds every safe integer;
- * or a length and as many bytes). The first run of a statement names the next number that is free,
- * and its SQL follows the number. A batch never leaves the process, so its layout has no version.
+ * Batch format (32-bit integers unless noted): the number of runs, then for each run a statement
+ * ID, a {@link RUN mode}, a parameter count and the parameters. A parameter is a {@link VALUE type
+ * tag} followed by a float64, by length-prefixed bytes, or by nothing for NULL. The first run of a
+ * statement uses the next free ID, followed by its SQL. Batches never leave the process, so the
+ * format is unversioned.
  *
  * @module
  */
@@ -16,53 +15,58 @@
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
 
-/** What the thread is started with. */
+/** Startup options of the writer thread. */
 export interface WorkerOptions {
-  /** Tells this thread from others, which may import this module as well. */
+  /** Distinguishes the writer from other worker threads that import this module. */
   readonly role: typeof WORKER_ROLE;
   /** The path of the database. */
   readonly path: string;
-  /** How long its connection waits for a lock of another, in milliseconds. */
+  /** SQLite busy timeout, in milliseconds. */
   readonly busyTimeoutMs: number;
 }
 
-/** The role of {@linkcode WorkerOptions}. */
+/** Value of `WorkerOptions.role` that identifies the writer thread. */
 export const WORKER_ROLE = "flaredb-storage-writer";
 
-/** A batch of runs, all of them one transaction; SQL whose rows are wanted; or the last request. */
+/** A request to the writer thread: an encoded transaction, a list of queries, or `"close"`. */
 export type WorkerRequest = ArrayBuffer | readonly string[] | "close";
 
-/** The buffer of a batch that was run, the rows of each text of SQL, or the end. */
+/**
+ * The writer thread's response: the batch buffer, query results, an acknowledgement or an error.
+ */
 export type WorkerReply =
   | ArrayBuffer
   | readonly (readonly unknown[][])[]
   | "done"
   | { readonly failure: WorkerFailure };
 
-/** Why a request was not carried out; a transaction that was begun is rolled back. */
+/** An error from the writer thread. Any open transaction has been rolled back. */
 export interface WorkerFailure {
   readonly message: string;
-  /** The error's code, and the result code of SQLite. */
+  /** The runtime's error code. `errcode` is the SQLite result code. */
   readonly code: string | undefined;
   readonly errcode: number | undefined;
-  /** Set where a run should have changed one row and did not: how many such runs of the batch did. */
+  /**
+   * If a single-row update missed its row, the number of such updates that preceded it in the
+   * batch.
+   */
   readonly rowsFound: number | undefined;
 }
 
-/** How a statement is run: whatever it changes, or to change one row. */
-export const RUN = { toTheEnd: 0, changingOneRow: 1 } as const;
+/** Statement execution modes: unchecked, or required to change exactly one row. */
+export const RUN = { unchecked: 0, singleRow: 1 } as const;
 
-/** How many rows the last statement that writes has changed. */
+/** Query for the number of rows changed by the last write statement. */
 export const CHANGES_SQL = "SELECT changes() AS changes";
 
-/** The kinds of values. */
+/** Type tags of encoded SQL parameters. */
 export const VALUE = { none: 0, number: 1, bytes: 2, text: 3 } as const;
 
 const WORD_BYTES = 4;
 const NUMBER_BYTES = 8;
 const UTF8_DECODER = new TextDecoder();
 
-/** Reads a batch. Bytes are parts of its buffer. */
+/** Decodes a statement batch. Returned byte arrays are views of the batch buffer. */
 export class BatchReader {
   readonly #view: DataView;
   readonly #bytes: Uint8Array;
@@ -73,19 +77,19 @@ export class BatchReader {
     this.#bytes = new Uint8Array(buffer);
   }
 
-  /** The next 32-bit number. */
+  /** Reads an unsigned 32-bit integer. */
   word(): number {
     const value = this.#view.getUint32(this.#at);
     this.#at += WORD_BYTES;
     return value;
   }
 
-  /** The next text. */
+  /** Reads a length-prefixed UTF-8 string. */
   text(): string {
-    return UTF8_DECODER.decode(this.#part());
+    return UTF8_DECODER.decode(this.#blob());
   }
 
-  /** The next values. */
+  /** Reads the parameters of one statement. */
   values(): (number | string | Uint8Array | null)[] {
     const values = new Array(this.word());
     for (let i = 0; i < values.length; i++) values[i] = this.#value();
@@ -102,20 +106,20 @@ export class BatchReader {
         return value;
       }
       case VALUE.bytes:
-        return this.#part();
+        return this.#blob();
       default:
         return this.text();
     }
   }
 
-  #part(): Uint8Array {
+  #blob(): Uint8Array {
     const length = this.word();
     this.#at += length;
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 }
 
-/** A run that should have changed one row did not. */
+/** Thrown when a single-row update does not change exactly one row. */
 class MissingRow {
   readonly rowsFound: number;
 
@@ -124,7 +128,7 @@ class MissingRow {
   }
 }
 
-/** The connection, and the statements that batches have named so far. */
+/** The writer thread's connection and prepared statement cache. */
 class StatementRunner {
   readonly #connection: DatabaseSync;
   #changes: StatementSync | undefined;
@@ -136,17 +140,17 @@ class StatementRunner {
     this.#connection.exec(`PRAGMA busy_timeout = ${busyTimeoutMs}`);
   }
 
-  /** Runs a batch; after an error none of it has happened. */
+  /** Executes a batch, rolling it back on error. */
   run(buffer: ArrayBuffer): void {
     const reader = new BatchReader(buffer);
     try {
       let rowsFound = 0;
       for (let left = reader.word(); left > 0; left--) {
         const statement = this.#statementOf(reader);
-        const how = reader.word();
-        // Not `run`, for the reason told in `src/base/sqlite.ts`.
+        const mode = reader.word();
+        // Uses `all` instead of `run`; see `src/base/sqlite.ts` for the reason.
         statement.all(...reader.values());
-        if (how !== RUN.changingOneRow) continue;
+        if (mode !== RUN.singleRow) continue;
         this.#changes ??= this.#connection.prepare(CHANGES_SQL);
         if (this.#changes.get()?.changes !== 1) throw new MissingRow(rowsFound);
         rowsFound++;
@@ -157,7 +161,7 @@ class StatementRunner {
     }
   }
 
-  /** The rows of one statement. */
+  /** Runs a query and returns its rows. */
   rows(sql: string): unknown[][] {
     const statement = this.#connection.prepare(sql);
     statement.setReturnArrays(true);
@@ -180,12 +184,12 @@ class StatementRunner {
     try {
       this.#connection.prepare("ROLLBACK").all();
     } catch {
-      // SQLite has rolled back by itself, as it does after most failures; the first error counts.
+      // SQLite already rolled back, as it does after most failures. Report the original error.
     }
   }
 }
 
-/** Opens the connection and answers requests until the last one. */
+/** Opens the connection and serves requests from the main thread. */
 function serve(port: NonNullable<typeof parentPort>, options: WorkerOptions): void {
   const reply = (message: WorkerReply, transfer: ArrayBuffer[] = []): void =>
     port.postMessage(message, transfer);
@@ -212,7 +216,7 @@ function serve(port: NonNullable<typeof parentPort>, options: WorkerOptions): vo
   });
 }
 
-/** What crosses of an error. */
+/** Extracts the error fields to send to the main thread. */
 function failureOf(error: unknown): WorkerFailure {
   const rowsFound = error instanceof MissingRow ? error.rowsFound : undefined;
   const { message = String(error), code, errcode } = error as Partial<WorkerFailure>;

@@ -1,5 +1,5 @@
 /**
- * What is to be written, as plain data: a list of these operations is one transaction.
+ * Write operations on the log database, as plain data. A list of them forms one transaction.
  *
  * @module
  */
@@ -15,7 +15,7 @@ export interface AppendOperation {
   readonly entries: readonly RaftLogEntry[];
 }
 
-/** Deletes the rows of a region from `low` to `high`, both included. */
+/** Deletes a region's log rows from `low` to `high` (inclusive). */
 export interface DeleteOperation {
   readonly kind: "delete";
   readonly slot: number;
@@ -25,19 +25,19 @@ export interface DeleteOperation {
 
 /** Creates or replaces a region's row. */
 export interface SaveRegionOperation {
-  /** Whether there must be no row yet. */
+  /** `create-region` inserts the row; `save-region` updates an existing row. */
   readonly kind: "create-region" | "save-region";
-  /** The number that stands for the region in the keys of `raft_log`. */
+  /** Small integer that identifies the region in `raft_log` keys. */
   readonly slot: number;
-  /** The region. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of this replica within the region. */
   readonly peerId: PeerId;
-  /** What to save. */
+  /** Region state to persist. */
   readonly state: RegionState;
 }
 
-/** Replaces a region's snapshot; without data there is none afterwards. */
+/** Replaces a region's snapshot, or deletes it if `data` is undefined. */
 export interface SaveSnapshotOperation {
   readonly kind: "save-snapshot";
   readonly slot: number;
@@ -46,13 +46,13 @@ export interface SaveSnapshotOperation {
   readonly data: Uint8Array | undefined;
 }
 
-/** Replaces what is stored of the bootstrap of the cluster. */
+/** Replaces the cluster bootstrap record. */
 export interface SaveBootstrapOperation {
   readonly kind: "save-bootstrap";
-  readonly bootstrap: string;
+  readonly record: string;
 }
 
-/** Takes free pages off the end of the database, at most so many. */
+/** Releases up to `pagesMax` free pages from the database file. */
 export interface VacuumOperation {
   readonly kind: "vacuum";
   readonly pagesMax: number;

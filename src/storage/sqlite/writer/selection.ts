@@ -1,6 +1,6 @@
 /**
- * Where SQLite writes: in the event loop, which costs least, or in a thread of its own, which keeps
- * the loop alive while the disk is slow.
+ * Selects the thread for SQLite writes. Writing on the event loop is cheapest; a worker thread
+ * keeps the event loop responsive on a slow disk.
  *
  * @module
  */
@@ -9,46 +9,50 @@ import { errorMessage } from "../../../base/error_message.ts";
 import { measureSync, type SyncTimes } from "./sync_latency.ts";
 
 /**
- * Where SQLite writes. `direct`: in the event loop, which goes on while a transaction is synced, and
- * waits for the syncs of checkpoints. `worker`: in a thread of its own, at 3 to 25 % of the throughput
- * and about 0.1 ms a transaction. `auto`: whichever suits the disk, see {@linkcode SLOW_SYNC_MS}.
+ * Thread that performs SQLite writes.
+ *
+ * - `direct`: the event loop. Commits sync asynchronously, but checkpoints block.
+ * - `worker`: a worker thread. Costs 3-25% of throughput and about 0.1 ms per transaction.
+ * - `auto`: selected by sync latency; see {@linkcode SLOW_SYNC_MS}.
  */
 export type WriterOption = "auto" | "direct" | "worker";
 
-/** What was chosen, and why. */
+/** The selected writer mode and the reason for it. */
 export interface WriterChoice {
-  /** In the event loop, or in a thread of its own. */
+  /** Whether writes run on the event loop (`direct`) or in a worker thread. */
   readonly mode: "direct" | "worker";
-  /** The reason, as a clause for people: `"a sync takes 0.21 ms"`. */
+  /** Human-readable reason, such as `"a sync takes 0.21 ms"`. */
   readonly reason: string;
-  /** How long synced writes took when it was decided, where that was measured. */
+  /** Sync latency that the selection was based on, if measured. */
   readonly sync: SyncTimes | undefined;
 }
 
 /**
- * `auto` takes the thread when a synced write takes this long or longer, in milliseconds: a checkpoint,
- * which syncs megabytes, would keep the event loop for a long time. Below it the pauses stay far shorter
- * than a heartbeat.
+ * Median sync latency, in milliseconds, at which `auto` selects the worker thread. On such a disk,
+ * a checkpoint of several megabytes would stall the event loop. On faster disks, pauses stay far
+ * below the heartbeat interval.
  */
 export const SLOW_SYNC_MS: number = 1;
 
 /**
- * `auto` also takes the thread when one of the few writes it times takes this long or longer, in
- * milliseconds: a disk that others share is often fast and sometimes slow, and the loop would stop then.
+ * Latency of any single sampled sync, in milliseconds, at which `auto` selects the worker thread.
+ * Catches shared disks that are usually fast but occasionally stall.
  */
 export const STALLED_SYNC_MS: number = 5;
 
-/** Decides how to write in `directory`, which exists. Never throws. */
+/** Selects the writer mode for an existing directory. Never throws. */
 export function chooseWriter(option: WriterOption, directory: string): WriterChoice {
-  if (option !== "auto") return { mode: option, reason: "as asked for", sync: undefined };
+  if (option !== "auto") return { mode: option, reason: "as configured", sync: undefined };
   try {
     const sync = measureSync(directory);
     const slow = sync.medianMs >= SLOW_SYNC_MS || sync.longestMs >= STALLED_SYNC_MS;
     const reason = `a sync takes ${sync.medianMs.toFixed(2)} ms, at most ` +
-      `${sync.longestMs.toFixed(2)} ms (slow: ${SLOW_SYNC_MS} ms, at most ${STALLED_SYNC_MS} ms)`;
+      `${
+        sync.longestMs.toFixed(2)
+      } ms (thresholds: median ${SLOW_SYNC_MS} ms, max ${STALLED_SYNC_MS} ms)`;
     return { mode: slow ? "worker" : "direct", reason, sync };
   } catch (error) {
-    const reason = `a sync could not be timed: ${errorMessage(error)}`;
+    const reason = `cannot measure sync latency: ${errorMessage(error)}`;
     return { mode: "worker", reason, sync: undefined };
   }
 }

@@ -1,7 +1,6 @@
 /**
- * The statements of one transaction as bytes, on their way to the thread that runs them: one buffer a
- * batch, which is transferred and not copied, as cloning values one by one costs far more than
- * writing them. The layout is told in `log_writer_thread.ts`, which reads it.
+ * Encodes a transaction's statements into one buffer that is transferred to the writer thread. This
+ * is much cheaper than cloning each value. See `log_writer_thread.ts` for the format.
  *
  * @module
  */
@@ -13,7 +12,7 @@ import { RUN, VALUE } from "./log_writer_thread.ts";
 const WORD_BYTES = 4;
 const NUMBER_BYTES = 8;
 
-/** Buffers grow to the next multiple of this, so that the next batch fits as well. */
+/** Buffer sizes are rounded up to a multiple of this value, to reduce reallocation. */
 const GROWTH_BYTES = 64 * 1024;
 
 /** A buffer beyond this size is not kept for the next batch. */
@@ -21,44 +20,44 @@ const KEPT_BUFFER_BYTES_MAX = 1024 * 1024;
 
 const UTF8_ENCODER = new TextEncoder();
 
-/** Collects the runs of statements, for {@linkcode StatementBatch.take} to hand over. */
+/** Records statement executions until {@linkcode StatementBatch.take} is called. */
 export class StatementBatch implements TransactionTarget {
   #buffer = new ArrayBuffer(0);
   #view = new DataView(this.#buffer);
   #bytes = new Uint8Array(this.#buffer);
   #at = WORD_BYTES;
   #runs = 0;
-  /** The rows that runs must change, in order. */
+  /** Descriptions of the rows that single-row updates must change, for error messages. */
   #rows: string[] = [];
   readonly #statements = new Map<string, TransactionStatement>();
-  /** How many statements the other side has been told of. */
-  #told = 0;
+  /** Number of distinct statements sent to the writer thread. */
+  #statementCount = 0;
 
-  /** The same SQL is the same statement, however often it is prepared. */
+  /** Returns the statement for `sql`, cached by SQL text. */
   prepare(sql: string): TransactionStatement {
     const known = this.#statements.get(sql);
     if (known !== undefined) return known;
     let number = -1;
-    const run = (how: number, parameters: SqlValue[]): void => {
+    const run = (mode: number, parameters: SqlValue[]): void => {
       const isNew = number < 0;
-      if (isNew) number = this.#told++;
+      if (isNew) number = this.#statementCount++;
       this.#reserve(WORD_BYTES);
       this.#word(number);
       if (isNew) this.#text(sql);
-      this.#run(how, parameters);
+      this.#run(mode, parameters);
     };
     const statement: TransactionStatement = {
-      run: (...parameters) => run(RUN.toTheEnd, parameters),
+      run: (...parameters) => run(RUN.unchecked, parameters),
       runOne: (row, ...parameters) => {
         this.#rows.push(row);
-        run(RUN.changingOneRow, parameters);
+        run(RUN.singleRow, parameters);
       },
     };
     this.#statements.set(sql, statement);
     return statement;
   }
 
-  /** What was collected; the next batch begins. */
+  /** Returns the encoded batch and starts a new one. */
   take(): ArrayBuffer {
     this.#reserve(0);
     const buffer = this.#buffer;
@@ -69,21 +68,21 @@ export class StatementBatch implements TransactionTarget {
     return buffer;
   }
 
-  /** Takes the buffer of a batch that was run back, for the next one. */
+  /** Recycles the buffer of a completed batch. */
   reuse(buffer: ArrayBuffer): void {
     this.#rows = [];
     if (buffer.byteLength <= KEPT_BUFFER_BYTES_MAX) this.#use(buffer);
   }
 
-  /** The error for a batch of which only so many rows were there to be changed. */
+  /** Creates the error for a single-row update that failed after `rowsFound` successful ones. */
   missingRow(rowsFound: number): MissingRowError {
     return new MissingRowError(this.#rows[rowsFound]!);
   }
 
-  #run(how: number, parameters: SqlValue[]): void {
+  #run(mode: number, parameters: SqlValue[]): void {
     this.#runs++;
     this.#reserve(2 * WORD_BYTES);
-    this.#word(how);
+    this.#word(mode);
     this.#word(parameters.length);
     for (let i = 0; i < parameters.length; i++) this.#value(parameters[i]);
   }
@@ -101,28 +100,28 @@ export class StatementBatch implements TransactionTarget {
       this.#text(value);
     } else {
       this.#word(VALUE.bytes);
-      this.#part(value);
+      this.#blob(value);
     }
   }
 
   #text(text: string): void {
-    this.#part(UTF8_ENCODER.encode(text));
+    this.#blob(UTF8_ENCODER.encode(text));
   }
 
-  #part(bytes: Uint8Array): void {
+  #blob(bytes: Uint8Array): void {
     this.#reserve(WORD_BYTES + bytes.length);
     this.#word(bytes.length);
     this.#bytes.set(bytes, this.#at);
     this.#at += bytes.length;
   }
 
-  /** Needs {@linkcode StatementBatch.#reserve} before. */
+  /** Writes a 32-bit integer. The caller must reserve space first. */
   #word(value: number): void {
     this.#view.setUint32(this.#at, value);
     this.#at += WORD_BYTES;
   }
 
-  /** Makes room for so many bytes more. */
+  /** Ensures that the buffer has capacity for `bytes` more bytes. */
   #reserve(bytes: number): void {
     const needed = this.#at + bytes;
     const { byteLength } = this.#buffer;

@@ -1,6 +1,6 @@
 /**
- * How long this disk takes to make a small write durable: what decides between writing in the event
- * loop and in a thread of its own.
+ * Measures disk sync latency, which determines whether writes run on the event loop or in a worker
+ * thread.
  *
  * @module
  */
@@ -8,36 +8,36 @@
 import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
-/** The file that is written and removed again. */
+/** Temporary file used for the measurement. */
 const SCRATCH_FILE = "sync-time.tmp";
 
-/** A page of SQLite. */
+/** Size of each sampled write: one SQLite page. */
 const WRITE_BYTES = 4096;
 
-/** Samples of a fast disk; the first one, which also makes the file, does not count. */
+/** Maximum number of samples, excluding one warm-up write. */
 const SAMPLES_MAX = 9;
 
-/** A slow disk gets no more samples after this long, in milliseconds. */
+/** Time after which sampling stops early on a slow disk, in milliseconds. */
 const BUDGET_MS = 60;
 
 const SAMPLES_MIN = 3;
 
-/** Where Linux tells how long a thread has run and has waited for a processor, in nanoseconds. */
+/** Linux file that reports a thread's CPU time and run queue wait time, in nanoseconds. */
 const SCHEDULE_FILE = "/proc/thread-self/schedstat";
 
-/** How long synced writes took, in milliseconds. */
+/** Measured latency of synced writes. */
 export interface SyncTimes {
-  /** The median, in milliseconds. */
+  /** Median latency, in milliseconds. */
   readonly medianMs: number;
-  /** The longest, in milliseconds. */
+  /** Maximum latency, in milliseconds. */
   readonly longestMs: number;
 }
 
 /**
- * Times synced writes in `directory`. Takes a few milliseconds on a fast disk, a few writes on a slow one.
- * On Linux waiting for a processor does not count: a busy machine would look like a slow disk.
+ * Measures the latency of a few synced writes in `directory`. On Linux, run queue wait time is
+ * subtracted so that a busy CPU is not mistaken for a slow disk.
  *
- * @throws the file system's error when the directory cannot be written.
+ * @throws Error from the file system if the directory is not writable.
  */
 export function measureSync(directory: string): SyncTimes {
   const path = join(directory, SCRATCH_FILE);
@@ -47,10 +47,10 @@ export function measureSync(directory: string): SyncTimes {
     const samples: number[] = [];
     const start = performance.now();
     for (let i = 0; i <= SAMPLES_MAX; i++) {
-      const before = performance.now() - processorWaitMs();
+      const before = performance.now() - runQueueWaitMs();
       writeSync(file, bytes, 0, WRITE_BYTES, i * WRITE_BYTES);
       fdatasyncSync(file);
-      if (i > 0) samples.push(performance.now() - processorWaitMs() - before);
+      if (i > 0) samples.push(performance.now() - runQueueWaitMs() - before);
       if (samples.length >= SAMPLES_MIN && performance.now() - start > BUDGET_MS) break;
     }
     samples.sort((a, b) => a - b);
@@ -62,8 +62,8 @@ export function measureSync(directory: string): SyncTimes {
   }
 }
 
-/** How long this thread has waited for a processor since it began; 0 where the system does not tell. */
-function processorWaitMs(): number {
+/** Returns this thread's total run queue wait time, or 0 if the OS does not report it. */
+function runQueueWaitMs(): number {
   try {
     return Number(readFileSync(SCHEDULE_FILE, "latin1").split(" ")[1]) / 1e6;
   } catch {

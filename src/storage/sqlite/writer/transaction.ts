@@ -1,6 +1,6 @@
 /**
- * What a list of operations means in SQL: one transaction over the tables of `raft.db`. Its target is
- * a connection of the calling thread, or the list of what a thread of its own is to run.
+ * Translates write operations into one SQL transaction on `raft.db`. The target is either a local
+ * connection or a statement batch for the writer thread.
  *
  * @module
  */
@@ -17,27 +17,30 @@ import {
 import { KEY_SQL } from "../schema.ts";
 import type { AppendOperation, WriteOperation } from "./operations.ts";
 
-/** A prepared statement of a transaction. What it returns stays unknown: it may run later. */
+/** A prepared statement. Execution may be deferred, so results are not available. */
 export interface TransactionStatement {
-  /** Runs it to its end, whatever it changes. */
+  /** Executes the statement without checking how many rows it changes. */
   run(...parameters: SqlValue[]): unknown;
-  /** Runs it; the transaction fails unless it changes exactly one row, which `row` names. */
+  /**
+   * Executes the statement and fails the transaction unless exactly one row changes. `row`
+   * describes the row in the error message.
+   */
   runOne(row: string, ...parameters: SqlValue[]): unknown;
 }
 
-/** Where a transaction is carried out. */
+/** A connection or statement batch that executes transactions. */
 export interface TransactionTarget {
-  /** Prepares a statement for many runs. */
+  /** Prepares a reusable statement. */
   prepare(sql: string): TransactionStatement;
 }
 
 /**
- * The first columns of a region's row, which never change. To leave them out of an update spares the
- * index of `region_id`, a page of every transaction.
+ * Number of leading immutable columns in `raft_state`. Omitting them from updates avoids rewriting
+ * a page of the `region_id` index in every transaction.
  */
 const FIXED_COLUMNS = 3;
 
-/** Carries out lists of operations, each in one transaction of `target`. */
+/** Executes each list of operations as one transaction on `target`. */
 export class Transaction {
   readonly #target: TransactionTarget;
   readonly #begin: TransactionStatement;
@@ -49,7 +52,7 @@ export class Transaction {
   readonly #saveRegion: TransactionStatement;
   readonly #saveSnapshot: TransactionStatement;
   readonly #deleteSnapshot: TransactionStatement;
-  readonly #saveBootstrap: TransactionStatement;
+  readonly #saveBootstrapRecord: TransactionStatement;
 
   constructor(target: TransactionTarget) {
     const columns = REGION_COLUMNS.slice(FIXED_COLUMNS);
@@ -58,8 +61,8 @@ export class Transaction {
     this.#commit = target.prepare("COMMIT");
     this.#rollback = target.prepare("ROLLBACK");
     const row = `(${KEY_SQL}, ?, ?, ?, ?, ?)`;
-    // What fails is rolled back whole. Without `OR FAIL` SQLite could undo the statement alone, and copies
-    // pages for that: on Deno (2.9.3) 5 % of what the log costs.
+    // Any failure rolls back the whole transaction, so `OR FAIL` safely avoids SQLite's statement
+    // journal, which accounts for 5% of the log's cost on Deno 2.9.3.
     this.#entries = new RowWriter(target, "INSERT OR FAIL INTO raft_log VALUES", row);
     this.#delete = target.prepare(
       `DELETE FROM raft_log WHERE key BETWEEN ${KEY_SQL} AND ${KEY_SQL}`,
@@ -73,10 +76,10 @@ export class Transaction {
     );
     this.#saveSnapshot = target.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
     this.#deleteSnapshot = target.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
-    this.#saveBootstrap = target.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
+    this.#saveBootstrapRecord = target.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
   }
 
-  /** Carries out all operations, in order. @throws what the target throws; nothing is changed then. */
+  /** Executes the operations in order. On error, rolls back and rethrows. */
   run(operations: readonly WriteOperation[]): void {
     this.#begin.run();
     try {
@@ -92,7 +95,7 @@ export class Transaction {
     try {
       this.#rollback.run();
     } catch {
-      // SQLite has rolled back by itself, as it does after most failures; the first error counts.
+      // SQLite already rolled back, as it does after most failures. Report the original error.
     }
   }
 
@@ -121,8 +124,8 @@ export class Transaction {
         return void this.#saveSnapshot.run(slot, index, data, checksum);
       }
       case "save-bootstrap": {
-        const { bootstrap } = operation;
-        return void this.#saveBootstrap.run(bootstrap, bootstrapChecksum(bootstrap));
+        const { record } = operation;
+        return void this.#saveBootstrapRecord.run(record, bootstrapChecksum(record));
       }
       case "vacuum":
         return void this.#target.prepare(`PRAGMA incremental_vacuum(${operation.pagesMax})`).run();

@@ -1,6 +1,6 @@
 /**
- * The side of the event loop of the thread that writes: hands it one batch at a time, as one
- * transferred buffer that comes back with the response and serves for the next.
+ * Main-thread side of the writer thread. Sends one batch at a time in a transferred buffer, which
+ * is returned with the response and reused.
  *
  * @module
  */
@@ -24,9 +24,9 @@ import { CHECKPOINT_SQL, type DatabaseSpace, type LogWriter, SPACE_SQL } from ".
 import type { WriteOperation } from "./operations.ts";
 
 /**
- * The file of the thread that writes to a slow disk. It imports nothing but the runtime's own modules,
- * and is all of the program that Deno must be allowed to read (`--allow-read`) for it. A bundled program looks
- * for it beside its own file, where a common name could be that of another worker.
+ * URL of the writer thread's script. It imports only built-in modules, so it is the only source
+ * file that needs Deno's `--allow-read`. A bundled program must ship the script next to the bundle;
+ * its distinctive name avoids clashes with other workers.
  */
 export const WORKER_FILE: URL = new URL(
   import.meta.url.endsWith(".ts") ? "log_writer_thread.ts" : "log_writer_thread.js",
@@ -38,14 +38,14 @@ interface PendingRequest {
   readonly reject: (error: StorageError) => void;
 }
 
-/** Writes in a thread of its own. One call at a time. */
+/** A log writer that runs in a worker thread. Calls must not overlap. */
 export class WorkerWriter implements LogWriter {
   readonly #worker: Worker;
   readonly #path: string;
   readonly #batch = new StatementBatch();
   readonly #transaction = new Transaction(this.#batch);
   #pending: PendingRequest | undefined = undefined;
-  /** Why the thread is gone, if it is. */
+  /** Reason that the worker thread exited, if it has. */
   #failure: StorageError | undefined = undefined;
 
   private constructor(path: string) {
@@ -58,11 +58,11 @@ export class WorkerWriter implements LogWriter {
   }
 
   /**
-   * Starts the thread and waits until it has the database open.
+   * Starts the worker thread and waits until it has opened the database.
    *
-   * @param path the database, which is open already.
-   * @param bytesMax the most bytes that it may have.
-   * @throws StorageError (by rejection) when either fails; nothing stays open.
+   * @param path Path of a database that the main thread has already opened.
+   * @param bytesMax Maximum database size.
+   * @throws StorageError (as a rejection) if startup fails. The thread is then terminated.
    */
   static async start(path: string, bytesMax: number): Promise<WorkerWriter> {
     let writer: WorkerWriter;
@@ -105,15 +105,15 @@ export class WorkerWriter implements LogWriter {
     }
   }
 
-  async #rows(texts: readonly string[]): Promise<readonly (readonly unknown[][])[]> {
-    return await this.#request(texts) as readonly (readonly unknown[][])[];
+  async #rows(queries: readonly string[]): Promise<readonly (readonly unknown[][])[]> {
+    return await this.#request(queries) as readonly (readonly unknown[][])[];
   }
 
   #request(request: WorkerRequest, transfer: ArrayBuffer[] = []): Promise<WorkerReply> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
       this.#pending = { resolve, reject };
-      // An idle thread keeps no process alive, a write under way does.
+      // Keep the process alive only while a request is in flight.
       this.#worker.ref();
       this.#worker.postMessage(request, transfer);
     });
@@ -141,7 +141,7 @@ export class WorkerWriter implements LogWriter {
   }
 
   async #terminate(): Promise<void> {
-    this.#failure ??= threadError(this.#path, new Error("it was closed"));
+    this.#failure ??= threadError(this.#path, new Error("the writer was closed"));
     await this.#worker.terminate();
   }
 }
@@ -150,8 +150,8 @@ function threadError(path: string, cause: unknown): StorageError {
   const [found] = errorMessage(cause).split("\n");
   return new StorageError(
     "STORAGE_IO",
-    `The thread that writes to ${path} has ended: ${found}; choose \`writer: "direct"\` where ` +
-      "threads cannot be started",
+    `The writer thread for ${path} exited: ${found}; set \`writer: "direct"\` if ` +
+      "worker threads are unavailable",
     { cause },
   );
 }

@@ -1,7 +1,6 @@
 /**
- * The seam between what is to be written and who writes it: operations are plain data, a
- * {@linkcode LogWriter} carries a list of them out in one durable transaction. Here through a
- * connection of the calling thread, which costs least on a fast disk.
+ * The log writer interface, and an implementation that writes on the calling thread, which is the
+ * cheapest option on a fast disk.
  *
  * @module
  */
@@ -11,51 +10,50 @@ import type { Connection, Statement } from "../../../base/sqlite.ts";
 import type { WriteOperation } from "./operations.ts";
 import { Transaction } from "./transaction.ts";
 
-/** How large a database is, in pages of 4096 bytes. */
+/** Database size, in 4096-byte pages. */
 export interface DatabaseSpace {
   readonly pages: number;
-  /** Of these, how many hold nothing. */
+  /** Number of unused pages, included in `pages`. */
   readonly freePages: number;
 }
 
 /** Writes transactions, one at a time. */
 export interface LogWriter {
-  /** Carries out all operations, in order, in one transaction; durable when it returns or resolves. */
+  /** Executes the operations in order in one transaction, which is durable on completion. */
   commit(operations: readonly WriteOperation[]): void | Promise<void>;
-  /** Moves what was committed from the write-ahead log into the database, so that the former starts anew. */
+  /** Checkpoints the WAL into the database so that the WAL can be reset. */
   checkpoint(): void | Promise<void>;
-  /** How much of the database is in use. */
+  /** Returns the total and free page counts. */
   space(): DatabaseSpace | Promise<DatabaseSpace>;
-  /** Closes what it opened. Called once, last. */
+  /** Releases the writer's resources. Called once, after all other calls. */
   close(): void | Promise<void>;
 }
 
-/** Moves the write-ahead log into the database, as far as nobody reads from it. */
+/** Checkpoints as much of the WAL as possible without waiting for readers. */
 export const CHECKPOINT_SQL = "PRAGMA wal_checkpoint(PASSIVE)";
 
-/** The two numbers of {@linkcode DatabaseSpace}. */
+/** Queries for the fields of {@linkcode DatabaseSpace}. */
 export const SPACE_SQL: readonly [pages: string, freePages: string] = [
   "PRAGMA page_count",
   "PRAGMA freelist_count",
 ];
 
 /**
- * Writes in the calling thread, through one connection that it closes in the end. A transaction is in the
- * write-ahead log when SQLite has committed it; the runtime's threads sync that, while the event loop goes
- * on. With three members on two cores that is 7 to 18 % more puts than to have SQLite sync it.
+ * Writes on the calling thread and owns its connection. After each commit, the WAL is synced on the
+ * runtime's thread pool, so the event loop is not blocked. With three members on two cores, this
+ * gives 7-18% more put throughput than letting SQLite sync.
  */
 export class DirectWriter implements LogWriter {
   readonly #database: Connection;
   readonly #transaction: Transaction;
   readonly #checkpoint: Statement;
   readonly #space: readonly Statement[];
-  /** SQLite locks the database alone, so that others may open and close its write-ahead log. */
+  /** File descriptor of the WAL. Safe to open and close, because SQLite does not lock that file. */
   readonly #log: number;
 
-  /** @param path where the database is. */
   constructor(database: Connection, path: string) {
     this.#database = database;
-    // It still syncs the log before a checkpoint, and the database after it.
+    // In this mode SQLite still syncs the WAL before a checkpoint and the database after it.
     database.run("PRAGMA synchronous = normal");
     this.#transaction = new Transaction(database);
     this.#checkpoint = database.prepare(CHECKPOINT_SQL);
