@@ -1,7 +1,4 @@
-/**
- * What the tests of the store share: temporary stores, and a plain model of etcd's semantics that
- * keeps every state of every revision in memory.
- */
+/** Store test helpers: temporary stores, and an in-memory reference model of etcd's semantics. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,17 +21,17 @@ import {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Text as bytes. */
+/** Encodes a string as UTF-8. */
 export function bytes(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Bytes as text. */
+/** Decodes UTF-8 bytes. */
 export function text(value: Uint8Array): string {
   return decoder.decode(value);
 }
 
-/** Runs `action` with a folder that is removed afterwards. */
+/** Runs `action` with a temporary directory. */
 export async function withDirectory<T>(action: (directory: string) => T | Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-kv-"));
   try {
@@ -59,7 +56,7 @@ export function withStore<T>(
   });
 }
 
-/** Applies encoded commands as one batch after what is applied; then reads their results. */
+/** Applies encoded commands as the next batch and returns their full results. */
 export function applyAll(store: KvStore, ...commands: Uint8Array[]): KvResult[] {
   const before = store.lastApplied();
   const results = store.apply({
@@ -67,7 +64,7 @@ export function applyAll(store: KvStore, ...commands: Uint8Array[]): KvResult[] 
     lastApplied: before + Math.max(commands.length, 1),
   });
   if (!Array.isArray(results)) {
-    throw new Error("these commands change too much to be applied at once");
+    throw new Error("the batch is too large to apply synchronously");
   }
   return results.map((outcome) => store.as(MEMBER).resultOf(outcome));
 }
@@ -93,14 +90,14 @@ export function remove(
   return applyAll(store, encodeCommand("delete-range", request))[0]!;
 }
 
-/** Collects a stream. */
+/** Copies all chunks of a stream into an array. */
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
   const collected: Uint8Array[] = [];
   for await (const chunk of chunks) collected.push(chunk.slice());
   return collected;
 }
 
-/** A stream of given chunks. */
+/** Wraps chunks in an async stream. */
 export async function* streamOf(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) yield await Promise.resolve(chunk);
 }
@@ -112,7 +109,7 @@ interface ModelPair {
   value: string;
 }
 
-/** The store as a list of maps, one a revision: slow, and hard to get wrong. Keys are ASCII. */
+/** Reference model of the store that keeps a full map for each revision. Keys must be ASCII. */
 export class Model {
   /** `states[r]` is the state as of revision `r`. */
   readonly states: Map<string, ModelPair>[] = [new Map(), new Map()];
@@ -162,7 +159,7 @@ export class Model {
     );
     const isFiltered = request.minModRevision > 0 || request.maxModRevision > 0 ||
       request.minCreateRevision > 0 || request.maxCreateRevision > 0;
-    // Without a direction etcd sorts one pair more than the limit, not all.
+    // Without a sort order, etcd sorts only the first `limit + 1` pairs.
     const limitsFirst = request.limit > 0 && request.sortOrder === 0 && !isFiltered;
     const pairs = limitsFirst ? all.slice(0, request.limit + 1) : all;
     const columns = [

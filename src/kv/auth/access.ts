@@ -1,17 +1,17 @@
 /**
- * Who may do what with the store. It is decided here alone: for a command when it is applied, on every
- * member alike, and for a read when it begins.
+ * Authorization checks for the store. Every member authorizes a command deterministically when
+ * applying it. A read is authorized when it starts.
  *
  * @module
  */
 
 import type { AuthChange, AuthFailureReason, Login, Role } from "../model/auth_messages.ts";
 import { changeAuth, ROOT } from "./changes.ts";
-import { ALWAYS, type Caller } from "../model/caller.ts";
+import { type Caller, CERTIFICATE_REVISION } from "../model/caller.ts";
 import type { AuthTable } from "./table.ts";
 import type { AttachedKeys } from "../mvcc/lease_keys.ts";
 import { KvAccessError } from "../model/errors.ts";
-import { KeyPermissions, type KeyUse } from "./key_permissions.ts";
+import { type KeyAccess, KeyPermissions } from "./key_permissions.ts";
 import {
   type DeleteRangeRequest,
   type KvCommand,
@@ -24,20 +24,20 @@ import {
 } from "../model/types.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 
-/** Who is told of users. Neither may throw. */
+/** Listener for authentication events. Its methods must not throw. */
 export interface AccessListener {
-  /** Users or roles have changed, or count from now on. */
+  /** Called after users or roles change, or authentication is enabled or disabled. */
   changed(): void;
-  /** A user has logged in. */
+  /** Called after a user logs in. */
   loggedIn(login: Login): void;
 }
 
-/** Decides what callers may do. The methods `require…` throw a {@linkcode KvAccessError} for all others. */
+/** Authorizes callers. The `require*` methods throw {@linkcode KvAccessError} to deny access. */
 export class Access {
   readonly #auth: AuthTable;
   readonly #versions: VersionTable;
   readonly #listener: AccessListener;
-  /** What users may do, until users or roles change. */
+  /** Cache of merged permissions by user name, cleared whenever users or roles change. */
   readonly #permissions = new Map<string, KeyPermissions>();
 
   constructor(auth: AuthTable, versions: VersionTable, listener: AccessListener) {
@@ -46,21 +46,24 @@ export class Access {
     this.#listener = listener;
   }
 
-  /** Whether users count: without that everybody may do everything. */
+  /** Whether authentication is enabled. If it is not, all operations are allowed. */
   get isEnabled(): boolean {
     return this.#auth.state.isEnabled;
   }
 
-  /** Changes users or roles. Returns why it is refused, or undefined. */
+  /** Applies a user or role change. Returns the rejection reason, or undefined on success. */
   change(change: AuthChange): AuthFailureReason | undefined {
-    const refused = changeAuth(this.#auth, change);
-    if (refused !== undefined) return refused;
+    const rejection = changeAuth(this.#auth, change);
+    if (rejection !== undefined) return rejection;
     this.#permissions.clear();
     this.#listener.changed();
     return undefined;
   }
 
-  /** Lets a user in whose password was checked. Returns why that counts no more, or undefined. */
+  /**
+   * Records a login whose password was already verified. Returns a rejection reason if the auth
+   * state has since invalidated the login.
+   */
   login(login: Login): AuthFailureReason | undefined {
     const { users, state } = this.#auth;
     if (!state.isEnabled) return "auth-not-enabled";
@@ -70,57 +73,57 @@ export class Access {
     return undefined;
   }
 
-  /** Whoever has logged in. */
+  /** Requires an authenticated user whose token is still valid. */
   requireUser(caller: Caller): void {
     if (!this.isEnabled || caller.isMember === true) return;
     if (caller.user === "") throw new KvAccessError("user-name-empty");
-    if (caller.revision === ALWAYS) return;
+    if (caller.revision === CERTIFICATE_REVISION) return;
     const { users, state } = this.#auth;
     const since = users.get(caller.user)?.since;
-    // A later revision than the newest is that of a cluster that was restored from a backup since.
+    // A token with a future auth revision was issued before the cluster was restored from a backup.
     const isKnown = since !== undefined && caller.revision <= state.revision;
     if (!isKnown || caller.revision < Math.max(since, state.since)) {
       throw new KvAccessError("invalid-token");
     }
   }
 
-  /** Those who may do everything. */
+  /** Requires the root role. */
   requireRoot(caller: Caller): void {
     this.requireUser(caller);
-    if (this.isUnlimited(caller)) return;
+    if (this.hasFullAccess(caller)) return;
     throw new KvAccessError(
       this.#auth.users.has(caller.user) ? "permission-denied" : "user-not-found",
     );
   }
 
-  /** Those who may use all keys of a range so. */
+  /** Requires read or write permission on an entire key range. */
   requireKeys(
     caller: Caller,
-    use: KeyUse,
+    use: KeyAccess,
     { key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
   ): void {
     this.requireUser(caller);
-    if (this.isUnlimited(caller) || this.#permissionsOf(caller.user).allow(use, key, rangeEnd)) {
+    if (this.hasFullAccess(caller) || this.#permissionsOf(caller.user).allow(use, key, rangeEnd)) {
       return;
     }
     throw new KvAccessError("permission-denied");
   }
 
   /**
-   * Those who may use all keys that are attached to a lease so. There may be very many: it is looked only
-   * for one between the keys that are permitted.
+   * Requires read or write permission on all keys attached to a lease. A lease can have many keys,
+   * so this skips each permitted range with a single lookup.
    *
-   * @param keysOf reads some of them, as `AttachedKeys.ofLease`, if they matter. Default: as the command
-   *   under way sees them.
+   * @param keysOf Reads attached keys, like `AttachedKeys.ofLease`. The default sees the changes of
+   * the command being applied.
    */
   requireLease(
     caller: Caller,
-    use: KeyUse,
+    use: KeyAccess,
     id: bigint,
     keysOf: AttachedKeys["ofLease"] = this.#versions.attached.ofLease.bind(this.#versions.attached),
   ): void {
     this.requireUser(caller);
-    if (this.isUnlimited(caller)) return;
+    if (this.hasFullAccess(caller)) return;
     const permissions = this.#permissionsOf(caller.user);
     for (let first: Uint8Array | undefined = NO_BYTES; first !== undefined;) {
       const [key] = keysOf(id, 1, first);
@@ -131,19 +134,19 @@ export class Access {
     }
   }
 
-  /** Those who may know of a user: it itself, and those who may do everything. */
+  /** Requires that the caller is the named user or has the root role. */
   requireUserRecord(caller: Caller, name: string): void {
     if (caller.user === name) this.requireUser(caller);
     else this.requireRoot(caller);
   }
 
-  /** Those who may know of a role: who has it, and those who may do everything. */
+  /** Requires that the caller has the named role or the root role. */
   requireRoleRecord(caller: Caller, name: string): void {
     if (this.#auth.users.get(caller.user)?.roles.includes(name)) this.requireUser(caller);
     else this.requireRoot(caller);
   }
 
-  /** Those who may have a command applied. */
+  /** Requires the permissions needed to apply `command`. */
   requireCommand(caller: Caller, command: KvCommand): void {
     if (!this.isEnabled || caller.isMember === true) return;
     switch (command.kind) {
@@ -161,7 +164,7 @@ export class Access {
       case "alarm":
       case "auth":
         return this.requireRoot(caller);
-      // Members alone make these, and no request of a client becomes one.
+      // Internal commands: only members propose them, so they need no authorization.
       case "lease-expire":
       case "lease-renew":
       case "hash":
@@ -170,7 +173,10 @@ export class Access {
     }
   }
 
-  /** Both branches count, as which one is taken tells something about keys. */
+  /**
+   * Requires permissions for both branches of a transaction, so that a denial does not reveal which
+   * branch would run.
+   */
   requireTransaction(caller: Caller, { compare, success, failure }: TxnRequest): void {
     this.requireUser(caller);
     for (const comparison of compare) this.requireKeys(caller, "read", comparison);
@@ -179,10 +185,10 @@ export class Access {
   }
 
   /**
-   * Those who may read what an outcome names: a client session may answer with that of an earlier command,
-   * whoever sent it.
+   * Requires read permission on all keys that an outcome references. A client session can return
+   * the cached outcome of a command that another user sent.
    *
-   * @param compactedRevision what is older cannot be read any more, by nobody.
+   * @param compactedRevision Versions before this revision are unreadable and need no check.
    */
   requireOutcome(caller: Caller, outcome: KvOutcome, compactedRevision: number): void {
     if (!this.isEnabled || caller.isMember === true) return;
@@ -215,7 +221,10 @@ export class Access {
     }
   }
 
-  /** Whoever attaches a key to a lease must be able to revoke it, and with it what is attached already. */
+  /**
+   * Authorizes a put. Attaching a key to a lease requires write permission on all keys already
+   * attached, as revoking the lease does.
+   */
   #requirePut(caller: Caller, { key, lease, prevKv }: PutRequest): void {
     const range = { key, rangeEnd: NO_BYTES };
     this.requireKeys(caller, "write", range);
@@ -228,8 +237,10 @@ export class Access {
     if (request.prevKv) this.requireKeys(caller, "read", request);
   }
 
-  /** Whether a caller may do everything. */
-  isUnlimited({ user, isMember }: Caller): boolean {
+  /**
+   * Whether the caller bypasses permission checks: root, a member, or any caller if auth is off.
+   */
+  hasFullAccess({ user, isMember }: Caller): boolean {
     if (!this.isEnabled || isMember === true) return true;
     return this.#auth.users.get(user)?.roles.includes(ROOT) ?? false;
   }

@@ -1,5 +1,5 @@
 /**
- * Changing users and roles, with etcd's rules. A change is made whole, or refused and nothing happens.
+ * Applies user and role changes with etcd's semantics. A rejected change has no effect.
  *
  * @module
  */
@@ -12,13 +12,13 @@ import type {
   Permission,
   User,
 } from "../model/auth_messages.ts";
-import { type AuthTable, inOrder } from "./table.ts";
+import { type AuthTable, sortNames } from "./table.ts";
 import { compareBytes } from "../model/key_range.ts";
 
-/** The user and the role that may do everything. */
+/** Name of the root user and of the root role, which has all permissions. */
 export const ROOT = "root";
 
-/** Makes a change. Returns why it is refused, or undefined. */
+/** Applies an auth change. Returns the rejection reason, or undefined on success. */
 export function changeAuth(table: AuthTable, change: AuthChange): AuthFailureReason | undefined {
   return (CHANGES[change.method] as Change<unknown>)(table, change.request);
 }
@@ -39,8 +39,8 @@ const CHANGES: { readonly [Method in AuthMethod]: Change<AuthRequests[Method]> }
   RoleRevokePermission: revokePermission,
 };
 
-/** Counts a change. Returns its revision. */
-function commit(table: AuthTable): number {
+/** Increments and returns the auth revision. */
+function bumpRevision(table: AuthTable): number {
   const revision = table.state.revision + 1;
   table.writeState({ ...table.state, revision });
   return revision;
@@ -57,7 +57,7 @@ function enable(table: AuthTable): AuthFailureReason | undefined {
 
 function disable(table: AuthTable): undefined {
   if (!table.state.isEnabled) return;
-  const revision = commit(table);
+  const revision = bumpRevision(table);
   table.writeState({ isEnabled: false, revision, since: revision });
 }
 
@@ -68,7 +68,7 @@ function addUser(
   if (name === "") return "user-name-empty";
   if (table.users.has(name)) return "user-exists";
   const password = options?.noPassword === true ? "" : hashedPassword;
-  table.writeUser(name, { password, roles: [], since: commit(table) });
+  table.writeUser(name, { password, roles: [], since: bumpRevision(table) });
   return undefined;
 }
 
@@ -79,7 +79,7 @@ function deleteUser(
   if (table.state.isEnabled && name === ROOT) return "invalid-auth-management";
   if (!table.users.has(name)) return "user-not-found";
   table.writeUser(name, undefined);
-  commit(table);
+  bumpRevision(table);
   return undefined;
 }
 
@@ -89,9 +89,9 @@ function changePassword(
 ): AuthFailureReason | undefined {
   const user = table.users.get(name);
   if (user === undefined) return "user-not-found";
-  // Who was added without a password stays so.
+  // A user created without a password cannot be given one.
   const password = user.password === "" ? "" : hashedPassword;
-  table.writeUser(name, { ...user, password, since: commit(table) });
+  table.writeUser(name, { ...user, password, since: bumpRevision(table) });
   return undefined;
 }
 
@@ -103,8 +103,8 @@ function grantRole(
   if (user === undefined) return "user-not-found";
   if (role !== ROOT && !table.roles.has(role)) return "role-not-found";
   if (user.roles.includes(role)) return undefined;
-  table.writeUser(name, { ...user, roles: inOrder([...user.roles, role]) });
-  commit(table);
+  table.writeUser(name, { ...user, roles: sortNames([...user.roles, role]) });
+  bumpRevision(table);
   return undefined;
 }
 
@@ -117,12 +117,12 @@ function revokeRole(
   if (user === undefined) return "user-not-found";
   if (!user.roles.includes(role)) return "role-not-granted";
   table.writeUser(name, withoutRole(user, role));
-  commit(table);
+  bumpRevision(table);
   return undefined;
 }
 
 function withoutRole(user: User, role: string): User {
-  return { ...user, roles: user.roles.filter((one) => one !== role) };
+  return { ...user, roles: user.roles.filter((granted) => granted !== role) };
 }
 
 function addRole(
@@ -132,7 +132,7 @@ function addRole(
   if (name === "") return "role-name-empty";
   if (table.roles.has(name)) return "role-exists";
   table.writeRole(name, { permissions: [] });
-  commit(table);
+  bumpRevision(table);
   return undefined;
 }
 
@@ -146,7 +146,7 @@ function deleteRole(
   for (const [user, record] of table.users) {
     if (record.roles.includes(name)) table.writeUser(user, withoutRole(record, name));
   }
-  commit(table);
+  bumpRevision(table);
   return undefined;
 }
 
@@ -155,15 +155,15 @@ function grantPermission(
   { name, permission }: AuthRequests["RoleGrantPermission"],
 ): AuthFailureReason | undefined {
   if (permission === undefined) return "permission-not-given";
-  if (!isRange(permission)) return "invalid-auth-management";
+  if (!isValidRange(permission)) return "invalid-auth-management";
   const role = table.roles.get(name);
   if (role === undefined) return "role-not-found";
   const isSame = sameRange(permission);
   const permissions = role.permissions.some(isSame)
-    ? role.permissions.map((one) => isSame(one) ? permission : one)
+    ? role.permissions.map((granted) => isSame(granted) ? permission : granted)
     : [...role.permissions, permission].sort((a, b) => compareBytes(a.key, b.key));
   table.writeRole(name, { permissions });
-  commit(table);
+  bumpRevision(table);
   return undefined;
 }
 
@@ -175,8 +175,8 @@ function revokePermission(
   if (role === undefined) return "role-not-found";
   const isSame = sameRange(range);
   if (!role.permissions.some(isSame)) return "permission-not-granted";
-  table.writeRole(name, { permissions: role.permissions.filter((one) => !isSame(one)) });
-  commit(table);
+  table.writeRole(name, { permissions: role.permissions.filter((granted) => !isSame(granted)) });
+  bumpRevision(table);
   return undefined;
 }
 
@@ -187,8 +187,8 @@ function sameRange({ key, rangeEnd }: Range): (other: Range) => boolean {
     compareBytes(other.key, key) === 0 && compareBytes(other.rangeEnd, rangeEnd) === 0;
 }
 
-/** Whether there can be keys in it. */
-function isRange({ key, rangeEnd }: Range): boolean {
+/** Whether the key range is valid and non-empty. */
+function isValidRange({ key, rangeEnd }: Range): boolean {
   if (key.length === 0) return false;
   const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
   return rangeEnd.length === 0 || isUnbounded || compareBytes(key, rangeEnd) < 0;

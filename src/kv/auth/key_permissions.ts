@@ -1,5 +1,5 @@
 /**
- * The keys that a user may read and write: the permissions of all its roles, put together.
+ * Merges the permissions of a user's roles into readable and writable key ranges.
  *
  * @module
  */
@@ -13,18 +13,20 @@ import {
   successor,
 } from "../model/key_range.ts";
 
-/** What can be done with keys. */
-export type KeyUse = "read" | "write";
+/** Type of access to a key. */
+export type KeyAccess = "read" | "write";
 
-/** The keys of one user. */
+/** The key ranges that one user may read and write. */
 export class KeyPermissions {
-  readonly #ranges: Readonly<Record<KeyUse, readonly KeyRange[]>>;
+  readonly #ranges: Readonly<Record<KeyAccess, readonly KeyRange[]>>;
 
-  /** @param permissions of all roles, in any order. */
+  /** @param permissions Permissions of all the user's roles, in any order. */
   constructor(permissions: readonly Permission[]) {
     const allowing = (type: number) =>
       merge(
-        permissions.filter((one) => one.type === type || one.type === PermissionType.readWrite),
+        permissions.filter((grant) =>
+          grant.type === type || grant.type === PermissionType.readWrite
+        ),
       );
     this.#ranges = {
       read: allowing(PermissionType.read),
@@ -32,14 +34,14 @@ export class KeyPermissions {
     };
   }
 
-  /** Whether all keys of a range may be used so; ranges side by side count as one. */
-  allow(use: KeyUse, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+  /** Whether the access is permitted on the entire range. Adjacent permissions are combined. */
+  allow(use: KeyAccess, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     const range = this.rangeWith(use, key);
     return range !== undefined && compareEnds(range.end, rangeOf(key, rangeEnd).end) >= 0;
   }
 
-  /** All keys around `key` that may be used so; undefined when it may not be. */
-  rangeWith(use: KeyUse, key: Uint8Array): KeyRange | undefined {
+  /** Returns the merged permitted range that contains `key`, or undefined if access is denied. */
+  rangeWith(use: KeyAccess, key: Uint8Array): KeyRange | undefined {
     return this.#ranges[use].find((range) =>
       compareBytes(range.key, key) <= 0 && compareEnds(range.end, key) > 0
     );
@@ -50,7 +52,7 @@ function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return keyRangeOf(key, rangeEnd) ?? { key, end: successor(key) };
 }
 
-/** Ranges that touch become one. */
+/** Merges overlapping and adjacent ranges. */
 function merge(permissions: readonly Permission[]): KeyRange[] {
   const ranges = permissions.map(({ key, rangeEnd }) => rangeOf(key, rangeEnd))
     .sort((a, b) => compareBytes(a.key, b.key));

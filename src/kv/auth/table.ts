@@ -1,5 +1,5 @@
 /**
- * Users and roles as the store keeps them: few, so that they are in memory as well.
+ * Persistence of users, roles and the auth state. The table is small and fully cached in memory.
  *
  * @module
  */
@@ -16,7 +16,7 @@ const STATE = "state";
 const USERS = "user/";
 const ROLES = "role/";
 
-/** As in etcd the first revision is 1. */
+/** Initial auth state. As in etcd, the auth revision starts at 1. */
 const NEW_STATE: AuthState = { isEnabled: false, revision: 1, since: 0 };
 
 /** The users and roles of one database. */
@@ -27,7 +27,7 @@ export class AuthTable {
   readonly #delete: Statement;
   #state = NEW_STATE;
 
-  /** @throws KvCorruptError when a row is damaged */
+  /** @throws KvCorruptError if a row is corrupt. */
   constructor(database: Database) {
     this.#write = database.prepare(WRITE_RECORD.auth);
     this.#delete = database.prepare("DELETE FROM auth WHERE key = ?");
@@ -38,35 +38,35 @@ export class AuthTable {
     }
   }
 
-  /** Whether users count, and their revision. */
+  /** Whether authentication is enabled, and the auth revision. */
   get state(): AuthState {
     return this.#state;
   }
 
-  /** By their names. */
+  /** Users by name. */
   get users(): ReadonlyMap<string, User> {
     return this.#users;
   }
 
-  /** By their names. */
+  /** Roles by name. */
   get roles(): ReadonlyMap<string, Role> {
     return this.#roles;
   }
 
-  /** Replaces what concerns all. */
+  /** Persists the cluster-wide auth state. */
   writeState(state: AuthState): void {
     this.#store(STATE, AuthState, state);
     this.#state = state;
   }
 
-  /** Adds a user, replaces one, or removes it. */
+  /** Creates or replaces a user, or deletes it if `user` is undefined. */
   writeUser(name: string, user: User | undefined): void {
     this.#store(USERS + name, User, user);
     if (user === undefined) this.#users.delete(name);
     else this.#users.set(name, user);
   }
 
-  /** Adds a role, replaces one, or removes it. */
+  /** Creates or replaces a role, or deletes it if `role` is undefined. */
   writeRole(name: string, role: Role | undefined): void {
     this.#store(ROLES + name, Role, role);
     if (role === undefined) this.#roles.delete(name);
@@ -79,7 +79,7 @@ export class AuthTable {
   }
 }
 
-/** The names in the order of their bytes, as etcd lists them. */
-export function inOrder(names: Iterable<string>): string[] {
+/** Sorts names by their UTF-8 bytes, as etcd lists them. */
+export function sortNames(names: Iterable<string>): string[] {
   return [...names].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
 }

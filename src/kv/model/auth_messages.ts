@@ -26,7 +26,7 @@ export type {
   UserAddOptions,
 } from "../../proto/generated/etcd.ts";
 
-/** What a permission allows. */
+/** Access types that a permission can grant. */
 export const PermissionType = { read: 0, write: 1, readWrite: 2 } as const;
 
 /** Requests that change authentication state, by method. */
@@ -58,7 +58,7 @@ export interface AuthRequests {
 /** The name of a request that changes users or roles. */
 export type AuthMethod = keyof AuthRequests;
 
-/** A request that changes users, roles, or whether they count. */
+/** A request that changes users or roles, or enables or disables authentication. */
 export type AuthChange = {
   readonly [Method in AuthMethod]: {
     readonly method: Method;
@@ -66,7 +66,7 @@ export type AuthChange = {
   };
 }[AuthMethod];
 
-/** Why users or roles are not changed, or a caller is refused. */
+/** Reason that an auth change was rejected or a caller was denied access. */
 export type AuthFailureReason =
   | "root-user-missing"
   | "root-role-missing"

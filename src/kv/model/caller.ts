@@ -1,27 +1,27 @@
 /**
- * On whose behalf something is done with the store. Members find it out once, where a request comes in.
+ * Caller identity for authorization. The member that receives a request determines it once.
  *
  * @module
  */
 
-/** On whose behalf something is done. */
+/** The identity under which a store operation runs. */
 export interface Caller {
-  /** The user; empty for nobody. */
+  /** User name, or an empty string if unauthenticated. */
   readonly user: string;
   /**
-   * The revision of users and roles as of which the user logged in. What has voided logins since then voids
-   * this one.
+   * Auth revision at login. A later password change, or disabling authentication, invalidates the
+   * login.
    */
   readonly revision: number;
-  /** Whether it is a member itself, which may do everything. */
+  /** True for a member's internal operations, which bypass authorization. */
   readonly isMember?: boolean;
 }
 
-/** Somebody who has not logged in. */
-export const NOBODY: Caller = { user: "", revision: 0 };
+/** An unauthenticated caller. */
+export const ANONYMOUS: Caller = { user: "", revision: 0 };
 
-/** A member, for work of its own. */
+/** The caller for a member's internal operations. Has all permissions. */
 export const MEMBER: Caller = { user: "", revision: 0, isMember: true };
 
-/** The revision of callers whom a certificate names: they log in with every call. */
-export const ALWAYS: number = Number.MAX_SAFE_INTEGER;
+/** `Caller.revision` for users authenticated by client certificate, whose login is never stale. */
+export const CERTIFICATE_REVISION: number = Number.MAX_SAFE_INTEGER;

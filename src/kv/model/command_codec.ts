@@ -1,8 +1,8 @@
 /**
- * What the store puts into a log entry: a versioned envelope (`proto/etcd/command.proto`) around one
- * request. A new kind of command, or a new meaning of an old one, may be proposed only once every
- * member knows it; a member that meets one it does not know refuses it as a result and goes on.
- * Requests are re-encoded, so fields unknown to the proposer never reach the log.
+ * Encodes store commands as log entries: a versioned envelope (`proto/etcd/command.proto`) around
+ * one request. A new or changed command may be proposed only once all members support it. A member
+ * that does not recognize a command returns a failure result and continues. Requests are
+ * re-encoded, so fields unknown to the proposer never reach the log.
  *
  * @module
  */
@@ -12,11 +12,11 @@ import { smallCopies } from "../../base/small_copies.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../proto/mod.ts";
 import type { AuthMethod } from "./auth_messages.ts";
-import { type Caller, NOBODY } from "./caller.ts";
+import { ANONYMOUS, type Caller } from "./caller.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";
 import type { KvCommand, KvFailureReason, KvRequests } from "./types.ts";
 
-/** The version of the envelope this build writes, and the newest it applies. */
+/** Command envelope version that this build writes and applies. */
 export const COMMAND_VERSION = 1;
 
 type RequestField = NonNullable<pb.Command["request"]>;
@@ -60,10 +60,10 @@ const ENVELOPE = pb.Command.with({ depthMax: TXN_MESSAGE_DEPTH, elementsMax: Inf
 const copyCommand = smallCopies();
 
 /**
- * The command of a request. Its buffer may hold others as well: whoever transfers that to another thread
- * empties them.
+ * Encodes a request as a command. The result may share its `ArrayBuffer` with other commands, so do
+ * not transfer it to another thread.
  *
- * @throws WireError when a number is out of its range
+ * @throws WireError if a number is out of range.
  */
 export function encodeCommand<Kind extends keyof KvRequests>(
   kind: Kind,
@@ -81,41 +81,41 @@ function toEnvelope({ kind, request }: KvCommand): pb.Command {
   return { version, [FIELDS[kind]]: request };
 }
 
-/** Says on whose behalf a command is to be applied; without that it is nobody's. */
+/** Attaches a caller to an encoded command. A command without a caller runs unauthenticated. */
 export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
-  if (caller === NOBODY) return command;
+  if (caller === ANONYMOUS) return command;
   return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
 
-/** A command that cannot be applied: the same finding on every member of this version. */
+/** A malformed or unsupported command. All members of the same version reject it identically. */
 export interface CommandRejection {
-  /** Tells it from results. */
-  readonly kind: "refused";
-  /** Why. */
+  /** Union discriminant. */
+  readonly kind: "rejected";
+  /** Machine-readable rejection reason. */
   readonly reason: KvFailureReason;
-  /** The same for people. */
+  /** Human-readable description of the problem. */
   readonly message: string;
 }
 
-/** A command, and on whose behalf it is to be applied: nobody's when that is absent. */
-export type CalledCommand = KvCommand & { readonly caller?: Caller };
+/** A command and its caller, which is absent for an unauthenticated request. */
+export type CommandWithCaller = KvCommand & { readonly caller?: Caller };
 
-/** Reads a command. Never throws because of the bytes: what cannot be applied is a refusal. */
-export function decodeCommand(bytes: Uint8Array): CalledCommand | CommandRejection {
+/** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
+export function decodeCommand(bytes: Uint8Array): CommandWithCaller | CommandRejection {
   try {
     return decodeEnvelope(bytes);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    return { kind: "refused", reason: "malformed-command", message: error.message };
+    return { kind: "rejected", reason: "malformed-command", message: error.message };
   }
 }
 
-function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRejection {
+function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection {
   let envelope: pb.Command;
   try {
     envelope = ENVELOPE.decode(bytes);
   } catch (error) {
-    // Another version may have another schema.
+    // Decoding may have failed because the command uses another version's schema.
     const { version } = pb.CommandVersion.decode(bytes);
     if (version === COMMAND_VERSION) throw error;
     return unknownVersion(version);
@@ -124,9 +124,9 @@ function decodeEnvelope(bytes: Uint8Array): CalledCommand | CommandRejection {
   if (version !== COMMAND_VERSION) return unknownVersion(version);
   if (field === undefined) {
     return {
-      kind: "refused",
+      kind: "rejected",
       reason: "unknown-command",
-      message: "Cannot apply command: it holds no request that this version knows",
+      message: "Cannot apply command: its request type is missing or unknown to this version",
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
@@ -149,7 +149,7 @@ function fromEnvelope(envelope: pb.Command, field: RequestField, bytes: Uint8Arr
 
 function unknownVersion(version: number): CommandRejection {
   return {
-    kind: "refused",
+    kind: "rejected",
     reason: "unknown-command-version",
     message: `Cannot apply command: expected version ${COMMAND_VERSION}, found ${version}`,
   };

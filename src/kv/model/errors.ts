@@ -1,6 +1,6 @@
 /**
- * The errors of the key-value store. What a command may be refused for is a result, not an error:
- * see `KvFailure` in `types.ts`.
+ * Errors thrown by the key-value store. A rejected command does not throw; it yields a `KvFailure`
+ * result (see `types.ts`).
  *
  * @module
  */
@@ -8,17 +8,17 @@
 import { RaftError } from "../../raft/errors.ts";
 import type { AuthFailureReason } from "./auth_messages.ts";
 
-/** Whoever drives the store broke its contract, by a batch out of order for example. */
+/** The caller violated the store's contract, for example by applying a batch out of order. */
 export class KvUsageError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with the given message. */
   constructor(message: string) {
     super("KV_USAGE", message);
   }
 }
 
-/** The store was closed, or its database failed. A node that stops meets this in its last calls. */
+/** The store is closed or its database has failed. Expected for calls made during shutdown. */
 export class KvClosedError extends RaftError {
-  /** Says what was asked for, and why it cannot be done. */
+  /** Creates an error with the given message. */
   constructor(message: string) {
     super("KV_CLOSED", message);
   }
@@ -26,20 +26,20 @@ export class KvClosedError extends RaftError {
 
 /** The database cannot be opened, read or written. The store must be closed; nothing is retried. */
 export class KvStorageError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with the given message. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("KV_STORAGE", message, options);
   }
 }
 
 /**
- * Stored data is damaged, missing or contradicts itself. Nothing was answered from it; the store must
- * be closed, and the member restored from a backup or replaced.
+ * Stored data is corrupt, missing or inconsistent. No response was served from that data. Close the
+ * store, then replace the member or restore it from a backup.
  */
 export class KvCorruptError extends RaftError {
-  /** What is wrong, as a clause. */
+  /** Description of the corruption, without the path or recovery advice. */
   readonly found: string;
-  /** Says what is wrong in which file, as a clause. */
+  /** Creates an error for corruption found in the file at `path`. */
   constructor(path: string, found: string) {
     super(
       "KV_CORRUPT",
@@ -50,37 +50,37 @@ export class KvCorruptError extends RaftError {
   }
 }
 
-/** A snapshot stream is damaged, cut short, or of a version this build does not know. */
+/** A snapshot stream is corrupt, truncated or has an unsupported version. */
 export class KvSnapshotError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with the given message. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("KV_SNAPSHOT", message, options);
   }
 }
 
-/** A caller may not do what it asks for; nothing was done. */
+/** The caller is not authorized. The operation had no effect. */
 export class KvAccessError extends RaftError {
-  /** Why not. */
+  /** Reason that access was denied. */
   readonly reason: AuthFailureReason;
-  /** Says why not. */
+  /** Creates an error with the given reason. */
   constructor(reason: AuthFailureReason) {
-    super("KV_ACCESS", `Cannot do this for the caller: ${reason}`);
+    super("KV_ACCESS", `Access denied: ${reason}`);
     this.reason = reason;
   }
 }
 
-/** Why a read cannot be answered. */
+/** Reason that a read failed. */
 export type KvReadErrorCode =
-  | "KV_COMPACTED" // The revision is gone.
+  | "KV_COMPACTED" // The revision has been compacted.
   | "KV_FUTURE_REVISION" // The revision does not exist yet.
-  | "KV_RESPONSE_TOO_LARGE" // The response has more bytes than are allowed.
-  | "KV_COMPARES_TOO_MUCH" // The comparisons of a transaction that writes cover too many keys.
-  // A snapshot or a compaction took away what was being read.
+  | "KV_RESPONSE_TOO_LARGE" // The response exceeds the size limit.
+  | "KV_COMPARES_TOO_MUCH" // A write transaction compares too many keys.
+  // A snapshot restore or compaction invalidated the read while it was in progress.
   | "KV_READ_INTERRUPTED";
 
-/** A read cannot be answered; the store is as sound as before. */
+/** A read cannot be served. The store remains usable. */
 export class KvReadError extends RaftError {
-  /** Says what was asked for, and the bound it is beyond. */
+  /** Creates an error from the offending revision or size and the limit that it violates. */
   constructor(code: KvReadErrorCode, found = 0, limit = 0) {
     super(code, readFailure(code, found, limit));
   }
@@ -89,14 +89,14 @@ export class KvReadError extends RaftError {
 function readFailure(code: KvReadErrorCode, found: number, limit: number): string {
   switch (code) {
     case "KV_COMPACTED":
-      return `Cannot read at revision ${found} as everything before ${limit} has been compacted`;
+      return `Cannot read at revision ${found}: revisions before ${limit} have been compacted`;
     case "KV_FUTURE_REVISION":
       return `Cannot read at revision ${found} as the store is at revision ${limit}`;
     case "KV_RESPONSE_TOO_LARGE":
-      return `Cannot answer with more than ${limit} bytes: use limit`;
+      return `The response exceeds ${limit} bytes: set a limit on the range request`;
     case "KV_COMPARES_TOO_MUCH":
-      return "Cannot write in a transaction whose comparisons cover so many keys: compare fewer";
+      return "The write transaction compares too many keys: narrow its comparisons";
     case "KV_READ_INTERRUPTED":
-      return "Cannot go on reading as a snapshot or a compaction took the state away: read again";
+      return "The read was interrupted by a snapshot restore or compaction: retry it";
   }
 }

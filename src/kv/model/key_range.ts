@@ -1,16 +1,16 @@
 /**
- * The order of keys, and ranges of them.
+ * Key ordering and key ranges.
  *
  * @module
  */
 
-/** Which keys: from `key` up to but without `end`; `end` undefined for no bound. */
+/** The half-open key range [key, end). An undefined `end` means no upper bound. */
 export interface KeyRange {
   readonly key: Uint8Array;
   readonly end: Uint8Array | undefined;
 }
 
-/** The keys a request names: undefined when it names a single one. */
+/** Converts etcd's `key` and `range_end` to a range, or to undefined for a single key. */
 export function keyRangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange | undefined {
   if (rangeEnd.length === 0) return undefined;
   const unbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
@@ -24,7 +24,7 @@ export function successor(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** The order of keys and values: byte by byte, the shorter first. */
+/** Compares byte strings lexicographically. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -34,7 +34,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** Compares where ranges end; undefined is behind all keys. */
+/** Compares range ends. An unbounded (undefined) end sorts after all keys. */
 export function compareEnds(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
   if (a === undefined) return b === undefined ? 0 : 1;
   return b === undefined ? -1 : compareBytes(a, b);

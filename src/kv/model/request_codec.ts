@@ -24,9 +24,10 @@ export const TXN_MESSAGE_DEPTH: number = 2 * TXN_DEPTH_MAX + 1;
 const OPERAND_FIELDS = ["version", "createRevision", "modRevision", "value", "lease"] as const;
 
 /**
- * Converts a decoded transaction. As in etcd, an operand of another target counts as 0 or empty.
+ * Converts a decoded transaction. As in etcd, a compare operand that does not match its target is
+ * treated as 0 or empty.
  *
- * @throws WireError if it is nested deeper than {@linkcode TXN_DEPTH_MAX}.
+ * @throws WireError if nesting exceeds {@linkcode TXN_DEPTH_MAX}.
  */
 export function txnFromProto(txn: pb.TxnRequest, depth = 1): TxnRequest {
   if (depth > TXN_DEPTH_MAX) {

@@ -1,5 +1,5 @@
 /**
- * Requests with etcd's defaults for what is not given.
+ * Request builders that fill omitted fields with etcd's defaults.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import {
   SortTarget,
 } from "./types.ts";
 
-/** A range request with etcd's defaults: one key, the newest revision, values included. */
+/** Builds a range request. Defaults to a single key, with its value, at the latest revision. */
 export function rangeRequest(
   request: Partial<RangeRequest> & Pick<RangeRequest, "key">,
 ): RangeRequest {
@@ -35,7 +35,7 @@ export function rangeRequest(
   };
 }
 
-/** A put request with etcd's defaults: no lease, nothing kept, no previous pair. */
+/** Builds a put request. Defaults to an empty value, no lease and all flags off. */
 export function putRequest(
   request: Partial<PutRequest> & Pick<PutRequest, "key">,
 ): PutRequest {
@@ -49,7 +49,7 @@ export function putRequest(
   };
 }
 
-/** A delete request with etcd's defaults: one key, no previous pairs. */
+/** Builds a delete request. Defaults to a single key, without returning its previous value. */
 export function deleteRangeRequest(
   request: Partial<DeleteRangeRequest> & Pick<DeleteRangeRequest, "key">,
 ): DeleteRangeRequest {
@@ -60,11 +60,11 @@ export function deleteRangeRequest(
   };
 }
 
-/** The range end that makes a range of all keys that begin with `prefix`; empty for every key. */
+/** Returns the `rangeEnd` that selects all keys with `prefix`. An empty prefix is unbounded. */
 export function prefixRangeEnd(prefix: Uint8Array): Uint8Array {
   for (let i = prefix.length - 1; i >= 0; i--) {
     if (prefix[i]! < 0xff) {
-      // A slice of a Buffer would share its memory.
+      // Copy explicitly: `Buffer.slice` would share memory with the caller's prefix.
       const end = new Uint8Array(prefix.subarray(0, i + 1));
       end[i] = end[i]! + 1;
       return end;

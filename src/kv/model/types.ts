@@ -1,7 +1,6 @@
 /**
- * The data model of the key-value store: stored versions, requests and results. Names, meanings and
- * defaults are those of the etcd v3 API, so that the two convert without loss; a request is complete
- * (every field set), which the functions of `requests.ts` help with.
+ * Request and result types of the key-value store. Names, semantics and defaults match the etcd v3
+ * API, so conversion is lossless. All request fields are required; `requests.ts` fills in defaults.
  *
  * @module
  */
@@ -20,41 +19,41 @@ import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
 export { NO_BYTES };
 export type { Alarm, DeleteRangeRequest, KeyValue, KvHash, PutRequest, RangeRequest };
 
-/** The lease of a key that has none. */
+/** Lease ID of a key that is not attached to a lease. */
 export const NO_LEASE = 0n;
 
-/** The order of a range: `none` is ascending by the target, except for keys, which always are. */
+/** Sort direction of a range request. `none` behaves as ascending. */
 export const SortOrder = { none: 0, ascend: 1, descend: 2 } as const;
 
-/** What a range is ordered by. */
+/** Field by which range results are sorted. */
 export const SortTarget = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
 
-/** How a {@linkcode Compare} relates what is stored (left) to its operand (right). */
+/** Operator of a {@linkcode Compare}: `stored value <operator> operand`. */
 export const CompareResult = { equal: 0, greater: 1, less: 2, notEqual: 3 } as const;
 
-/** What a {@linkcode Compare} looks at. */
+/** Field that a {@linkcode Compare} tests. */
 export const CompareTarget = { version: 0, create: 1, mod: 2, value: 3, lease: 4 } as const;
 
 /**
- * A condition of a transaction; on a range it must hold for every key. An absent key compares as
- * version, revisions and lease 0, and never equals, nor differs from, any value.
+ * A transaction condition. On a range, it must hold for every key. For a missing key, the version,
+ * revisions and lease compare as 0, and every value comparison fails.
  */
 export interface Compare {
   /** One of {@linkcode CompareResult}. */
   readonly result: number;
   /** One of {@linkcode CompareTarget}. */
   readonly target: number;
-  /** The key, not empty; in a range the first one. */
+  /** Key to compare, or the start of the range. Must not be empty. */
   readonly key: Uint8Array;
   /**
-   * Where the range ends, as etcd has it: empty for one key, a single 0 for all from the key on.
+   * Exclusive range end, as in etcd: empty for a single key, or one zero byte for no upper bound.
    */
   readonly rangeEnd: Uint8Array;
-  /** Bytes for `value`, a bigint for `lease`, else a number. */
+  /** Value to compare with: bytes for target `value`, a bigint for `lease`, otherwise a number. */
   readonly operand: number | bigint | Uint8Array;
 }
 
-/** One operation of a transaction; `none` is one that this build does not know. */
+/** An operation in a transaction. `none` represents an empty or unrecognized operation. */
 export type TxnOperation =
   | { readonly kind: "range"; readonly request: RangeRequest }
   | { readonly kind: "put"; readonly request: PutRequest }
@@ -62,133 +61,133 @@ export type TxnOperation =
   | { readonly kind: "txn"; readonly request: TxnRequest }
   | { readonly kind: "none" };
 
-/** If all of `compare` hold then `success`, else `failure`, as one atomic step of one revision. */
+/** An atomic if/then/else transaction. All its writes share one revision. */
 export interface TxnRequest {
-  /** What must hold, all of it. */
+  /** Conditions that must all hold for `success` to run. */
   readonly compare: readonly Compare[];
-  /** What is done when it holds. */
+  /** Operations to run if all conditions hold. */
   readonly success: readonly TxnOperation[];
-  /** What is done otherwise. */
+  /** Operations to run if any condition fails. */
   readonly failure: readonly TxnOperation[];
 }
 
-/** Types of alarms, as etcd has them. */
+/** Alarm types, numbered as in etcd. */
 export const AlarmType = { none: 0, noSpace: 1, corrupt: 2 } as const;
 
-/** What is done to an alarm, as etcd has it. */
+/** Actions of an alarm request, numbered as in etcd. */
 export const AlarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
 
-/** A lease that was granted and has not ended. */
+/** An active lease. */
 export interface Lease {
-  /** How long it lives without being renewed, in seconds. */
+  /** Time to live, in seconds. */
   readonly ttl: number;
-  /** The log entry that granted it, or renewed it last. */
+  /** Index of the log entry that granted or last renewed the lease. */
   readonly renewedIndex: number;
 }
 
-/** What log entries of the store ask for, by the kinds of their commands. */
+/** Request type of each command kind. */
 export interface KvRequests {
   /** Writes a key. */
   readonly "put": PutRequest;
   /** Deletes keys. */
   readonly "delete-range": DeleteRangeRequest;
-  /** Compares, then does one thing or another. */
+  /** Runs a conditional transaction. */
   readonly "txn": TxnRequest;
-  /** Refuses reads before a revision from now on, and removes what only they would need. */
+  /** Compacts the key history. Reads before `revision` are rejected from then on. */
   readonly "compact": { readonly revision: number };
   /** Grants a lease of `ttl` seconds. */
   readonly "lease-grant": { readonly id: bigint; readonly ttl: number };
-  /** Ends a lease and deletes the keys that are attached to it. */
+  /** Revokes a lease and deletes its attached keys. */
   readonly "lease-revoke": { readonly id: bigint };
-  /** Begins the time of leases anew. Those that have ended are passed over. */
+  /** Restarts the TTL of the given leases. Unknown IDs are ignored. */
   readonly "lease-renew": { readonly ids: readonly bigint[] };
   /**
-   * Ends a lease as the leader of `term`, who had applied everything up to `index`, found its time to be
-   * over. It means nothing in an entry of another term, as the next leader begins the time anew, nor
-   * when the lease was renewed after `index`.
+   * Expires a lease, as decided by the leader of `term` at applied index `index`. Ignored if the
+   * lease was renewed after `index`, or if the log entry has another term, because a new leader
+   * restarts all TTLs.
    */
   readonly "lease-expire": { readonly id: bigint; readonly term: number; readonly index: number };
-  /** Has every member compare its history with what the leader found. */
+  /** Makes each member compare its key history hash with the leader's. */
   readonly "hash": KvHash;
   /** Raises an alarm, or clears it; `action` is one of {@linkcode AlarmAction}. */
   readonly "alarm": Alarm & { readonly action: number };
-  /** Changes users or roles, or whether they count. */
+  /** Changes users or roles, or enables or disables authentication. */
   readonly "auth": AuthChange;
-  /** Tells every member of a user who has logged in. */
+  /** Replicates a user's login to all members. */
   readonly "login": Login;
 }
 
-/** What a log entry of the store asks for. */
+/** A store command, as carried in a log entry. */
 export type KvCommand = {
   readonly [Kind in keyof KvRequests]: { readonly kind: Kind; readonly request: KvRequests[Kind] };
 }[keyof KvRequests];
 
-/** What a put did. */
+/** Result of a put. */
 export interface PutResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "put";
-  /** The revision of the store after it. */
+  /** Store revision after the operation. */
   readonly revision: number;
-  /** The pair before it, when asked for and existing. */
+  /** Previous key-value pair, if `prevKv` was set and the key existed. */
   readonly previous: KeyValue | undefined;
 }
 
-/** What a deletion did. */
+/** Result of a range deletion. */
 export interface DeleteRangeResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "delete-range";
-  /** The revision of the store after it; unchanged when nothing was deleted. */
+  /** Store revision after the operation; unchanged when nothing was deleted. */
   readonly revision: number;
-  /** How many keys were deleted. */
+  /** Number of keys deleted. */
   readonly deleted: number;
-  /** The pairs before it, in the order of keys, when asked for. */
+  /** Deleted key-value pairs in key order, if `prevKv` was set. */
   readonly previous: readonly KeyValue[];
 }
 
-/** What a read found. */
+/** Result of a range read. */
 export interface RangeResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "range";
-  /** The revision of the store when it was read, also for a read in the past. */
+  /** Store revision at the time of the read, even if an older revision was requested. */
   readonly revision: number;
-  /** What was found, in order. */
+  /** Matching key-value pairs, in the requested order. */
   readonly pairs: readonly KeyValue[];
-  /** Whether the limit left pairs out. */
+  /** Whether `limit` truncated the result. */
   readonly more: boolean;
-  /** How many keys are in the range, whatever limit and filters say. */
+  /** Total number of keys in the range, ignoring the limit and filters. */
   readonly count: number;
 }
 
-/** What a transaction did: one result an operation of the branch that was taken. */
+/** Result of a transaction. */
 export interface TxnResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "txn";
-  /** The revision of the store after it. */
+  /** Store revision after the operation. */
   readonly revision: number;
-  /** Whether the comparisons held. */
+  /** Whether all comparisons held, so that the `success` branch ran. */
   readonly succeeded: boolean;
-  /** What each operation came to, in their order. */
+  /** Result of each operation in the executed branch, in order. */
   readonly results: readonly KvSuccess[];
 }
 
-/** The result of a command that has nothing to tell but that it was carried out. */
+/** Result of a successful command that returns no data. */
 export interface DoneResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "done";
-  /** The revision of the store after it. */
+  /** Store revision after the operation. */
   readonly revision: number;
 }
 
-/** The result of an operation this build does not know; it did nothing. */
+/** Result of an empty or unrecognized transaction operation, which has no effect. */
 export interface NoResult {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "none";
 }
 
-/** What a write, a read or an operation of a transaction yields. */
+/** Result of a successful read, write or transaction operation. */
 export type KvSuccess = PutResult | DeleteRangeResult | RangeResult | TxnResult | NoResult;
 
-/** Why a command was refused. */
+/** Reason that a command was rejected. */
 export type KvFailureReason =
   | "malformed-command"
   | "unknown-command-version"
@@ -204,29 +203,29 @@ export type KvFailureReason =
   | "too-many-compared"
   | AuthFailureReason;
 
-/** A command was refused and changed nothing; the same on every member. */
+/** Result of a rejected command. It changes nothing and is identical on every member. */
 export interface KvFailure {
-  /** Tells it from other results. */
+  /** Union discriminant. */
   readonly kind: "failure";
   /** The revision of the store, unchanged. */
   readonly revision: number;
-  /** Why nothing was done. */
+  /** Machine-readable rejection reason. */
   readonly reason: KvFailureReason;
-  /** For people: what was expected and found. */
+  /** Human-readable description of the problem. */
   readonly message: string;
 }
 
-/** What a command came to, with all that it asked for. */
+/** Full result of a command, including any requested key-value pairs. */
 export type KvResult = KvSuccess | DoneResult | KvFailure;
 
 /**
- * What applying one command yields. It names the pairs that the command asked for instead of holding
- * them, so that a write costs the same whoever waits for its response, and nothing is read where nobody
- * does. {@linkcode StoreView.resultOf} reads them, on any member and at any time.
+ * Compact result of applying a command. It references requested key-value pairs instead of
+ * containing them, so members with no waiting client never read them. {@linkcode
+ * StoreView.resultOf} resolves the references on any member.
  */
 export type KvOutcome = OutcomeSuccess | DoneResult | KvFailure;
 
-/** What a write, or an operation of a transaction, yields. */
+/** Outcome of a successful write or transaction operation. See {@linkcode KvOutcome}. */
 export type OutcomeSuccess =
   | PutOutcome
   | DeleteRangeOutcome
@@ -234,50 +233,52 @@ export type OutcomeSuccess =
   | TxnOutcome
   | NoResult;
 
-/** What a put did. */
+/** Outcome of a put, with a reference to the previous value. */
 export interface PutOutcome {
-  /** Tells it from other outcomes. */
+  /** Union discriminant. */
   readonly kind: "put";
-  /** The revision of the store after it. */
+  /** Store revision after the operation. */
   readonly revision: number;
-  /** The row of `history` with the pair before it, when asked for and existing; else 0. */
+  /** `history` row of the previous pair, or 0 if `prevKv` was not set or the key did not exist. */
   readonly previous: number;
 }
 
-/** What a deletion did. */
+/** Outcome of a range deletion, with a reference to the deleted pairs. */
 export interface DeleteRangeOutcome {
-  /** Tells it from other outcomes. */
+  /** Union discriminant. */
   readonly kind: "delete-range";
-  /** The revision of the store after it; unchanged when nothing was deleted. */
+  /** Store revision after the operation; unchanged when nothing was deleted. */
   readonly revision: number;
-  /** How many keys were deleted. */
+  /** Number of keys deleted. */
   readonly deleted: number;
-  /** Where the pairs before it are, when asked for and any were deleted. */
+  /** Deferred read of the deleted pairs, if `prevKv` was set and any keys were deleted. */
   readonly previous: Omit<RangeOutcome, "kind"> | undefined;
 }
 
-/** A read inside a transaction, which is still to be made. */
+/** A range read in a transaction, deferred until a client needs the result. */
 export interface RangeOutcome {
-  /** Tells it from other outcomes. */
+  /** Union discriminant. */
   readonly kind: "range";
-  /** The revision of the store when it was asked for. */
+  /** Store revision at this point in the transaction. */
   readonly revision: number;
-  /** The row of `history` written last before it. */
+  /** Last row of the `history` table that is visible to the read. */
   readonly sequence: number;
-  /** The revision before the command: what was asked for is there until a later one is compacted. */
+  /**
+   * Store revision before the command. The read is possible until a later revision is compacted.
+   */
   readonly base: number;
-  /** What was asked for. */
+  /** The range request to evaluate. */
   readonly request: RangeRequest;
 }
 
-/** What a transaction did. */
+/** Outcome of a transaction, with its reads deferred. */
 export interface TxnOutcome {
-  /** Tells it from other outcomes. */
+  /** Union discriminant. */
   readonly kind: "txn";
-  /** The revision of the store after it. */
+  /** Store revision after the operation. */
   readonly revision: number;
-  /** Whether the comparisons held. */
+  /** Whether all comparisons held, so that the `success` branch ran. */
   readonly succeeded: boolean;
-  /** What each operation came to, in their order. */
+  /** Outcome of each operation in the executed branch, in order. */
   readonly outcomes: readonly OutcomeSuccess[];
 }

@@ -1,12 +1,12 @@
 /**
- * The comparisons of transactions, with etcd's rules.
+ * Evaluates transaction comparisons with etcd's semantics.
  *
  * @module
  */
 
 import { KvReadError } from "../model/errors.ts";
 import { compareBytes, keyRangeOf } from "../model/key_range.ts";
-import { RangeCursor, type Reading } from "./range_cursor.ts";
+import { type IncrementalRead, RangeCursor } from "./range_cursor.ts";
 import {
   type Compare,
   CompareResult,
@@ -18,36 +18,40 @@ import {
 import { pairOf, type Version } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** Bytes of values that count as one more key. */
+/** Compared value bytes that count as one extra key against the comparison limit. */
 const COUNTED_VALUE_BYTES = 4 * 1024;
 
-/** What the comparisons of one transaction may look at together. */
+/** Limits the total work of one transaction's comparisons. */
 export class ComparisonLimit {
   #keys: number;
 
-  /** @param keys how many keys; every 4 KiB of values that are compared count as one more. */
+  /** @param keys Maximum number of keys. Each 4 KiB of a compared value counts as an extra key. */
   constructor(keys: number) {
     this.#keys = keys;
   }
 
-  /** Takes a version that is compared. @throws KvReadError when it is one too many */
-  take({ value }: Version): void {
+  /**
+   * Charges a compared version to the limit.
+   *
+   * @throws KvReadError if the limit is exceeded.
+   */
+  charge({ value }: Version): void {
     this.#keys -= 1 + Math.floor((value?.length ?? 0) / COUNTED_VALUE_BYTES);
     if (this.#keys < 0) throw new KvReadError("KV_COMPARES_TOO_MUCH");
   }
 }
 
 /**
- * Whether a comparison holds as of row `last` of `history`; it ends at the first key that fails.
+ * Evaluates a comparison as of `history` row `last`, stopping at the first key that fails.
  *
- * @throws KvReadError when it would look at more than `limit` allows
+ * @throws KvReadError if the comparison exceeds `limit`.
  */
-export function* holds(
+export function* evaluateCompare(
   versions: VersionTable,
   compare: Compare,
   last: number,
   limit: ComparisonLimit,
-): Reading<boolean> {
+): IncrementalRead<boolean> {
   const withValue = compare.target === CompareTarget.value;
   const range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
@@ -58,7 +62,7 @@ export function* holds(
   let isEmpty = true;
   while (!cursor.isDone) {
     for (const version of cursor.read()) {
-      limit.take(version);
+      limit.charge(version);
       if (!pairHolds(compare, pairOf(version))) return false;
       isEmpty = false;
     }
@@ -67,7 +71,7 @@ export function* holds(
   return !isEmpty || absentHolds(compare);
 }
 
-/** What an absent key compares as. */
+/** Field values used when comparing a missing key. */
 const ABSENT: KeyValue = {
   key: NO_BYTES,
   createRevision: 0,
@@ -99,8 +103,8 @@ function pairHolds(compare: Compare, pair: KeyValue): boolean {
 }
 
 /**
- * Negative, 0 or positive as what is stored is less than, equal to or greater than the operand; not
- * a number when the target is unknown.
+ * Returns a negative number, 0 or a positive number if the stored field is less than, equal to or
+ * greater than the operand. Returns NaN for an unknown target.
  */
 function compareOperand(compare: Compare, pair: KeyValue): number {
   const { operand } = compare;

@@ -1,5 +1,5 @@
 /**
- * The history of keys as events: what was written from some revision on, in the order of writing.
+ * Reads the key history as watch events, in write order.
  *
  * @module
  */
@@ -11,33 +11,36 @@ import type { KeyValue } from "../model/types.ts";
 import type { HistoryRow } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** A change of one key. One object serves all watchers, also for what they make of it. */
+/** A change to one key. All watchers share the event object and its cached encodings. */
 export interface KvEvent {
-  /** What was written. Of a deletion only key and `modRevision` say something; its version is 0. */
+  /**
+   * The new key-value pair. For a deletion, `version` is 0 and only `key` and `modRevision` are
+   * set.
+   */
   readonly pair: KeyValue;
-  /** The row of the version before it, or 0. */
+  /** `history` row of the key's previous version, or 0 if none. */
   readonly previousSequence: number;
   /**
-   * The pair as it was before the revision of this event, for whoever asks for it; undefined when the
-   * key did not exist, or when that revision is compacted.
+   * The pair before this event's revision, loaded only for `prevKv` watchers. Undefined if the key
+   * did not exist or that revision is compacted.
    */
   previous: KeyValue | undefined;
   /** Whether `previous` was looked up. */
-  knowsPrevious: boolean;
-  /** The event as bytes of the API, without what was before, once somebody needed them. */
+  isPreviousLoaded: boolean;
+  /** Cached protobuf encoding of the event without `prev_kv`. */
   encoded: Uint8Array | undefined;
-  /** The same with what was before. */
+  /** Cached protobuf encoding of the event with `prev_kv`. */
   encodedWithPrevious: Uint8Array | undefined;
 }
 
-/** Where something was written, without its value. */
-export interface Written {
+/** Position and key of a `history` row, without the value. */
+export interface HistoryRef {
   readonly sequence: number;
   readonly revision: number;
   readonly key: Uint8Array;
 }
 
-/** Reads events of one database. */
+/** Reads watch events from the `history` table. */
 export class EventReader {
   readonly #path: string;
   readonly #versions: VersionTable;
@@ -54,30 +57,34 @@ export class EventReader {
     );
   }
 
-  /** The event that a row of `history` is. */
+  /** Converts a `history` row to an event. */
   eventOf(row: HistoryRow): KvEvent {
     const { key, revision, createRevision, version, value, lease } = row;
     return {
       pair: { key, createRevision, modRevision: revision, version, value, lease },
       previousSequence: row.previous,
       previous: undefined,
-      knowsPrevious: false,
+      isPreviousLoaded: false,
       encoded: undefined,
       encodedWithPrevious: undefined,
     };
   }
 
-  /** The event of a row that exists. @throws KvCorruptError */
+  /**
+   * Reads the event stored in a `history` row.
+   *
+   * @throws KvCorruptError if the row is missing or corrupt.
+   */
   eventAt(sequence: number): KvEvent {
     const row = this.#versions.row(sequence);
     if (row !== undefined) return this.eventOf(row);
     throw new KvCorruptError(this.#path, `row ${sequence} of history is missing`);
   }
 
-  /** Looks up what was before an event, unless that is done. */
+  /** Loads `event.previous` if it has not been loaded yet. */
   addPrevious(event: KvEvent): void {
-    if (event.knowsPrevious) return;
-    event.knowsPrevious = true;
+    if (event.isPreviousLoaded) return;
+    event.isPreviousLoaded = true;
     const { modRevision } = event.pair;
     if (modRevision <= this.#meta.compactedRevision) return;
     // A transaction may write a key more than once.
@@ -86,17 +93,16 @@ export class EventReader {
     if (before !== undefined && before.version > 0) event.previous = this.eventOf(before).pair;
   }
 
-  /** The first row that was written at a revision or after it; one past the last when there is none. */
+  /** Returns the position in `history` from which to read the events at or after `revision`. */
   sequenceOf(revision: number): number {
     return this.#versions.rowAt(revision - 1, this.#meta.sequence) + 1;
   }
 
   /**
-   * Up to `count` rows from a sequence on.
-   *
-   * @returns whole revisions, as far as they were not read before, or a part of one that is longer.
+   * Reads up to `count` rows starting at `sequence`. The page ends at a revision boundary, unless a
+   * single revision fills it, in which case `isWhole` is false.
    */
-  writtenFrom(sequence: number, count: number): { page: Written[]; isWhole: boolean } {
+  writtenFrom(sequence: number, count: number): { page: HistoryRef[]; isWhole: boolean } {
     const page = this.#rowsFrom.all(sequence, count)
       .map(([sequence, revision, key]) => ({ sequence, revision, key }));
     if (page.length < count) return { page, isWhole: true };
@@ -106,11 +112,11 @@ export class EventReader {
   }
 
   /**
-   * The rows in which a key was written from a revision on, in order; undefined when they are more than
-   * `countMax`.
+   * Returns the writes to `key` at or after `revision`, oldest first, or undefined if there are
+   * more than `countMax`.
    */
-  writtenTo(key: Uint8Array, revision: number, countMax: number): Written[] | undefined {
-    const written: Written[] = [];
+  writtenTo(key: Uint8Array, revision: number, countMax: number): HistoryRef[] | undefined {
+    const written: HistoryRef[] = [];
     let sequence = this.#versions.head(key)?.sequence ?? 0;
     for (;;) {
       const link = this.#versions.version(sequence);

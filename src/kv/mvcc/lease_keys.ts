@@ -1,5 +1,5 @@
 /**
- * The keys that are attached to leases, as the rows of `current` say, each of which is checked.
+ * Looks up the keys attached to leases in the `current` table, verifying each row's checksum.
  *
  * @module
  */
@@ -11,15 +11,13 @@ import { CORRUPTED_NEWEST, CURRENT_CORRUPTED } from "./version_rows.ts";
 
 /** A key, and the lease that it is attached to. */
 export interface AttachedKey {
-  /** The id of the lease. */
   readonly lease: bigint;
-  /** The key. */
   readonly key: Uint8Array;
 }
 
 const BEFORE_ALL: AttachedKey = { lease: -(2n ** 63n), key: NO_BYTES };
 
-/** The attached keys of one database. */
+/** Queries for the keys attached to leases. */
 export class AttachedKeys {
   readonly #path: string;
   readonly #ofLease: Query<readonly ["bytes", "integer"]>;
@@ -41,32 +39,32 @@ export class AttachedKeys {
   }
 
   /**
-   * The keys that are attached to a lease, in their order.
+   * Returns the keys attached to a lease, in key order.
    *
-   * @param count the most that are returned; -1 for all.
-   * @param first where to begin.
+   * @param count Maximum number of keys, or -1 for all.
+   * @param first Inclusive lower bound.
    */
   ofLease(lease: bigint, count: number, first: Uint8Array = NO_BYTES): Uint8Array[] {
-    return this.#ofLease.all(lease, first, count).map(([key, damaged]) => {
-      if (damaged !== 0) throw this.#damaged();
+    return this.#ofLease.all(lease, first, count).map(([key, corrupt]) => {
+      if (corrupt !== 0) throw this.#corrupt();
       return key;
     });
   }
 
   /**
-   * The keys that are attached to any lease, by their leases.
+   * Returns the keys attached to any lease, ordered by lease ID and key.
    *
-   * @param count the most that are returned.
-   * @param after the last one that is known.
+   * @param count Maximum number of keys.
+   * @param after Last item of the previous page.
    */
   all(count: number, after: AttachedKey = BEFORE_ALL): AttachedKey[] {
-    return this.#attached.all(after.lease, after.key, count).map(([lease, key, damaged]) => {
-      if (damaged !== 0) throw this.#damaged();
+    return this.#attached.all(after.lease, after.key, count).map(([lease, key, corrupt]) => {
+      if (corrupt !== 0) throw this.#corrupt();
       return { lease: BigInt(lease), key };
     });
   }
 
-  #damaged(): KvCorruptError {
+  #corrupt(): KvCorruptError {
     return new KvCorruptError(this.#path, `${CORRUPTED_NEWEST} fails its checksum`);
   }
 }

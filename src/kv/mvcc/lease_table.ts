@@ -1,7 +1,7 @@
 /**
- * Leases and alarms as the store keeps them: small tables that are in memory as well. When a lease
- * expires is no matter of the store, as clocks differ between members: the leader decides, and the log
- * tells all.
+ * Persistence of leases and alarms. Both tables are small and cached in memory. The store does not
+ * track expiry times, because members' clocks differ: the leader detects expiry and replicates it
+ * through the log.
  *
  * @module
  */
@@ -9,7 +9,7 @@
 import type { Database, Statement } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { integersChecksum } from "../sqlite/row_checksum.ts";
-import { holdsPut } from "./transaction_reads.ts";
+import { containsPut } from "./transaction_reads.ts";
 import {
   type Alarm,
   AlarmAction,
@@ -27,8 +27,8 @@ export class LeaseTable {
   readonly #onChange: (id: bigint) => void;
 
   /**
-   * @param onChange is told of every lease that is granted, renewed or ended.
-   * @throws KvCorruptError when a row is damaged
+   * @param onChange Called when a lease is granted, renewed, revoked or expires.
+   * @throws KvCorruptError if a row is corrupt.
    */
   constructor(database: Database, onChange: (id: bigint) => void = () => {}) {
     this.#leases = readLeases(database);
@@ -37,19 +37,18 @@ export class LeaseTable {
     this.#onChange = onChange;
   }
 
-  /** All of them, by id. */
+  /** Active leases by ID. */
   get all(): ReadonlyMap<bigint, Lease> {
     return this.#leases;
   }
 
-  /** Adds one, or replaces it. */
+  /** Creates or replaces a lease. */
   write(id: bigint, lease: Lease): void {
     this.#write.run(...leaseRow(id, lease));
     this.#leases.set(id, lease);
     this.#onChange(id);
   }
 
-  /** Removes one. */
   delete(id: bigint): void {
     this.#delete.run(id);
     this.#leases.delete(id);
@@ -61,9 +60,13 @@ function leaseRow(id: bigint, { ttl, renewedIndex }: Lease): [bigint, number, nu
   return [id, ttl, renewedIndex, integersChecksum(id, ttl, renewedIndex)];
 }
 
-/** Reads all leases. @throws KvCorruptError when a row is damaged */
+/**
+ * Reads all leases.
+ *
+ * @throws KvCorruptError if a row is corrupt.
+ */
 export function readLeases(database: Database): Map<bigint, Lease> {
-  // As text: not every id is an exact number.
+  // Read IDs as text, because a 64-bit ID may not fit in a JavaScript number.
   const sql = "SELECT CAST(id AS TEXT), ttl, renewed_index, checksum FROM lease";
   return new Map(
     database.query(sql, ["long", "integer", "integer", "integer"]).all().map((row) => {
@@ -82,46 +85,46 @@ export class AlarmTable {
   readonly #insert: Statement;
   readonly #delete: Statement;
 
-  /** @throws KvCorruptError when a row is damaged */
+  /** @throws KvCorruptError if a row is corrupt. */
   constructor(database: Database) {
     this.#alarms = readAlarms(database);
     this.#insert = database.prepare("INSERT INTO alarm VALUES (?, ?, ?)");
     this.#delete = database.prepare("DELETE FROM alarm WHERE member = ? AND type = ?");
   }
 
-  /** All of them. */
+  /** Active alarms. */
   get all(): readonly Alarm[] {
     return this.#alarms;
   }
 
-  /** Which alarm forbids a command, as in etcd; undefined when none does. */
-  against(command: KvCommand): "corrupt" | "no-space" | undefined {
+  /** Returns the active alarm that blocks `command` under etcd's rules, if any. */
+  blocking(command: KvCommand): "corrupt" | "no-space" | undefined {
     if (this.#alarms.length === 0) return undefined;
     const isRaised = (wanted: number) => this.#alarms.some(({ type }) => type === wanted);
     if (isRaised(AlarmType.corrupt) && !ALLOWED_WHEN_CORRUPT.has(command.kind)) return "corrupt";
     return isRaised(AlarmType.noSpace) && takesSpace(command) ? "no-space" : undefined;
   }
 
-  /** Raises one, or clears it. An action that is neither changes nothing. */
+  /** Activates or deactivates an alarm. Other actions have no effect. */
   change({ action, ...alarm }: KvRequests["alarm"]): void {
     if (action === AlarmAction.activate) this.insert(alarm);
     else if (action === AlarmAction.deactivate) this.#remove(alarm);
   }
 
-  /** Adds one, unless it is there. */
+  /** Activates an alarm unless it is already active. */
   insert(alarm: Alarm): void {
-    if (this.#alarms.some((one) => isSame(one, alarm))) return;
+    if (this.#alarms.some((active) => isSame(active, alarm))) return;
     this.#insert.run(...alarmRow(alarm));
     this.#alarms = [...this.#alarms, alarm];
   }
 
   #remove(alarm: Alarm): void {
     this.#delete.run(BigInt.asIntN(64, alarm.memberId), alarm.type);
-    this.#alarms = this.#alarms.filter((one) => !isSame(one, alarm));
+    this.#alarms = this.#alarms.filter((active) => !isSame(active, alarm));
   }
 }
 
-/** What is done even when the members hold different data, as in etcd. */
+/** Commands that are still applied while the CORRUPT alarm is active, as in etcd. */
 const ALLOWED_WHEN_CORRUPT: ReadonlySet<KvCommand["kind"]> = new Set<KvCommand["kind"]>([
   "lease-renew",
   "hash",
@@ -130,9 +133,9 @@ const ALLOWED_WHEN_CORRUPT: ReadonlySet<KvCommand["kind"]> = new Set<KvCommand["
   "login",
 ]);
 
-/** Whether a command may need space: a put counts in either branch of a transaction, as in etcd. */
+/** Whether the NOSPACE alarm blocks a command. As in etcd, a put in either txn branch counts. */
 function takesSpace(command: KvCommand): boolean {
-  if (command.kind === "txn") return holdsPut(command.request);
+  if (command.kind === "txn") return containsPut(command.request);
   return command.kind === "put" || command.kind === "lease-grant";
 }
 
@@ -145,7 +148,11 @@ function alarmRow({ memberId, type }: Alarm): [bigint, number, number] {
   return [member, type, integersChecksum(member, type)];
 }
 
-/** Reads all alarms. @throws KvCorruptError when a row is damaged */
+/**
+ * Reads all alarms.
+ *
+ * @throws KvCorruptError if a row is corrupt.
+ */
 export function readAlarms(database: Database): Alarm[] {
   const sql = "SELECT CAST(member AS TEXT), type, checksum FROM alarm";
   const rows = database.query(sql, ["long", "integer", "integer"]).all();

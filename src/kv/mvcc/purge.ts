@@ -1,12 +1,12 @@
 /**
- * What compaction does to the tables: rows of `history` that nobody can read any more are removed, a
- * few at a time, while the store goes on. Reads before the compacted revision are refused from the
- * moment a compaction is applied, so when the rows go makes no difference to anybody.
+ * Physical compaction: incrementally deletes unreachable `history` rows while the store keeps
+ * serving. Reads before the compacted revision are rejected as soon as the compaction is applied,
+ * so clients cannot observe when rows are deleted.
  *
- * Compacted at revision C, a read needs of each key its newest version at or before C, and whoever
- * watches from C on needs all that was written at C. So each row before C goes that another one at or
- * before C follows, and each tombstone before C. Which rows those are is read off the rows that were
- * written since the last compaction: the work is proportional to what changed, not to what is stored.
+ * After compaction at revision C, reads need each key's latest version at or before C, and watches
+ * starting at C need every write at C. So a row before C is deleted if it is a tombstone or is
+ * superseded at or before C. Only rows written since the previous compaction are scanned, so the
+ * work is proportional to the changes rather than to the database size.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { KvCorruptError } from "../model/errors.ts";
 import { HISTORY_SUM_SQL, keyChecksum } from "../sqlite/row_checksum.ts";
 import type { Meta } from "../sqlite/schema.ts";
 
-/** Rows of `history` that are looked at between two looks at the clock. */
-const ROWS_AT_A_TIME = 32;
+/** Number of `history` rows scanned between deadline checks. */
+const ROWS_PER_STEP = 32;
 
-/** Sequence, revision, version, previous, key, and whether the row is sound. */
+/** Column types: sequence, revision, version, previous, key, checksum validity. */
 const ROW_TYPES = ["integer", "integer", "integer", "integer", "bytes", "integer"] as const;
 
-/** Removes what compaction has made unreadable, inside a transaction that its owner holds. */
+/** Deletes compacted rows within the caller's transaction. */
 export class Purge {
   readonly #database: Database;
   readonly #meta: Meta;
@@ -32,19 +32,19 @@ export class Purge {
   readonly #removeVersion: Statement;
   readonly #removeKey: Statement;
   readonly #isNewest: Query<readonly ["integer"]>;
-  /** The compacted revision that is worked for, and the one that everything was done for. */
+  /** Compacted revision being purged. `#doneRevision` is the last fully purged revision. */
   #targetRevision = 0;
   #doneRevision = 0;
-  /** The last row that was looked at. Those of the target itself are looked at again for the next one. */
+  /** Last row scanned. Rows at the target revision are rescanned by the next compaction. */
   #position = 0;
 
-  /** @param meta is moved on with what is removed. */
+  /** @param meta Store counters, updated in place as rows are deleted. */
   constructor(database: Database, meta: Meta) {
     this.#database = database;
     this.#meta = meta;
     this.#rows = database.query(
       `SELECT h.sequence, h.revision, h.version, h.previous, h.key, h.sum = ${HISTORY_SUM_SQL}
-       FROM history h WHERE h.sequence > ? ORDER BY h.sequence LIMIT ${ROWS_AT_A_TIME}`,
+       FROM history h WHERE h.sequence > ? ORDER BY h.sequence LIMIT ${ROWS_PER_STEP}`,
       ROW_TYPES,
     );
     this.#links = database.query(
@@ -58,15 +58,15 @@ export class Purge {
     this.#removeKey = database.prepare("DELETE FROM current WHERE key = ?");
   }
 
-  /** Whether nothing is left to remove. */
+  /** Whether all compacted rows have been deleted. */
   get isDone(): boolean {
     return this.#meta.compactedRevision <= this.#doneRevision;
   }
 
   /**
-   * Goes on for about `ms` of the clock, or to the end. Returns how many rows were removed.
+   * Purges for about `ms` milliseconds, or until done. Returns the number of rows deleted.
    *
-   * @throws KvCorruptError when a row is damaged
+   * @throws KvCorruptError if a row is corrupt.
    */
   run(clock: Clock, ms: number): number {
     const end = clock.now() + ms;
@@ -84,8 +84,8 @@ export class Purge {
     this.#targetRevision = compacted;
     const rows = this.#rows.all(this.#position);
     let removed = 0;
-    for (const [sequence, revision, version, previous, key, sound] of rows) {
-      if (sound !== 1) {
+    for (const [sequence, revision, version, previous, key, valid] of rows) {
+      if (valid !== 1) {
         throw new KvCorruptError(
           this.#database.path,
           `row ${sequence} of history fails its checksum`,
@@ -95,51 +95,53 @@ export class Purge {
         this.#doneRevision = compacted;
         return removed;
       }
-      const ofKey = keyChecksum(key);
-      if (previous > 0) removed += this.#removeBefore(previous, ofKey);
+      const keyCrc = keyChecksum(key);
+      if (previous > 0) removed += this.#removeSuperseded(previous, keyCrc);
       if (revision < compacted) {
-        if (version === 0) removed += this.#removeTombstone(sequence, previous, key, ofKey);
+        if (version === 0) removed += this.#removeTombstone(sequence, previous, key, keyCrc);
         this.#meta.purgedSequence = sequence;
       }
       this.#position = sequence;
     }
-    if (rows.length < ROWS_AT_A_TIME) this.#doneRevision = compacted;
+    if (rows.length < ROWS_PER_STEP) this.#doneRevision = compacted;
     return removed;
   }
 
-  /** Removes a row that another one at or before the compacted revision follows. */
-  #removeBefore(sequence: number, ofKey: number): number {
+  /** Deletes a superseded row if it is older than the compacted revision. */
+  #removeSuperseded(sequence: number, keyCrc: number): number {
     const row = this.#links.first(sequence);
     if (row === undefined) return 0;
     const [revision, previous] = row;
     if (revision >= this.#meta.compactedRevision) return 0;
-    this.#remove(sequence, previous, ofKey);
+    this.#remove(sequence, previous, keyCrc);
     return 1;
   }
 
-  #removeTombstone(sequence: number, previous: number, key: Uint8Array, ofKey: number): number {
-    this.#remove(sequence, previous, ofKey);
+  #removeTombstone(sequence: number, previous: number, key: Uint8Array, keyCrc: number): number {
+    this.#remove(sequence, previous, keyCrc);
     if (this.#isNewest.first(key, sequence) === undefined) return 1;
     this.#removeKey.run(key);
-    this.#meta.purgedLinks = (this.#meta.purgedLinks - linkHash(sequence, ofKey)) | 0;
+    this.#meta.purgedLinks = (this.#meta.purgedLinks - linkHash(sequence, keyCrc)) | 0;
     return 2;
   }
 
-  #remove(sequence: number, previous: number, ofKey: number): void {
+  #remove(sequence: number, previous: number, keyCrc: number): void {
     this.#removeVersion.run(sequence);
-    this.#meta.purgedLinks = (this.#meta.purgedLinks + linksOf(sequence, previous, ofKey)) | 0;
+    this.#meta.purgedLinks = (this.#meta.purgedLinks + linksOf(sequence, previous, keyCrc)) | 0;
   }
 }
 
-/** What a row adds to the check of the links: itself, less the row it follows. */
-export function linksOf(sequence: number, previous: number, ofKey: number): number {
-  return (linkHash(sequence, ofKey) - (previous > 0 ? linkHash(previous, ofKey) : 0)) | 0;
+/** Returns a row's contribution to the version chain checksum: its hash minus its predecessor's. */
+export function linksOf(sequence: number, previous: number, keyCrc: number): number {
+  return (linkHash(sequence, keyCrc) - (previous > 0 ? linkHash(previous, keyCrc) : 0)) | 0;
 }
 
-/** Mixes a row's number and its key's checksum, so that no simple change keeps a sum. */
-export function linkHash(sequence: number, ofKey: number): number {
-  let mixed = Math.imul((sequence | 0) ^ ofKey, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
+/**
+ * Hashes a row's sequence number and key checksum, so that errors are unlikely to cancel in a sum.
+ */
+export function linkHash(sequence: number, keyCrc: number): number {
+  let mixed = Math.imul((sequence | 0) ^ keyCrc, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca77);
-  mixed = Math.imul(mixed ^ (mixed >>> 13) ^ ofKey, 0xc2b2ae3d);
+  mixed = Math.imul(mixed ^ (mixed >>> 13) ^ keyCrc, 0xc2b2ae3d);
   return mixed ^ (mixed >>> 16);
 }

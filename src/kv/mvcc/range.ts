@@ -1,5 +1,5 @@
 /**
- * Answering range requests: which keys, as of which state, filtered, sorted and cut as etcd does it.
+ * Evaluates range requests with etcd's revision, filter, sort and limit semantics.
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { KvReadError } from "../model/errors.ts";
 import { compareBytes, type KeyRange, keyRangeOf } from "../model/key_range.ts";
 import {
   countKeys,
+  type IncrementalRead,
   RangeCursor,
-  type Reading,
   responseBytes,
   type ResponseSize,
 } from "./range_cursor.ts";
@@ -24,39 +24,41 @@ import {
 import { keyOnlyOf, pairOf, type Version } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** The state of the store that a read is made in. */
+/** The point-in-time store state that a read observes. */
 export interface ReadState {
-  /** The newest revision that may be asked for, and that a read of the newest state answers with. */
+  /** Current store revision, which is the highest that can be requested. */
   readonly revision: number;
-  /** The oldest revision that may be asked for. */
+  /** Lowest revision that can be requested. */
   readonly compactedRevision: number;
-  /** The last row of `history` that belongs to it. */
+  /** Last `history` row visible to the read. */
   readonly sequence: number;
 }
 
-/** Refuses a revision that cannot be read. @throws KvReadError */
+/** Throws `KvReadError` if the requested revision is compacted or in the future. */
 export function checkRevision(
-  asked: number,
+  requested: number,
   state: Pick<ReadState, "revision" | "compactedRevision">,
 ): void {
-  if (asked > state.revision) throw new KvReadError("KV_FUTURE_REVISION", asked, state.revision);
-  if (asked > 0 && asked < state.compactedRevision) {
-    throw new KvReadError("KV_COMPACTED", asked, state.compactedRevision);
+  if (requested > state.revision) {
+    throw new KvReadError("KV_FUTURE_REVISION", requested, state.revision);
+  }
+  if (requested > 0 && requested < state.compactedRevision) {
+    throw new KvReadError("KV_COMPACTED", requested, state.compactedRevision);
   }
 }
 
 /**
- * Answers a range request.
+ * Evaluates a range request.
  *
- * @param size counts the bytes of the response.
- * @throws KvReadError when the revision is in the future or compacted, or the response too large
+ * @param size Tracks the response size against its limit.
+ * @throws KvReadError if the revision is compacted or in the future, or the response is too large.
  */
 export function* readRange(
   versions: VersionTable,
   request: RangeRequest,
   state: ReadState,
   size: ResponseSize,
-): Reading<RangeResult> {
+): IncrementalRead<RangeResult> {
   checkRevision(request.revision, state);
   const { revision } = state;
   const isPast = request.revision > 0 && request.revision < revision;
@@ -88,18 +90,20 @@ function findOne(
   const version = versions.find(key, last, !keysOnly && !countOnly);
   if (version === undefined) return { pairs: [], more: false, count: 0 };
   size.add(responseBytes(version));
-  const pairs = !countOnly && passes(version, request) ? [shown(version, request)] : [];
+  const pairs = !countOnly && matchesFilters(version, request)
+    ? [toResponsePair(version, request)]
+    : [];
   return { pairs, more: false, count: 1 };
 }
 
-/** The first versions of a range, and how many there are. */
+/** Reads an unfiltered range in key order up to the limit, and counts the remaining keys. */
 function* findPlain(
   versions: VersionTable,
   range: KeyRange,
   last: number,
   request: RangeRequest,
   size: ResponseSize,
-): Reading<Found> {
+): IncrementalRead<Found> {
   const { limit, keysOnly } = request;
   const pairs: KeyValue[] = [];
   const wanted = limit > 0 ? limit : Infinity;
@@ -111,24 +115,24 @@ function* findPlain(
         return { pairs, more: true, count: wanted + (yield* countKeys(versions, rest, last)) };
       }
       size.add(responseBytes(version));
-      pairs.push(shown(version, request));
+      pairs.push(toResponsePair(version, request));
     }
     if (cursor.isDone) return { pairs, more: false, count: pairs.length };
     yield;
   }
 }
 
-/** The versions of a range that pass the filters, the first in the order asked for. */
+/** Reads a range that needs filtering or sorting, up to the limit. */
 function* findSorted(
   versions: VersionTable,
   range: KeyRange,
   last: number,
   request: RangeRequest,
   size: ResponseSize,
-): Reading<Found> {
+): IncrementalRead<Found> {
   const limit = request.limit > 0 ? request.limit : Infinity;
   const byValue = request.sortTarget === SortTarget.value;
-  // Those that will not be answered with are not read, where that can be known.
+  // With a limit, load values after sorting, and only for the keys that are returned.
   const valuesLater = !request.keysOnly && !byValue && limit < Infinity;
   const cursor = new RangeCursor(
     versions,
@@ -141,7 +145,10 @@ function* findSorted(
   let [count, passed] = [0, 0];
   while (!cursor.isDone) {
     const read = cursor.read();
-    const passing = read.filter((version) => passes(version, request)).slice(0, sortedMax - passed);
+    const passing = read.filter((version) => matchesFilters(version, request)).slice(
+      0,
+      sortedMax - passed,
+    );
     count += read.length;
     passed += passing.length;
     yield* sorted.add(passing);
@@ -153,34 +160,36 @@ function* findSorted(
       versions.loadValue(version);
       size.add(version.value!.length);
     }
-    pairs.push(shown(version, request));
+    pairs.push(toResponsePair(version, request));
     if (pairs.length % (valuesLater ? LOADED_VALUES : CONVERTED_PAIRS) === 0) yield;
   }
   return { pairs, more: passed > limit, count };
 }
 
-/** What a version is answered as. Keys alone have no lease, unless values were read to sort by them. */
-function shown(version: Version, { keysOnly, sortTarget }: RangeRequest): KeyValue {
+/**
+ * Converts a version to a response pair. `keysOnly` also omits the lease, unless sorting by value.
+ */
+function toResponsePair(version: Version, { keysOnly, sortTarget }: RangeRequest): KeyValue {
   if (!keysOnly) return pairOf(version);
   const pair = keyOnlyOf(version);
   return sortTarget === SortTarget.value ? { ...pair, lease: pairOf(version).lease } : pair;
 }
 
-/** Values that are read in one piece: each may have as many bytes as a request. */
+/** Values loaded between yields. Kept small because each can be as large as a request. */
 const LOADED_VALUES = 16;
 
-/** Pairs that are made in one piece where their values are at hand. */
+/** Pairs converted between yields when no values need loading. */
 const CONVERTED_PAIRS = 4 * 1024;
 
-/** Whether the order of keys, unfiltered, is what was asked for. */
+/** Whether a range request is in ascending key order and has no revision filters. */
 export function isPlainRange(request: RangeRequest): boolean {
   return request.sortOrder !== SortOrder.descend && request.sortTarget === SortTarget.key &&
     !isFiltered(request);
 }
 
 /**
- * Whether only the first keys are sorted, one more than the limit, as etcd does where a request names
- * what to sort by and no direction.
+ * Whether to sort only the first `limit + 1` keys. etcd does this for an unfiltered request that
+ * has a sort target but no sort order.
  */
 function limitsFirst(request: RangeRequest): boolean {
   return request.sortOrder === SortOrder.none && !isFiltered(request);
@@ -191,7 +200,7 @@ function isFiltered(request: RangeRequest): boolean {
     request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
 }
 
-function passes({ revision, createRevision }: Version, request: RangeRequest): boolean {
+function matchesFilters({ revision, createRevision }: Version, request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   return (maxModRevision === 0 || revision <= maxModRevision) &&
     (minModRevision === 0 || revision >= minModRevision) &&

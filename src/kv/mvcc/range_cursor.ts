@@ -1,6 +1,6 @@
 /**
- * Reads in pieces: a large one must not keep others from the event loop. Each piece takes some
- * milliseconds at most, and all of them show the state as of the first.
+ * Chunked range reads, which keep large requests from blocking the event loop. Each chunk takes at
+ * most a few milliseconds, and all chunks observe the same state.
  *
  * @module
  */
@@ -10,24 +10,24 @@ import { type KeyRange, successor } from "../model/key_range.ts";
 import type { Version } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** A read under way: each `next()` reads a piece, the last one returns the result. */
-export type Reading<Result> = Generator<undefined, Result, undefined>;
+/** An incremental read. Each `next()` reads one chunk, and the last call returns the result. */
+export type IncrementalRead<Result> = Generator<undefined, Result, undefined>;
 
-/** Reads all of it at once. */
-export function readAll<Result>(reading: Reading<Result>): Result {
+/** Runs an incremental read to completion synchronously. */
+export function readAll<Result>(reading: IncrementalRead<Result>): Result {
   for (;;) {
-    const piece = reading.next();
-    if (piece.done === true) return piece.value;
+    const step = reading.next();
+    if (step.done === true) return step.value;
   }
 }
 
-/** Rows that are read at a time. */
+/** Maximum rows per query. */
 const PAGE_ROWS = 256;
 
-/** Bytes of values after which a piece ends. */
-const PIECE_BYTES = 256 * 1024;
+/** Total value size at which a chunk ends. */
+const CHUNK_BYTES = 256 * 1024;
 
-/** The versions of a range of keys as of a row of `history`, page by page; deleted keys are left out. */
+/** Pages through a key range as of a given `history` row, skipping deleted keys. */
 export class RangeCursor {
   readonly #versions: VersionTable;
   readonly #last: number;
@@ -37,7 +37,7 @@ export class RangeCursor {
   #rows: readonly Version[] = [];
   #next = 0;
 
-  /** @param wanted how many versions are needed at most, as far as that is known. */
+  /** @param wanted Maximum number of versions that the caller expects to need. */
   constructor(
     versions: VersionTable,
     range: KeyRange,
@@ -52,20 +52,20 @@ export class RangeCursor {
     this.#pageRows = Math.min(wanted, PAGE_ROWS);
   }
 
-  /** Whether all of the range was read. */
+  /** Whether the whole range has been read. */
   get isDone(): boolean {
     return this.#rest === undefined && this.#next === this.#rows.length;
   }
 
-  /** Reads a piece. */
+  /** Reads the next chunk. */
   read(): Version[] {
     if (this.#next === this.#rows.length) this.#readPage();
     const found: Version[] = [];
     let bytes = 0;
-    while (this.#next < this.#rows.length && bytes < PIECE_BYTES) {
+    while (this.#next < this.#rows.length && bytes < CHUNK_BYTES) {
       const version = this.#versions.versionAt(this.#rows[this.#next++], this.#last);
       if (version === undefined || version.version === 0) continue;
-      // A lease is checked with the value.
+      // The lease ID and value share a checksum, so verifying the lease requires the value.
       if (this.#withValues || version.lease !== null) this.#versions.loadValue(version);
       if (!this.#withValues) version.value = undefined;
       bytes += version.value?.length ?? 0;
@@ -86,12 +86,12 @@ export class RangeCursor {
   }
 }
 
-/** How many keys of a range exist as of a row of `history`. */
+/** Counts the keys in a range as of `history` row `last`. */
 export function* countKeys(
   versions: VersionTable,
   range: KeyRange,
   last: number,
-): Reading<number> {
+): IncrementalRead<number> {
   let count = 0;
   for (let rest = range;;) {
     const page = versions.countPage(rest, last);
@@ -102,7 +102,11 @@ export function* countKeys(
   }
 }
 
-function* countOneByOne(versions: VersionTable, range: KeyRange, last: number): Reading<number> {
+function* countOneByOne(
+  versions: VersionTable,
+  range: KeyRange,
+  last: number,
+): IncrementalRead<number> {
   let count = 0;
   const cursor = new RangeCursor(versions, range, last, false);
   while (!cursor.isDone) {
@@ -112,25 +116,29 @@ function* countOneByOne(versions: VersionTable, range: KeyRange, last: number): 
   return count;
 }
 
-/** What a pair takes in a response beside its key and value, in bytes. */
+/** Estimated response bytes per pair, in addition to its key and value. */
 const PAIR_BYTES = 32;
 
-/** The bytes that a version takes in a response, its value where that was read. */
+/** Estimates a version's size in a response. Includes the value only if it is loaded. */
 export function responseBytes({ key, value }: Version): number {
   return PAIR_BYTES + key.length + (value?.length ?? 0);
 }
 
-/** Counts the bytes of a response. */
+/** Tracks the size of a response and enforces its limit. */
 export class ResponseSize {
   readonly #max: number;
   #bytes = 0;
 
-  /** @param max how many there may be. */
+  /** @param max Maximum response size, in bytes. */
   constructor(max: number = Infinity) {
     this.#max = max;
   }
 
-  /** Adds the bytes of pairs, or takes them back. @throws KvReadError when there are too many */
+  /**
+   * Adjusts the size by `bytes`, which may be negative.
+   *
+   * @throws KvReadError if the limit is exceeded.
+   */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#max) {

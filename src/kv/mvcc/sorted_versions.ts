@@ -1,29 +1,29 @@
 /**
- * Sorting what a range request found, in pieces and with no more in memory than will be answered.
+ * Incremental merge sort for range results. Discards versions beyond the limit to bound memory use.
  *
  * @module
  */
 
-import { type Reading, responseBytes, type ResponseSize } from "./range_cursor.ts";
+import { type IncrementalRead, responseBytes, type ResponseSize } from "./range_cursor.ts";
 import type { Version } from "./version_rows.ts";
 
-/** The order of two versions: negative when `a` comes first. */
+/** Version comparator. Returns a negative number if `a` sorts first. */
 export type VersionOrder = (a: Version, b: Version) => number;
 
-/** Versions that are merged in one piece. */
+/** Number of versions merged between yields. */
 const MERGED_ROWS = 8 * 1024;
 
-/** Versions in an order, of which only the first are kept. */
+/** Collects versions and keeps the first `limit` in sort order. */
 export class SortedVersions {
   readonly #order: VersionOrder;
   readonly #limit: number;
   readonly #size: ResponseSize;
-  /** Each in order, and more than twice as long as the next, so that few merges are made. */
+  /** Sorted runs, each more than twice as long as the next, which keeps merging cheap. */
   readonly #runs: Version[][] = [];
 
   /**
-   * @param limit how many are kept.
-   * @param size counts what is kept.
+   * @param limit Maximum number of versions to keep.
+   * @param size Tracks the size of the retained versions.
    */
   constructor(order: VersionOrder, limit: number, size: ResponseSize) {
     this.#order = order;
@@ -31,8 +31,8 @@ export class SortedVersions {
     this.#size = size;
   }
 
-  /** Adds some; where they compare as equal, they come after those added before. */
-  *add(versions: Version[]): Reading<void> {
+  /** Adds versions. The sort is stable: ties keep their insertion order. */
+  *add(versions: Version[]): IncrementalRead<void> {
     const run = versions.sort(this.#order).slice(0, this.#limit);
     for (const version of run) this.#size.add(responseBytes(version));
     this.#runs.push(run);
@@ -41,20 +41,20 @@ export class SortedVersions {
     }
   }
 
-  /** All that are kept, in order. */
-  *finish(): Reading<Version[]> {
+  /** Returns the retained versions in sort order. */
+  *finish(): IncrementalRead<Version[]> {
     while (this.#runs.length > 1) yield* this.#mergeLast();
     return this.#runs[0] ?? [];
   }
 
-  *#mergeLast(): Reading<void> {
-    const [one, other] = this.#runs.splice(-2);
+  *#mergeLast(): IncrementalRead<void> {
+    const [left, right] = this.#runs.splice(-2);
     const merged: Version[] = [];
     let [i, j] = [0, 0];
-    while (i < one.length || j < other.length) {
-      const isFirst = j === other.length ||
-        i < one.length && this.#order(one[i], other[j]) <= 0;
-      const next = isFirst ? one[i++] : other[j++];
+    while (i < left.length || j < right.length) {
+      const isFirst = j === right.length ||
+        i < left.length && this.#order(left[i], right[j]) <= 0;
+      const next = isFirst ? left[i++] : right[j++];
       if (merged.length < this.#limit) merged.push(next);
       else this.#size.add(-responseBytes(next));
       if ((i + j) % MERGED_ROWS === 0) yield;

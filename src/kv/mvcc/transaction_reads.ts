@@ -1,14 +1,14 @@
 /**
- * What is read for callers beyond plain ranges: transactions that only read, and the pairs that the
- * outcome of a write names.
+ * Evaluates read-only transactions, and loads the key-value pairs that a write's outcome
+ * references.
  *
  * @module
  */
 
-import { ComparisonLimit, holds } from "./comparison.ts";
+import { ComparisonLimit, evaluateCompare } from "./comparison.ts";
 import { KvReadError } from "../model/errors.ts";
 import { readRange, type ReadState } from "./range.ts";
-import { type Reading, responseBytes, type ResponseSize } from "./range_cursor.ts";
+import { type IncrementalRead, responseBytes, type ResponseSize } from "./range_cursor.ts";
 import type {
   DeleteRangeOutcome,
   DeleteRangeResult,
@@ -26,7 +26,7 @@ import type {
 import { pairOf } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** Whether a transaction changes nothing, whichever branches it takes. */
+/** Whether no branch of a transaction writes, including nested transactions. */
 export function isReadOnly({ success, failure }: TxnRequest): boolean {
   return success.every(onlyReads) && failure.every(onlyReads);
 }
@@ -36,14 +36,14 @@ function onlyReads(operation: TxnOperation): boolean {
     operation.kind === "txn" && isReadOnly(operation.request);
 }
 
-/** Whether a transaction may put a key, on whichever branch. */
-export function holdsPut({ success, failure }: TxnRequest): boolean {
+/** Whether any branch of a transaction contains a put, including nested transactions. */
+export function containsPut({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].some((operation) =>
-    operation.kind === "put" || operation.kind === "txn" && holdsPut(operation.request)
+    operation.kind === "put" || operation.kind === "txn" && containsPut(operation.request)
   );
 }
 
-/** The oldest revision that a transaction may read; 0 for the newest. */
+/** Returns the lowest revision that a transaction requests, or 0 if it reads only the latest. */
 export function oldestRevision({ success, failure }: TxnRequest): number {
   const revisions = [...success, ...failure].map((operation) => {
     if (operation.kind === "range") return operation.request.revision;
@@ -54,20 +54,20 @@ export function oldestRevision({ success, failure }: TxnRequest): number {
 }
 
 /**
- * Carries out a transaction that only reads.
+ * Evaluates a read-only transaction.
  *
- * @throws KvReadError when a revision cannot be read, or the response is too large
+ * @throws KvReadError if a revision is unavailable or the response is too large.
  */
 export function* readTransaction(
   versions: VersionTable,
   request: TxnRequest,
   state: ReadState,
   size: ResponseSize,
-): Reading<TxnResult> {
+): IncrementalRead<TxnResult> {
   let succeeded = true;
   const unlimited = new ComparisonLimit(Infinity);
   for (const compare of request.compare) {
-    succeeded = yield* holds(versions, compare, state.sequence, unlimited);
+    succeeded = yield* evaluateCompare(versions, compare, state.sequence, unlimited);
     if (!succeeded) break;
     yield;
   }
@@ -86,17 +86,17 @@ export function* readTransaction(
 }
 
 /**
- * The result of a command, with the pairs that its outcome names.
+ * Builds a command's full result by loading the pairs that its outcome references.
  *
- * @param compactedRevision the oldest revision that may be read now.
- * @throws KvReadError when the result is too large, or some of it was compacted since
+ * @param compactedRevision Lowest revision that is still readable.
+ * @throws KvReadError if the result is too large or has since been compacted.
  */
 export function* readOutcome(
   versions: VersionTable,
   outcome: KvOutcome,
   compactedRevision: number,
   size: ResponseSize,
-): Reading<KvResult> {
+): IncrementalRead<KvResult> {
   return outcome.kind === "failure" || outcome.kind === "done"
     ? outcome
     : yield* new OutcomeReader(versions, compactedRevision, size).read(outcome);
@@ -113,7 +113,7 @@ class OutcomeReader {
     this.#size = size;
   }
 
-  *read(outcome: OutcomeSuccess): Reading<KvSuccess> {
+  *read(outcome: OutcomeSuccess): IncrementalRead<KvSuccess> {
     switch (outcome.kind) {
       case "put":
         return this.#put(outcome);
@@ -144,16 +144,18 @@ class OutcomeReader {
     return { kind: "put", revision, previous: pairOf(version) };
   }
 
-  /** What was there before a command is there until a later revision is compacted. */
+  /** Throws if the revision before the command (`base`) has been compacted. */
   #checkBase(base: number): void {
     if (base >= this.#compactedRevision) return;
     throw new KvReadError("KV_COMPACTED", base, this.#compactedRevision);
   }
 
-  *#deletion(outcome: DeleteRangeOutcome): Reading<DeleteRangeResult> {
+  *#deletion(outcome: DeleteRangeOutcome): IncrementalRead<DeleteRangeResult> {
     const { kind, revision, deleted, previous } = outcome;
     if (previous === undefined) return { kind, revision, deleted, previous: [] };
-    const { pairs } = yield* this.read({ kind: "range", ...previous }) as Reading<RangeResult>;
+    const { pairs } = yield* this.read({ kind: "range", ...previous }) as IncrementalRead<
+      RangeResult
+    >;
     return { kind, revision, deleted, previous: pairs };
   }
 }

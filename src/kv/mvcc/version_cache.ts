@@ -1,7 +1,6 @@
 /**
- * The newest versions of the keys that were used last, in memory. A put needs to know the version
- * before, and a read of one key is answered with the newest: without this a put costs a third more,
- * and a read ten times as much.
+ * Caches the latest version of recently used keys. Puts and single-key reads both need that
+ * version. Without the cache, a put costs a third more and a read ten times as much.
  *
  * Two generations of maps approximate LRU. lru-cache 11.6.6 costs about 1.5 times as much per put,
  * and its deletes are not always constant time.
@@ -12,23 +11,23 @@
 import { compareBytes } from "../model/key_range.ts";
 import type { Version } from "./version_rows.ts";
 
-/** What a version takes besides its value, about, in bytes. */
+/** Approximate memory overhead of a cached version, in bytes, excluding its key and value. */
 const VERSION_BYTES = 512;
 
-/** Versions of a limited size together. They are found by a hash: of two keys that share one, one is kept. */
-export class NewestVersions {
+/** Size-limited cache of latest versions, indexed by key hash. Colliding keys evict each other. */
+export class VersionCache {
   readonly #bytesMax: number;
-  /** Those that were used since `#older` was all there was. */
+  /** Versions used since the cache generations were last rotated. */
   #recent = new Map<number, Version>();
   #older = new Map<number, Version>();
   #recentBytes = 0;
 
-  /** @param bytesMax the most that all of them take, about. */
+  /** @param bytesMax Approximate memory limit. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** The version that was kept of a key, if any. */
+  /** Returns the cached version of a key, if any. */
   get(key: Uint8Array): Version | undefined {
     const hash = hashOf(key);
     const recent = this.#recent.get(hash);
@@ -38,12 +37,11 @@ export class NewestVersions {
     return found;
   }
 
-  /** Keeps the newest version of a key instead of the one before, unless its value is long. */
+  /** Caches the latest version of a key, unless it is too large. */
   set(version: Version): void {
     this.#keep(hashOf(version.key), version);
   }
 
-  /** Forgets what was kept of a key. */
   delete(key: Uint8Array): void {
     const hash = hashOf(key);
     const found = this.#recent.get(hash);
@@ -54,7 +52,7 @@ export class NewestVersions {
 
   #keep(hash: number, version: Version): void {
     const size = sizeOf(version);
-    // One long value must not drive out all others.
+    // Skip large values, which would evict many other entries.
     if (size * 16 > this.#bytesMax) return;
     const before = this.#recent.get(hash);
     this.#recentBytes += size - (before === undefined ? 0 : sizeOf(before));
@@ -70,7 +68,7 @@ function sizeOf({ key, value }: Version): number {
   return VERSION_BYTES + key.length + (value?.length ?? 0);
 }
 
-/** FNV-1a. */
+/** Returns the 32-bit FNV-1a hash of a key. */
 function hashOf(key: Uint8Array): number {
   let hash = 0x811c9dc5 | 0;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i], 0x01000193);

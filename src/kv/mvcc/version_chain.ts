@@ -1,33 +1,33 @@
 /**
- * How an older version of a key is found without an index of its own. Each row of `history` links to
- * the version before it (`previous`) and to one further back (`jump`). The jumps are those of
- * Myers' random-access stack ("An applicative random-access stack", 1983): they cost nothing more to
- * write, and any version is reached in a number of steps logarithmic in how many there are. A key
- * written a million times thus reads at an old revision in about forty steps, and a put writes two
- * rows, never three.
+ * Finds a key's older versions without a secondary index. Each `history` row links to the preceding
+ * version (`previous`) and to an earlier one (`jump`). The jump pointers follow Myers, "An
+ * applicative random-access stack" (1983): they need no extra writes and reach any version in O(log
+ * n) steps. A historical read of a key with a million versions takes about 40 steps, and a put
+ * writes two rows instead of three.
  *
- * Compaction removes rows that only reads before the compacted revision would meet, and tombstones
- * before it. A link to a row that is gone is therefore never followed but from a creation to the
- * deletion before it.
+ * Compaction deletes only tombstones and superseded versions before the compacted revision. So the
+ * only dangling link that a valid read can follow leads from a re-created key to its earlier
+ * tombstone.
  *
  * @module
  */
 
-/** A version by its place in the chain of its key. */
+/** A node in a key's version chain. */
 export interface ChainNode {
   readonly sequence: number;
-  /** How many versions the chain has up to here. */
+  /** 1-based position in the version chain. */
   readonly ordinal: number;
-  /** A row further back, or the one before; 0 for the first. */
+  /** Sequence number of the earlier row that this node jumps to, or 0 for the first version. */
   readonly jump: number;
-  /** The row that it jumps to: null where it is gone, undefined until it was read. */
+  /** Cached jump target: undefined until loaded, null if the row does not exist. */
   target: ChainNode | null | undefined;
 }
 
 /**
- * Where a new version after `head` jumps to: past two jumps of equal length, else to the head.
+ * Returns the jump target for a new version after `head`: the node two jumps back if both jumps
+ * have equal length, otherwise `head`.
  *
- * @param read returns the row that a jump leads to, or null for one that does not exist.
+ * @param read Loads a row, or returns null if it does not exist.
  */
 export function jumpAfter(
   head: ChainNode,
@@ -40,21 +40,21 @@ export function jumpAfter(
   return head.ordinal - first.ordinal === first.ordinal - second.ordinal ? second : head;
 }
 
-/** The links of one row. */
+/** A `history` row's links to older versions of its key. */
 export interface ChainLink {
   readonly sequence: number;
-  /** 0 for a tombstone, 1 for a creation. */
+  /** Key version: 0 for a tombstone, 1 for a newly created key. */
   readonly version: number;
-  /** The row of the version before; 0 for the first. */
+  /** Sequence number of the previous version, or 0 if none. */
   readonly previous: number;
   readonly jump: number;
 }
 
 /**
- * The newest version that is no later row than `last`, starting at any newer one; null when the key did
- * not exist then, undefined when a row is missing that should be there.
+ * Walks back from `start` to the latest version at or before row `last`. Returns null if the key
+ * did not exist then, or undefined if a required row is missing.
  *
- * @param row returns the row that a link leads to, or undefined for one that does not exist.
+ * @param row Loads a row, or returns undefined if it does not exist.
  */
 export function versionAt<Link extends ChainLink>(
   start: Link,
@@ -64,7 +64,7 @@ export function versionAt<Link extends ChainLink>(
   let link = start;
   while (link.sequence > last) {
     const older = row(link.jump > last ? link.jump : link.previous);
-    // The deletion before a creation is gone once nobody can read what was before it.
+    // A newly created key has no predecessor, or compaction has removed its earlier tombstone.
     if (older === undefined) return link.version === 1 ? null : undefined;
     link = older;
   }

@@ -1,6 +1,5 @@
 /**
- * Rows of `history` as queries return them: their columns, and the check that each of them goes
- * through before anything of it is used.
+ * Column layout, decoding and checksum verification of `history` rows.
  *
  * @module
  */
@@ -16,12 +15,14 @@ import {
 import { type KeyValue, NO_BYTES, NO_LEASE } from "../model/types.ts";
 import type { ChainLink, ChainNode } from "./version_chain.ts";
 
-/** The columns of a row `h`; whether it is sound and its value, or NULL, follow them. */
+/**
+ * Selected columns of `history` row `h`. Queries append a validity flag and the value (or NULL).
+ */
 export const VERSION_SQL =
   "h.sequence, h.previous, h.jump, h.ordinal, h.key, h.create_revision, h.revision, " +
   "h.version, h.lease, h.checksum";
 
-/** What they hold. */
+/** Types of the {@linkcode VERSION_SQL} columns, the validity flag and the value. */
 export const VERSION_TYPES = [
   "integer",
   "integer",
@@ -37,19 +38,19 @@ export const VERSION_TYPES = [
   "bytes?",
 ] as const;
 
-/** Whether the integers of a row `h` are sound. */
-export const SUM_HOLDS = `h.sum = ${HISTORY_SUM_SQL}`;
+/** SQL condition: the integer columns of `history` row `h` match their checksum. */
+export const HISTORY_SUM_VALID = `h.sum = ${HISTORY_SUM_SQL}`;
 
 /**
- * Whether those of a row `c` are not. Bytes count as 0 in a sum, and as more than any number where it
- * matters whether a key exists.
+ * SQL condition: `current` row `c` is corrupt. The type check is needed because SQLite treats a
+ * BLOB as 0 in the checksum but as positive in `version > 0`.
  */
 export const CURRENT_CORRUPTED = `(c.sum <> ${CURRENT_SUM_SQL} OR typeof(c.version) <> 'integer')`;
 
-/** What a damaged row is called that was found by its key. */
-export const CORRUPTED_NEWEST = "a row of current, or the row of history that it leads to,";
+/** Error message subject for corruption found during a lookup by key. */
+export const CORRUPTED_NEWEST = "a row of current, or the row of history that it references,";
 
-/** One row of `history`. */
+/** One version of a key, decoded from a `history` row. */
 export interface Version extends ChainNode, ChainLink {
   readonly sequence: number;
   readonly jump: number;
@@ -58,7 +59,7 @@ export interface Version extends ChainNode, ChainLink {
   readonly revision: number;
   readonly lease: Uint8Array | null;
   readonly checksum: number;
-  /** Undefined while it was not read. */
+  /** The key's value, or undefined if not loaded yet. */
   value: Uint8Array | undefined;
 }
 
@@ -67,13 +68,13 @@ export interface NewVersion {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly createRevision: number;
-  /** 0 for a tombstone. */
+  /** Key version, or 0 for a tombstone. */
   readonly version: number;
   readonly lease: bigint;
   readonly value: Uint8Array;
 }
 
-/** A whole row of `history`, as snapshots carry it. */
+/** A complete `history` row, as stored in snapshots. */
 export interface HistoryRow extends NewVersion {
   readonly sequence: number;
   readonly previous: number;
@@ -81,12 +82,16 @@ export interface HistoryRow extends NewVersion {
   readonly ordinal: number;
 }
 
-/** The version in a row. @throws KvCorruptError when the row is damaged */
+/**
+ * Decodes and verifies a `history` row.
+ *
+ * @throws KvCorruptError if the row is corrupt.
+ */
 export function versionOf(row: Row<typeof VERSION_TYPES>, path: string, name?: string): Version {
-  // By position: to take a row apart costs a read of one key a tenth of its time.
+  // Index the row directly: destructuring accounts for 10% of a single-key read.
   const sequence = row[0];
   const value = row[11];
-  if (row[10] !== 1) throw damaged(path, name ?? `row ${sequence} of history`);
+  if (row[10] !== 1) throw checksumError(path, name ?? `row ${sequence} of history`);
   const found: Version = {
     sequence,
     previous: row[1],
@@ -105,20 +110,24 @@ export function versionOf(row: Row<typeof VERSION_TYPES>, path: string, name?: s
   return found;
 }
 
-/** Adds the value that was read of a version. @throws KvCorruptError when it is damaged */
+/**
+ * Verifies a loaded value and stores it in `version`.
+ *
+ * @throws KvCorruptError if the checksum does not match.
+ */
 export function setValue(version: Version, value: Uint8Array, path: string, name?: string): void {
   const { key, revision, lease, checksum, sequence } = version;
   if (historyChecksum(keyChecksum(key), revision, lease, value) !== checksum) {
-    throw damaged(path, name ?? `row ${sequence} of history`);
+    throw checksumError(path, name ?? `row ${sequence} of history`);
   }
   version.value = value;
 }
 
-function damaged(path: string, name: string): KvCorruptError {
+function checksumError(path: string, name: string): KvCorruptError {
   return new KvCorruptError(path, `${name} fails its checksum`);
 }
 
-/** The pair that a version is, without its value unless that was read. */
+/** Converts a version to a key-value pair. The value is empty if it was not loaded. */
 export function pairOf(version: Version): KeyValue {
   return {
     key: version.key,
@@ -130,12 +139,14 @@ export function pairOf(version: Version): KeyValue {
   };
 }
 
-/** The pair of a version for whoever asked for keys only: without its lease as well, as in etcd. */
+/** Converts a version for a `keysOnly` response, omitting the value and, as in etcd, the lease. */
 export function keyOnlyOf(version: Version): KeyValue {
   return { ...pairOf(version), value: NO_BYTES, lease: NO_LEASE };
 }
 
-/** A lease is kept as 8 bytes, big-endian: as an integer it could be beyond what can be read back. */
+/**
+ * Encodes a lease ID as 8 big-endian bytes. An INTEGER column could exceed the safe integer range.
+ */
 export function leaseToColumn(lease: bigint): Uint8Array | null {
   if (lease === NO_LEASE) return null;
   const bytes = new Uint8Array(8);
@@ -143,7 +154,7 @@ export function leaseToColumn(lease: bigint): Uint8Array | null {
   return bytes;
 }
 
-/** The lease in a column whose checksum holds. */
+/** Decodes a lease ID from a column that has passed its checksum. */
 export function leaseFromColumn(column: Uint8Array | null): bigint {
   if (column === null) return NO_LEASE;
   return new DataView(column.buffer, column.byteOffset, 8).getBigInt64(0);

@@ -1,9 +1,9 @@
 /**
- * The statements over `history` and `current`: writing versions of keys, and finding them as of any
- * row of `history`. Each row read is checked. It knows nothing of commands, requests or transactions.
+ * Low-level MVCC access to the `history` and `current` tables: appends key versions and looks them
+ * up at any point in history. Every row read is verified.
  *
- * A state of the past is named by the last row of `history` that it holds. Rows are never changed, so
- * a read may go on while the store is written, and still show one state.
+ * A point in history is identified by the sequence number of its last `history` row. Rows are
+ * immutable, so a read stays consistent while writes continue.
  *
  * @module
  */
@@ -13,84 +13,87 @@ import type { ColumnType, Row } from "../sqlite/columns.ts";
 import type { Database, Query, RowWriter } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { compareBytes, type KeyRange } from "../model/key_range.ts";
-import { NewestVersions } from "./version_cache.ts";
+import { VersionCache } from "./version_cache.ts";
 import { currentSum, historyChecksum, historySum, keyChecksum } from "../sqlite/row_checksum.ts";
 import { NO_LEASE } from "../model/types.ts";
 import { type ChainNode, jumpAfter, versionAt } from "./version_chain.ts";
 import {
   CORRUPTED_NEWEST,
   CURRENT_CORRUPTED,
+  HISTORY_SUM_VALID,
   type HistoryRow,
   leaseFromColumn,
   leaseToColumn,
   type NewVersion,
   setValue,
-  SUM_HOLDS,
   type Version,
   VERSION_SQL,
   VERSION_TYPES,
   versionOf,
 } from "./version_rows.ts";
 
-/** How many keys the rows of a page are about. */
+/** Key counts for one page of a range. */
 export interface CountedPage {
-  /** The keys of the page. */
+  /** Key range that the page covers. */
   readonly range: KeyRange;
-  /** How many exist, as far as rows of `current` tell that are not too new. */
+  /** Number of live keys that are unchanged since the revision being read. */
   readonly existing: number;
-  /** How many were written since, so that `current` does not tell. */
+  /** Number of keys modified after the revision being read, which need a history lookup. */
   readonly newer: number;
-  /** The first key after the page; undefined where the range ends with it. */
+  /** First key of the next page, or undefined for the last page. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Longer values are read one by one, so that a page of rows never holds many of them. */
+/**
+ * Largest value fetched with a page of rows. Larger values are loaded individually to bound memory.
+ */
 const INLINE_VALUE_BYTES_MAX = 4 * 1024;
 
-/** Rows of `current` that are counted at a time. */
+/** Number of `current` rows counted per query. */
 const COUNTED_ROWS = 8 * 1024;
 
-/** Whether a row of `current` and the one of `history` it leads to are sound and fit each other. */
-const NEWEST_SOUND =
-  `(c.key = h.key AND c.version = h.version AND NOT ${CURRENT_CORRUPTED} AND ${SUM_HOLDS})`;
+/** SQL condition: a `current` row and the `history` row it references are valid and consistent. */
+const NEWEST_VALID =
+  `(c.key = h.key AND c.version = h.version AND NOT ${CURRENT_CORRUPTED} AND ${HISTORY_SUM_VALID})`;
 /**
- * The same for one key, which statements take twice. Sub-queries instead of joins: Bun takes ten times
- * as long to join two tables, the others the same.
+ * Single-key form of {@linkcode NEWEST_VALID}; the key is bound a second time. Uses subqueries
+ * because a join is ten times slower on Bun.
  */
-const ONE_SOUND =
-  `(h.key = ? AND ${SUM_HOLDS} AND EXISTS (SELECT 1 FROM current c WHERE c.key = h.key AND ` +
+const SINGLE_KEY_VALID =
+  `(h.key = ? AND ${HISTORY_SUM_VALID} AND EXISTS (SELECT 1 FROM current c WHERE c.key = h.key AND ` +
   `c.version = h.version AND NOT ${CURRENT_CORRUPTED}))`;
-const ONE = "FROM history h WHERE h.sequence = (SELECT sequence FROM current WHERE key = ?)";
-/** The value where it is needed to check a lease: they share a checksum. */
+const FROM_SINGLE_KEY =
+  "FROM history h WHERE h.sequence = (SELECT sequence FROM current WHERE key = ?)";
+/** Selects the value only for leased keys, where it is needed to verify the shared checksum. */
 const VALUE_OF_LEASE = "CASE WHEN h.lease IS NOT NULL THEN h.value END";
 
-const WHOLE_ROW = `SELECT h.value, ${VERSION_SQL}, ${SUM_HOLDS}, NULL FROM history h`;
+const WHOLE_ROW = `SELECT h.value, ${VERSION_SQL}, ${HISTORY_SUM_VALID}, NULL FROM history h`;
 const WHOLE_ROW_TYPES = ["bytes", ...VERSION_TYPES] as const;
 
-/** The versions of one database. */
+/** Reads and writes key versions in one database. */
 export class VersionTable {
-  /** Told of every version that is appended. */
+  /** Called for each appended version. */
   onAppend: ((row: HistoryRow) => void) | undefined;
-  /** Which keys are attached to leases. */
+  /** Lookup of the keys attached to leases. */
   readonly attached: AttachedKeys;
   readonly #database: Database;
-  readonly #kept: NewestVersions;
+  readonly #cache: VersionCache;
   readonly #history: RowWriter;
   readonly #current: RowWriter;
   readonly #link: Query<readonly ["integer", "integer"]>;
   readonly #newest: Query<typeof VERSION_TYPES>;
   readonly #newestWithoutValue: Query<typeof VERSION_TYPES>;
   readonly #isCurrent: Query<readonly ["integer"]>;
-  readonly #one: Query<typeof VERSION_TYPES>;
+  readonly #bySequence: Query<typeof VERSION_TYPES>;
   readonly #value: Query<readonly ["bytes"]>;
   readonly #revision: Query<readonly ["integer", "integer", "integer"]>;
   readonly #row: Query<typeof WHOLE_ROW_TYPES>;
   readonly #ranges = new Map<string, unknown>();
 
-  /** @param cacheBytes what newest versions may take in memory, about. Default: none are kept. */
+  /** @param cacheBytes Approximate size of the latest-version cache. 0 disables the cache. */
   constructor(database: Database, cacheBytes = 0) {
     this.#database = database;
-    this.#kept = new NewestVersions(cacheBytes);
+    this.#cache = new VersionCache(cacheBytes);
     this.attached = new AttachedKeys(database);
     const columns = "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
     this.#history = database.rowWriter("INSERT INTO history VALUES", columns);
@@ -100,37 +103,40 @@ export class VersionTable {
       "integer",
     ]);
     const newest = (value: string) =>
-      database.query(`SELECT ${VERSION_SQL}, ${ONE_SOUND}, ${value} ${ONE}`, VERSION_TYPES);
+      database.query(
+        `SELECT ${VERSION_SQL}, ${SINGLE_KEY_VALID}, ${value} ${FROM_SINGLE_KEY}`,
+        VERSION_TYPES,
+      );
     this.#newest = newest("h.value");
     this.#newestWithoutValue = newest(VALUE_OF_LEASE);
     this.#isCurrent = database.query("SELECT 1 FROM current WHERE key = ?", ["integer"]);
-    this.#one = database.query(
-      `SELECT ${VERSION_SQL}, ${SUM_HOLDS}, ${VALUE_OF_LEASE} FROM history h WHERE h.sequence = ?`,
+    this.#bySequence = database.query(
+      `SELECT ${VERSION_SQL}, ${HISTORY_SUM_VALID}, ${VALUE_OF_LEASE} FROM history h WHERE h.sequence = ?`,
       VERSION_TYPES,
     );
     this.#value = database.query("SELECT value FROM history WHERE sequence = ?", ["bytes"]);
     this.#row = database.query(`${WHOLE_ROW} WHERE h.sequence = ?`, WHOLE_ROW_TYPES);
     this.#revision = database.query(
-      `SELECT h.sequence, h.revision, ifnull(${SUM_HOLDS}, 0) FROM history h ` +
+      `SELECT h.sequence, h.revision, ifnull(${HISTORY_SUM_VALID}, 0) FROM history h ` +
         "WHERE h.sequence >= ? ORDER BY h.sequence LIMIT 1",
       ["integer", "integer", "integer"],
     );
   }
 
   /**
-   * The newest version of a key, a tombstone included. Where it jumps to is not checked: a wrong jump is
-   * found by whoever follows it.
+   * Returns the latest version of a key, which may be a tombstone. Its jump target is not validated
+   * until a read follows it.
    */
   head(key: Uint8Array): Version | undefined {
-    return this.#kept.get(key) ?? this.#read(key, this.#newestWithoutValue);
+    return this.#cache.get(key) ?? this.#read(key, this.#newestWithoutValue);
   }
 
   #read(key: Uint8Array, query: Query<typeof VERSION_TYPES>): Version | undefined {
     const row = query.first(key, key);
     if (row === undefined) return this.#absent(key);
     const newest = versionOf(row, this.#database.path, CORRUPTED_NEWEST);
-    // Compaction removes tombstones.
-    if (newest.version > 0) this.#kept.set(newest);
+    // Do not cache tombstones, because compaction may delete them.
+    if (newest.version > 0) this.#cache.set(newest);
     return newest;
   }
 
@@ -147,20 +153,21 @@ export class VersionTable {
       lease,
       value,
       previous: head === undefined ? 0 : head.sequence,
-      // Where a damaged row jumps to is nowhere further back, or found by whoever follows it.
+      // Clamp the jump in case it came from a corrupt row. A read that follows it detects the
+      // error.
       jump: head === undefined ? 0 : Math.min(target!.sequence, head.sequence),
       ordinal: head === undefined ? 1 : head.ordinal + 1,
     };
     const checksum = this.#add(row);
-    if (number === 0) this.#kept.delete(key);
+    if (number === 0) this.#cache.delete(key);
     else {
-      this.#kept.set({
+      this.#cache.set({
         sequence,
         previous: row.previous,
         jump: row.jump,
         ordinal: row.ordinal,
         target: target === head && head !== undefined ? linkOf(head) : target,
-        // A command is a part of a larger buffer.
+        // Copy the key so that the cache does not retain the command's larger buffer.
         key: head?.key ?? key.slice(),
         createRevision,
         revision,
@@ -180,14 +187,17 @@ export class VersionTable {
       : { sequence, ordinal: row[0], jump: row[1], target: undefined };
   };
 
-  /** Writes a whole row at once, whose bytes may change afterwards, and makes it the newest of its key. */
+  /**
+   * Inserts a row as its key's latest version. Writes immediately, so the caller may reuse its
+   * bytes.
+   */
   insert(row: HistoryRow): void {
     this.#add(row);
     this.#history.flush();
     this.#current.flush();
   }
 
-  /** Returns the checksum of the row. */
+  /** Queues a row for insertion and returns its checksum. */
   #add(row: HistoryRow): number {
     const { sequence, key, revision, createRevision, version, value, previous, jump, ordinal } =
       row;
@@ -221,9 +231,9 @@ export class VersionTable {
     return checksum;
   }
 
-  /** The version of a key as of row `last`; undefined when the key did not exist. */
+  /** Returns a key's version as of `history` row `last`, or undefined if the key did not exist. */
   find(key: Uint8Array, last: number, withValue: boolean): Version | undefined {
-    const newest = this.#kept.get(key) ??
+    const newest = this.#cache.get(key) ??
       this.#read(key, withValue ? this.#newest : this.#newestWithoutValue);
     if (newest === undefined) return undefined;
     const found = this.versionAt(newest, last);
@@ -231,11 +241,11 @@ export class VersionTable {
     if (!withValue || found.value !== undefined) return found;
     const whole = { ...found };
     this.loadValue(whole);
-    if (found === newest) this.#kept.set(whole);
+    if (found === newest) this.#cache.set(whole);
     return whole;
   }
 
-  /** A key without a row of `history` has none in `current` either, else that row leads nowhere. */
+  /** Checks that a key with no `history` row has no dangling row in `current`. */
   #absent(key: Uint8Array): undefined {
     if (this.#isCurrent.first(key) !== undefined) {
       this.#corrupt(`${CORRUPTED_NEWEST} fails its checksum`);
@@ -243,28 +253,28 @@ export class VersionTable {
     return undefined;
   }
 
-  /** The first keys of a range that exist, in their order. */
+  /** Returns the first `count` live keys of a range, in key order. */
   newestKeys(range: KeyRange, count: number): Uint8Array[] {
-    // Corrupted rows are not passed over: reading them finds the damage.
+    // Include corrupt rows, so that reading them reports the corruption.
     const rest = `AND (c.version > 0 OR ${CURRENT_CORRUPTED}) ORDER BY c.key LIMIT ?`;
     const query = this.#rangeQuery(`SELECT c.key FROM current c ${WHERE}`, rest, range, ["bytes"]);
     return query.all(...bounds(range), count).map(([key]) => key);
   }
 
   /**
-   * The newest versions of the first keys of a range, tombstones included. Short values of those
-   * that are not newer than `last` are there already, if wanted.
+   * Returns the latest versions of the first keys in a range, including tombstones. With
+   * `withValues`, small values of versions at or before row `last` are preloaded.
    *
-   * @param rows how many; fewer are all there are.
+   * @param rows Page size. A shorter result marks the end of the range.
    */
   newestOf(range: KeyRange, last: number, rows: number, withValues: boolean): Version[] {
     const inline = `length(h.value) <= ${INLINE_VALUE_BYTES_MAX}`;
     const value = withValues
       ? `CASE WHEN c.sequence <= ? AND ${inline} THEN h.value END`
       : `CASE WHEN c.sequence <= ? AND h.lease IS NOT NULL AND ${inline} THEN h.value END`;
-    // A row of `history` that cannot be found is damage, and must not hide that of `current`.
+    // LEFT JOIN makes a missing `history` row show up as corruption instead of a missing key.
     const query = this.#rangeQuery(
-      `SELECT ${VERSION_SQL}, ${NEWEST_SOUND}, ${value} ` +
+      `SELECT ${VERSION_SQL}, ${NEWEST_VALID}, ${value} ` +
         `FROM current c LEFT JOIN history h ON h.sequence = c.sequence ${WHERE}`,
       "ORDER BY c.key LIMIT ?",
       range,
@@ -276,7 +286,7 @@ export class VersionTable {
     );
   }
 
-  /** Counts the first keys of a range as of row `last`. */
+  /** Counts the first page of keys in a range, as of `history` row `last`. */
   countPage(range: KeyRange, last: number): CountedPage {
     const offset = `ORDER BY c.key LIMIT 1 OFFSET ${COUNTED_ROWS}`;
     const [next] =
@@ -290,50 +300,50 @@ export class VersionTable {
       page,
       ["integer", "integer", "integer"],
     );
-    const [existing, newer, damaged] = query.first(last, last, ...bounds(page))!;
-    if (damaged !== 0) this.#corrupt(`${damaged} rows of current fail their sums`);
+    const [existing, newer, corruptRows] = query.first(last, last, ...bounds(page))!;
+    if (corruptRows !== 0) this.#corrupt(`${corruptRows} rows of current fail their checksums`);
     return { range: page, existing, newer, next };
   }
 
-  /** The last row of `history` that is not of a later revision; `last` is the newest row. */
+  /** Binary-searches rows up to `last` for the last `history` row at or before `revision`. */
   rowAt(revision: number, last: number): number {
     let [low, high] = [0, last];
     while (low < high) {
       const middle = Math.ceil((low + high) / 2);
-      // Compaction leaves gaps: the row may be a later one.
-      const [sequence, found, sound] = this.#revision.first(middle) ?? [Infinity, 0, 1];
-      if (sound !== 1) this.#corrupt(`row ${sequence} of history fails its checksum`);
+      // Compaction leaves gaps, so the query may return a row after `middle`.
+      const [sequence, found, valid] = this.#revision.first(middle) ?? [Infinity, 0, 1];
+      if (valid !== 1) this.#corrupt(`row ${sequence} of history fails its checksum`);
       if (sequence <= high && found <= revision) low = sequence;
       else high = middle - 1;
     }
     return low;
   }
 
-  /** The version of a key as of row `last`, given a newer one or itself; undefined when there was none. */
+  /** Walks back from `newest` to the key's version as of row `last`, if there was one. */
   versionAt(newest: Version, last: number): Version | undefined {
     if (newest.sequence <= last) return newest;
-    let asked = 0;
+    let lastRequested = 0;
     const found = versionAt(newest, last, (sequence) => {
-      asked = sequence;
+      lastRequested = sequence;
       const version = this.version(sequence);
       if (version === undefined || compareBytes(version.key, newest.key) === 0) return version;
       return this.#corrupt(`row ${sequence} of history belongs to another key than its successor`);
     });
-    return found === undefined ? this.#missing(asked) : found ?? undefined;
+    return found === undefined ? this.#missing(lastRequested) : found ?? undefined;
   }
 
-  /** The version in a row of `history`; undefined when there is no such row. */
+  /** Reads a version by sequence number, or returns undefined if the row does not exist. */
   version(sequence: number): Version | undefined {
-    const row = this.#one.first(sequence);
+    const row = this.#bySequence.first(sequence);
     return row && versionOf(row, this.#database.path);
   }
 
-  /** The version in a row of `history` that must be there. */
+  /** Reads a version by sequence number. A missing row is reported as corruption. */
   existing(sequence: number): Version {
     return this.version(sequence) ?? this.#missing(sequence);
   }
 
-  /** Reads the value of a version, unless it is there. */
+  /** Loads a version's value if it is not loaded yet. */
   loadValue(version: Version): void {
     if (version.value !== undefined) return;
     const [value] = this.#value.first(version.sequence) ?? [];
@@ -341,13 +351,13 @@ export class VersionTable {
     setValue(version, value, this.#database.path);
   }
 
-  /** Every row of `history` in the order of writing. */
+  /** Iterates over all `history` rows in write order. */
   *history(): Generator<HistoryRow> {
     const query = this.#database.query(`${WHOLE_ROW} ORDER BY h.sequence`, WHOLE_ROW_TYPES);
     for (const row of query.iterate()) yield this.#wholeRow(row);
   }
 
-  /** A whole row of `history`, if it exists. */
+  /** Reads a `history` row including its value, if the row exists. */
   row(sequence: number): HistoryRow | undefined {
     const row = this.#row.first(sequence);
     return row && this.#wholeRow(row);
@@ -389,7 +399,7 @@ function bounds(range: KeyRange): Uint8Array[] {
   return range.end === undefined ? [range.key] : [range.key, range.end];
 }
 
-/** A version as others jump to it: without what they do not need of it. */
+/** Copies only a version's chain fields, so that jump targets do not retain keys and values. */
 function linkOf({ sequence, ordinal, jump, target }: ChainNode): ChainNode {
   return { sequence, ordinal, jump, target };
 }

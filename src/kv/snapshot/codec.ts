@@ -1,8 +1,8 @@
 /**
- * The stream form of the whole store (`proto/etcd/snapshot.proto`): a magic word, then records, each
- * with its length before it: a header, the node's state, users and roles, leases, alarms, the versions of `history` in the
- * order of writing, and an end that holds their number and the SHA-256 of everything before it. Memory is
- * bounded by one chunk and one record on either side.
+ * Snapshot stream format (`proto/etcd/snapshot.proto`). A magic string is followed by
+ * length-prefixed records: header, node state, users and roles, leases, alarms, key versions in
+ * write order, and a trailer with the record count and a SHA-256 of all preceding bytes. The
+ * encoder and decoder each hold about one chunk and one record in memory.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { WireError } from "../../proto/mod.ts";
 import { KvSnapshotError } from "../model/errors.ts";
 import { NO_BYTES } from "../model/types.ts";
 
-/** The version of the stream this build writes, and the newest it reads. */
+/** Snapshot format version that this build reads and writes. */
 export const SNAPSHOT_VERSION = 1;
-/** The longest record that is read: more than the largest value SQLite is asked to keep. */
+/** Maximum accepted record size, which exceeds the largest stored value. */
 export const SNAPSHOT_RECORD_BYTES_MAX = 512 * 1024 * 1024;
 
 const MAGIC = new TextEncoder().encode("flarekv\n");
-/** Bytes of a chunk that is written. */
+/** Size of each encoded snapshot chunk. */
 export const SNAPSHOT_CHUNK_BYTES = 64 * 1024;
 const LENGTH_BYTES = 4;
 
@@ -31,9 +31,9 @@ const LENGTH_BYTES = 4;
 export type SnapshotRecord = Omit<pb.SnapshotRecord, "end" | "record">;
 
 /**
- * Encodes records into chunks of 64 KiB, the last one shorter; a record may lie in several.
+ * Encodes records into 64 KiB chunks; the last chunk may differ in size. A record may span chunks.
  *
- * @param spare chunks that are filled again before new ones are made.
+ * @param spare Pool of chunk buffers to reuse before allocating.
  */
 export function* encodeSnapshot(
   records: Iterable<SnapshotRecord>,
@@ -77,7 +77,7 @@ class SnapshotOutput {
     return this.#bytes === SNAPSHOT_CHUNK_BYTES;
   }
 
-  /** Copies what fits of `bytes` from `start` on; returns how many bytes that are. */
+  /** Copies as much of `bytes` from offset `start` as fits. Returns the number of bytes copied. */
   fill(bytes: Uint8Array, start: number): number {
     const part = bytes.subarray(start, start + SNAPSHOT_CHUNK_BYTES - this.#bytes);
     this.#chunk.set(part, this.#bytes);
@@ -85,7 +85,7 @@ class SnapshotOutput {
     return part.length;
   }
 
-  /** What has been collected, perhaps nothing. */
+  /** Returns the current chunk, which may be empty, and starts a new one. */
   take(): Uint8Array {
     const taken = this.isFull ? this.#chunk : this.#chunk.subarray(0, this.#bytes);
     this.#hash.update(taken);
@@ -94,7 +94,7 @@ class SnapshotOutput {
     return taken;
   }
 
-  /** Of everything taken and collected. */
+  /** Returns the SHA-256 of all bytes so far, including the current chunk. */
   digest(): Uint8Array {
     return this.#hash.copy().update(this.#chunk.subarray(0, this.#bytes)).digest();
   }
@@ -111,10 +111,10 @@ function lengthOf(record: Uint8Array): Uint8Array {
 }
 
 /**
- * Decodes a stream and checks it whole; what a record holds of it is gone when the next is asked for: a consumer that changes anything for good must do so only
- * once the iteration has ended without an error.
+ * Decodes a snapshot stream. A record's bytes are valid only until the next record is requested.
+ * The checksum is verified at the end, so commit nothing until iteration completes.
  *
- * @throws KvSnapshotError when it is damaged, cut short, or of an unknown version
+ * @throws KvSnapshotError if the stream is corrupt, truncated or has an unsupported version.
  */
 export async function* decodeSnapshot(
   chunks: SnapshotChunks,
@@ -140,7 +140,7 @@ export async function* decodeSnapshot(
     }
   } catch (cause) {
     if (!(cause instanceof WireError)) throw cause;
-    throw new KvSnapshotError(`Cannot restore: a record is damaged (${cause.message})`, { cause });
+    throw new KvSnapshotError(`Cannot restore: a record is corrupt (${cause.message})`, { cause });
   } finally {
     await input.close();
   }
@@ -182,9 +182,9 @@ function streamFailed(cause: unknown): never {
   throw new KvSnapshotError(`Cannot restore: the stream failed: ${reasonOf(cause)}`, { cause });
 }
 
-/** Cuts a stream of chunks of any size into pieces of the lengths asked for. */
+/** Reads exact byte counts from a stream of arbitrarily sized chunks. */
 class SnapshotInput {
-  /** Over what was accepted so far. */
+  /** Running checksum of the decoded bytes. */
   readonly hash = createHash("sha256");
   readonly #source: SnapshotChunks;
   readonly #chunks: AsyncIterator<Uint8Array>;
@@ -197,9 +197,9 @@ class SnapshotInput {
   }
 
   /**
-   * The next `length` bytes; they hold until the next call.
+   * Reads `length` bytes, which stay valid until the next call.
    *
-   * @throws KvSnapshotError when the stream ends before
+   * @throws KvSnapshotError if the stream ends first.
    */
   async take(length: number): Promise<Uint8Array> {
     const start = this.#position;
@@ -210,18 +210,18 @@ class SnapshotInput {
     const parts: Uint8Array[] = [];
     for (let missing = length; missing > 0;) {
       if (this.#position === this.#chunk.length && !(await this.#next())) {
-        throw new KvSnapshotError("Cannot restore: the snapshot is cut short");
+        throw new KvSnapshotError("Cannot restore: the snapshot is truncated");
       }
       const part = this.#chunk.subarray(this.#position, this.#position + missing);
       this.#position += part.length;
       missing -= part.length;
-      // The chunk is given back when the next one is asked for.
+      // Copy, because the chunk is recycled when the next one is read.
       parts.push(missing > 0 ? new Uint8Array(part) : part);
     }
     return joinBytes(parts);
   }
 
-  /** @throws KvSnapshotError when anything follows */
+  /** Throws `KvSnapshotError` if the stream has trailing bytes. */
   async expectEnd(): Promise<void> {
     while (this.#position === this.#chunk.length) {
       if (!(await this.#next())) return;

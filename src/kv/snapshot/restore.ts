@@ -1,11 +1,10 @@
 /**
- * Restoring the store from a snapshot: into a new file beside the store's, which takes its place once
- * it is whole and on the disk. Whatever ends a restoration before leaves the store as it was, and what
- * is left of the new file goes at the next start.
+ * Restores a snapshot into a temporary file, which replaces the database once it is complete and
+ * synced. An interrupted restore leaves the store unchanged, and the temporary file is removed at
+ * the next start.
  *
- * Nothing here keeps the event loop for long, so that a replica that restores gigabytes goes on to
- * answer its leader: rows are inserted for a few milliseconds a turn, and the syncs of the new file,
- * which nobody else has open, are those of the file system's threads and not of SQLite.
+ * Rows are inserted in short time slices, and the file is synced asynchronously rather than by
+ * SQLite. A replica therefore keeps responding to its leader while it restores gigabytes.
  *
  * @module
  */
@@ -23,45 +22,45 @@ import { metaRow, prepareSchema, recordRow, WRITE_META, WRITE_RECORD } from "../
 import { decodeSnapshot, type SnapshotRecord } from "./codec.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
 
-/** What the name of the new file has behind that of the store's. */
+/** Suffix appended to the database path to name the temporary restore file. */
 export const RESTORING_SUFFIX = "-restoring";
 
-/** Pages are written once; what does not fit is written early. */
+/** Page cache size during a restore. Pages are written once, so a small cache suffices. */
 const CACHE_BYTES = 4 * 1024 * 1024;
 
 /**
- * After how many bytes of values what was written is synced: so few that the syncs of logs on the same
- * disk wait for little, and that little is left for the end.
+ * Value bytes written between syncs. Frequent small syncs avoid delaying Raft log syncs on the same
+ * disk, and keep the final sync short.
  */
 const SYNC_BYTES = 1024 * 1024;
 
-/** For how long rows are inserted in one turn of the event loop, in milliseconds. */
-const TURN_MS = 2;
+/** Time spent inserting rows per event loop turn, in milliseconds. */
+const SLICE_MS = 2;
 
-/** For how long others have the processor after each such turn, in milliseconds: about a third of it. */
-const REST_MS = 1;
+/** Pause after each insertion slice, in milliseconds. Leaves about a third of the CPU time free. */
+const PAUSE_MS = 1;
 
-/** Removes what an interrupted restoration has left beside the store at `path`. */
-export function removeRestoration(path: string): void {
+/** Removes the temporary files of an interrupted restore of the store at `path`. */
+export function removeRestoreFile(path: string): void {
   for (const suffix of ["", "-journal", "-wal", "-shm"]) {
     rmSync(path + RESTORING_SUFFIX + suffix, { force: true });
   }
 }
 
 /**
- * Writes a snapshot to a new file beside the store at `path`. On the disk when it resolves.
+ * Writes a snapshot to a temporary file next to `path` and syncs it. Removes the file on any error.
  *
- * @param lastApplied the index the snapshot was taken at, which it must agree with.
- * @param bytesMax the most that the file may have.
- * @throws KvSnapshotError when the snapshot is damaged, or whatever the disk says; nothing is left
+ * @param lastApplied Expected applied index of the snapshot.
+ * @param bytesMax Maximum file size.
+ * @throws KvSnapshotError if the snapshot is corrupt. Disk errors propagate unchanged.
  */
-export async function writeRestoration(
+export async function writeRestoreFile(
   path: string,
   chunks: SnapshotChunks,
   lastApplied: number,
   bytesMax: number,
 ): Promise<void> {
-  removeRestoration(path);
+  removeRestoreFile(path);
   const restoring = path + RESTORING_SUFFIX;
   const writer = new Database(restoring, {
     cacheBytes: CACHE_BYTES,
@@ -86,7 +85,7 @@ export async function writeRestoration(
   }
 }
 
-/** Removes what a failed restoration has left, as far as the disk lets it; its error counts more. */
+/** Cleans up after a failed restore. Ignores errors so that the original error is reported. */
 async function discard(
   path: string,
   writer: Database,
@@ -95,20 +94,20 @@ async function discard(
   try {
     writer.close();
     await file?.close();
-    removeRestoration(path);
+    removeRestoreFile(path);
   } catch {
-    // It is removed when the store is opened again.
+    // The temporary file is removed the next time the store opens.
   }
 }
 
 /**
- * Puts the new file in the place of the store's, which nobody in this process has open any more.
+ * Replaces the database with the restored file. All connections must be closed first.
  *
- * @throws KvStorageError when somebody else has; the store stays as it was
+ * @throws KvStorageError if another process has the database open. The store is left unchanged.
  */
-export function installRestoration(path: string): void {
+export function installRestoreFile(path: string): void {
   const log = `${path}-wal`;
-  // Its frames would be taken for those of the new file.
+  // SQLite would replay a leftover WAL into the restored database.
   if (existsSync(log) && statSync(log).size > 0) {
     throw new KvStorageError(`Cannot restore ${path} as another process has it open`);
   }
@@ -126,7 +125,7 @@ async function insertRecords(
 ): Promise<void> {
   const insert = recordInserter(writer, lastApplied);
   let bytes = 0;
-  let turnEndMs = performance.now() + TURN_MS;
+  let turnEndMs = performance.now() + SLICE_MS;
   for await (const record of decodeSnapshot(chunks)) {
     bytes += record.version?.value.length ?? 0;
     insert(record);
@@ -136,8 +135,8 @@ async function insertRecords(
     } else if (performance.now() < turnEndMs) {
       continue;
     }
-    await setTimeout(REST_MS);
-    turnEndMs = performance.now() + TURN_MS;
+    await setTimeout(PAUSE_MS);
+    turnEndMs = performance.now() + SLICE_MS;
   }
 }
 

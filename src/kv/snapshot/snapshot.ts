@@ -1,5 +1,5 @@
 /**
- * Taking snapshots of the store, each over a connection of its own.
+ * Streams snapshots of the store, each from a dedicated read connection.
  *
  * @module
  */
@@ -19,8 +19,8 @@ import {
 import { VersionTable } from "../mvcc/version_table.ts";
 
 /**
- * Everything in the store as one read transaction of `reader` sees it; the value of a version is gone
- * when the next record is asked for.
+ * Yields all records visible to `reader`'s transaction. A version's value is freed when the next
+ * record is requested.
  */
 function* recordsOf(reader: Database): Generator<SnapshotRecord> {
   yield { header: { version: SNAPSHOT_VERSION, ...readMeta(reader) } };
@@ -38,28 +38,28 @@ function* recordsOf(reader: Database): Generator<SnapshotRecord> {
   // Some runtimes end an iteration without an error when its connection is closed.
   if (last !== newest) {
     throw new KvSnapshotError(
-      `Cannot go on with the snapshot: it ended at row ${last} of ${newest}`,
+      `Cannot stream the snapshot: reading ended at row ${last} of ${newest}`,
     );
   }
 }
 
 /**
- * Streams the state that `reader` sees; it is closed at the end, or when the stream is given up.
+ * Streams the state visible to `reader`, and closes `reader` when the stream ends or is cancelled.
  *
- * @param closed is called once, after `reader` was closed.
- * @param damaged is called when a row turns out to be.
+ * @param onClose Called after `reader` is closed.
+ * @param onCorruption Called if a corrupt row is found.
  */
 export function snapshotChunks(
   reader: Database,
-  closed: () => void,
-  damaged: (error: KvCorruptError) => void,
+  onClose: () => void,
+  onCorruption: (error: KvCorruptError) => void,
 ): SnapshotChunks {
   const spare: Uint8Array[] = [];
   const chunks = encodeSnapshot(recordsOf(reader), spare);
   const release = () => {
     chunks.return(undefined);
     reader.close();
-    closed();
+    onClose();
   };
   return {
     [Symbol.asyncIterator]: () => ({
@@ -70,9 +70,9 @@ export function snapshotChunks(
           return Promise.resolve(result);
         } catch (cause) {
           release();
-          if (cause instanceof KvCorruptError) damaged(cause);
+          if (cause instanceof KvCorruptError) onCorruption(cause);
           if (cause instanceof KvSnapshotError) return Promise.reject(cause);
-          const message = `Cannot go on with the snapshot: ${reasonOf(cause)}`;
+          const message = `Cannot stream the snapshot: ${reasonOf(cause)}`;
           return Promise.reject(new KvSnapshotError(message, { cause }));
         }
       },

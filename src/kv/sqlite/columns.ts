@@ -1,19 +1,19 @@
 /**
- * What columns of a query hold. Every value that is read from a row is checked here for its type:
- * damage can turn any of them into another, a changed bit even a value into NULL.
+ * Runtime type checks for query results. Corruption can change a column's type: a single flipped
+ * bit can turn a value into NULL.
  *
  * @module
  */
 
 import { KvCorruptError } from "../model/errors.ts";
 
-/** What a column holds; with `?` it may be NULL instead. Integers are at most 2^53 - 1. */
+/** Expected type of a column. A `?` suffix allows NULL. Integers are at most 2^53 - 1. */
 export type ColumnType = keyof ColumnValues;
 
 interface ColumnValues {
   readonly integer: number;
   readonly "integer?": number | null;
-  /** An integer of 64 bits, cast to text. */
+  /** A 64-bit integer, cast to text. */
   readonly long: string;
   readonly text: string;
   readonly "text?": string | null;
@@ -21,16 +21,16 @@ interface ColumnValues {
   readonly "bytes?": Uint8Array | null;
 }
 
-/** A row as an array, of the columns that `Types` says. */
+/** A result row, as a tuple of the given column types. */
 export type Row<Types extends readonly ColumnType[]> = {
   -readonly [Position in keyof Types]: ColumnValues[Types[Position]];
 };
 
 /**
- * Checks the columns of a row.
+ * Checks the column types of a row.
  *
- * @param sql the query, which an error names its table from.
- * @throws KvCorruptError when one does not hold what it should
+ * @param sql The query, used to name the table in errors.
+ * @throws KvCorruptError if a column has the wrong type.
  */
 export function checkRow<Types extends readonly ColumnType[]>(
   row: readonly unknown[],
@@ -39,15 +39,15 @@ export function checkRow<Types extends readonly ColumnType[]>(
   path: string,
 ): Row<Types> {
   for (let at = 0; at < types.length; at++) {
-    if (holds(row[at], types[at])) continue;
+    if (hasType(row[at], types[at])) continue;
     const table = /\b(?:FROM|PRAGMA) (\w+)/.exec(sql)?.[1] ?? "a table";
-    const found = `a row of ${table} holds ${nameOf(row[at])} where ${types[at]} belongs`;
+    const found = `a row of ${table} holds ${nameOf(row[at])} in a column of type ${types[at]}`;
     throw new KvCorruptError(path, found);
   }
   return row as Row<Types>;
 }
 
-function holds(value: unknown, type: ColumnType): boolean {
+function hasType(value: unknown, type: ColumnType): boolean {
   switch (type) {
     case "integer":
       return Number.isSafeInteger(value);

@@ -1,6 +1,6 @@
 /**
- * The store's thin layer over `node:sqlite`: opening with the right pragmas, transactions, and
- * checkpoints. Nothing else in this room imports a database.
+ * The store's wrapper around `node:sqlite`: connection setup, typed queries, transactions and
+ * checkpoints. All of the store's database access goes through this file.
  *
  * @module
  */
@@ -26,46 +26,56 @@ export type { RowWriter, Statement } from "../../base/sqlite.ts";
 
 /** A prepared query. Rows are arrays of the selected columns in order, each checked for its type. */
 export interface Query<Types extends readonly ColumnType[]> {
-  /** The first row, if any. */
+  /** Returns the first row, if any. */
   first(...values: SqlParameter[]): Row<Types> | undefined;
-  /** Every row. */
+  /** Returns all rows. */
   all(...values: SqlParameter[]): Row<Types>[];
-  /** Rows one by one; the query must not be used again before the iteration ends. */
+  /** Iterates over the rows. The query must not be reused until the iteration ends. */
   iterate(...values: SqlParameter[]): IterableIterator<Row<Types>>;
 }
 
-/** How a connection is set up. */
+/** SQLite connection settings. */
 export interface DatabaseOptions {
-  /** Memory of the page cache, in bytes. */
+  /** Page cache size, in bytes. */
   readonly cacheBytes: number;
-  /** Whether what is written is synced by checkpoints (`normal`), or by nobody here (`off`). */
+  /** `normal` syncs at checkpoints. `off` leaves syncing to the caller. */
   readonly synchronous: "normal" | "off";
   /**
-   * Where changes go first: to a write-ahead log, which is the default; or straight into the file, while
-   * what was there before is kept in memory.
+   * SQLite journal mode: a write-ahead log, or an in-memory rollback journal.
+   *
+   * @default {"wal"}
    */
   readonly journal?: "wal" | "memory";
-  /** Beyond so many bytes writes fail, as on a full disk. Rounded down to pages of 4096 bytes. */
+  /**
+   * Maximum database size, rounded down to 4096-byte pages. Further growth fails as on a full disk.
+   */
   readonly bytesMax?: number;
-  /** Reads only, and leaves the write-ahead log as it is when it is closed. Default false. */
+  /**
+   * Opens the database read-only. Closing it then leaves the WAL unchanged.
+   *
+   * @default {false}
+   */
   readonly readOnly?: boolean;
 }
 
 function useJournal(connection: Connection, mode: "wal" | "memory"): void {
-  // To the end: the change is committed after the row, and its failure would not be told otherwise.
+  // Read all rows: SQLite commits the journal mode change after returning the first row, so
+  // stopping there would hide a failure.
   checkJournal(connection.prepare(journalSql(mode)).all(), mode);
 }
 
 /** One connection to a database file. */
 export class Database {
-  /** The file. */
   readonly path: string;
   readonly #connection: Connection;
   #inTransaction = false;
   #open = true;
   readonly #rowWriters: RowWriter[] = [];
 
-  /** @throws KvStorageError when the file cannot be opened, KvCorruptError when it is no database */
+  /**
+   * @throws KvStorageError if the file cannot be opened.
+   * @throws KvCorruptError if the file is not a valid database.
+   */
   constructor(path: string | URL, options: DatabaseOptions) {
     this.path = String(path);
     let connection: Connection | undefined;
@@ -74,7 +84,7 @@ export class Database {
       connection = connect(path, { busyTimeoutMs: 5_000, readOnly });
       if (!readOnly) {
         connection.run(`PRAGMA page_size = ${PAGE_BYTES}`);
-        // Only then can free pages be given back a few at a time. It holds from the first table on.
+        // Incremental vacuum lets the file shrink. It must be enabled before creating any table.
         connection.run("PRAGMA auto_vacuum = INCREMENTAL");
         useJournal(connection, journal);
       }
@@ -82,7 +92,7 @@ export class Database {
       connection.run("PRAGMA cell_size_check = ON");
     } catch (cause) {
       connection?.close();
-      if (isDamage(cause)) throw new KvCorruptError(this.path, reasonOf(cause));
+      if (isCorruption(cause)) throw new KvCorruptError(this.path, reasonOf(cause));
       throw new KvStorageError(`Cannot open ${path}: ${reasonOf(cause)}`, { cause });
     }
     this.#connection = connection;
@@ -94,8 +104,8 @@ export class Database {
   }
 
   /**
-   * Prepares inserting rows, which may wait for others: until the next query or commit at the latest.
-   * See {@linkcode RowWriter}.
+   * Creates a {@linkcode RowWriter} that batches inserts. It is flushed before each query and
+   * commit.
    */
   rowWriter(insert: string, row: string): RowWriter {
     const writer = new RowWriter(this.#connection, insert, row);
@@ -110,8 +120,7 @@ export class Database {
   /**
    * Prepares a query.
    *
-   * @param types what the columns hold; reading a row in which one holds anything else throws a
-   *   `KvCorruptError`.
+   * @param types Expected column types. Reading a mismatched row throws `KvCorruptError`.
    */
   query<const Types extends readonly ColumnType[]>(sql: string, types: Types): Query<Types> {
     const statement = this.#connection.prepare(sql);
@@ -136,12 +145,12 @@ export class Database {
     };
   }
 
-  /** The names of tables and indices that are not what these statements create. */
+  /** Returns the tables and indexes whose definitions differ from the given CREATE statements. */
   changedTables(created: readonly string[]): string[] {
     return changedTables(this.#connection, created);
   }
 
-  /** Executes one statement without values. */
+  /** Executes a statement that has no parameters. */
   execute(sql: string): void {
     this.#connection.run(sql);
   }
@@ -151,7 +160,7 @@ export class Database {
     return this.#inTransaction;
   }
 
-  /** Opens a transaction; `immediate` takes the write lock at once. */
+  /** Begins a transaction. `immediate` acquires the write lock up front. */
   begin(kind: "deferred" | "immediate" = "deferred"): void {
     this.#connection.run(kind === "immediate" ? "BEGIN IMMEDIATE" : "BEGIN");
     this.#inTransaction = true;
@@ -164,7 +173,7 @@ export class Database {
     this.#inTransaction = false;
   }
 
-  /** Gives the open transaction up, if there is one; SQLite may have done so itself. */
+  /** Rolls back the open transaction, if any, and discards buffered rows. */
   rollback(): void {
     for (const writer of this.#rowWriters) writer.discard();
     if (!this.#inTransaction) return;
@@ -172,19 +181,18 @@ export class Database {
     try {
       this.#connection.run("ROLLBACK");
     } catch {
-      // It was rolled back by the error that led here.
+      // SQLite already rolled back because of the original error.
     }
   }
 
-  /** From here on changes go to a write-ahead log first, as they do by default. */
+  /** Switches the journal mode to WAL. */
   useWriteAheadLog(): void {
     useJournal(this.#connection, "wal");
   }
 
   /**
-   * Moves what is in the write-ahead log into the database file, with syncs before and after.
-   * Returns whether all of it went, so that everything committed survives a power cut; a reader of
-   * an older state prevents that.
+   * Checkpoints the WAL, syncing before and after. Returns true if the checkpoint completed, so
+   * that all commits survive a power failure. An open reader of an older state prevents completion.
    */
   checkpoint(): boolean {
     const types = ["integer", "integer", "integer"] as const;
@@ -193,7 +201,7 @@ export class Database {
     return busy === 0 && frames === checkpointed;
   }
 
-  /** Bytes of the database, and bytes of it in use. */
+  /** Returns the total and in-use size of the database, in bytes. */
   size(): { bytes: number; inUseBytes: number } {
     const pages = this.#pragma("page_count");
     const free = this.#pragma("freelist_count");
@@ -201,13 +209,14 @@ export class Database {
     return { bytes: pages * pageBytes, inUseBytes: (pages - free) * pageBytes };
   }
 
-  /** How many pages hold nothing. */
+  /** Number of unused pages. */
   get freePages(): number {
     return this.#pragma("freelist_count");
   }
 
   /**
-   * Gives at most so many free pages back; the file shrinks with the next checkpoint. Returns how many.
+   * Releases up to `count` free pages and returns the number released. The file shrinks at the next
+   * checkpoint.
    */
   releasePages(count: number): number {
     const before = this.freePages;
@@ -221,8 +230,8 @@ export class Database {
   }
 
   /**
-   * Closes the connection; an open transaction is rolled back. The last one to be closed checkpoints.
-   * Idempotent.
+   * Rolls back any open transaction and closes the connection. Closing the last connection
+   * checkpoints the WAL. Idempotent.
    */
   close(): void {
     if (!this.#open) return;
@@ -231,42 +240,45 @@ export class Database {
     this.#connection.close();
   }
 
-  /** Closes the connection after a failure, and leaves the write-ahead log as it is. Idempotent. */
+  /** Closes the connection after a failure, without checkpointing the WAL. Idempotent. */
   abandon(): void {
     this.#connection.keepLog();
     this.close();
   }
 }
 
-/** What an unknown error says. SQLite calls some failures of a full disk, as it opens, I/O errors. */
+/**
+ * Returns an error's message. Adds disk space advice to I/O errors too, because SQLite sometimes
+ * reports a full disk that way.
+ */
 export function reasonOf(error: unknown): string {
   const reason = error instanceof Error ? error.message : String(error);
   return /I\/O error|is full/.test(reason)
-    ? `${reason}; check the disk, and how much of it is free`
+    ? `${reason}; check the disk and its free space`
     : reason;
 }
 
-/** Whether an error is about pages that are damaged, no database at all, or a number we never write. */
-export function isDamage(error: unknown): boolean {
+/** Whether an error indicates corrupt pages, a non-database file or an out-of-range integer. */
+export function isCorruption(error: unknown): boolean {
   return failureOf(error) === "corrupt";
 }
 
 /**
- * The error that a failure of the database or its files stands for, caught while doing `what` to
- * `path`; one of ours stands for itself.
+ * Converts an error raised during `action` on `path` to a `KvCorruptError` or `KvStorageError`. A
+ * `RaftError` is returned unchanged.
  */
-export function databaseError(what: string, path: string, cause: unknown): RaftError {
+export function databaseError(action: string, path: string, cause: unknown): RaftError {
   if (cause instanceof RaftError) return cause;
   const reason = reasonOf(cause);
-  if (isDamage(cause)) return new KvCorruptError(path, `a read fails: ${reason}`);
-  return new KvStorageError(`Cannot ${what} in ${path}: ${reason}`, { cause });
+  if (isCorruption(cause)) return new KvCorruptError(path, `a read failed: ${reason}`);
+  return new KvStorageError(`Cannot ${action} in ${path}: ${reason}`, { cause });
 }
 
-/** Runs `work`, turning whatever it throws into one of our errors; see {@linkcode databaseError}. */
-export function withKvErrors<T>(what: string, path: string, work: () => T): T {
+/** Runs `work` and converts any error with {@linkcode databaseError}. */
+export function withKvErrors<T>(action: string, path: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
-    throw databaseError(what, path, cause);
+    throw databaseError(action, path, cause);
   }
 }

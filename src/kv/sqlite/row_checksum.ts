@@ -1,19 +1,19 @@
 /**
- * The checksums of rows, by which a damaged one is found whenever it is read, and never answered with.
+ * Row checksums, verified on every read so that corrupt data is never served.
  *
- * The integers of a row have a sum, which SQL itself checks, so that reads which only need them cost
- * no more; its bytes (keys, values) have a CRC-32, checked here. The CRC-32 begins with the row's
- * revision, so that bytes of one row do not pass for those of another.
+ * Integer columns have a weighted sum that is checked in SQL, which keeps metadata-only reads
+ * cheap. Keys and values have a CRC-32, checked in JavaScript. The CRC is seeded with the revision,
+ * so bytes from another row do not match.
  *
  * @module
  */
 
 import { crc32 } from "node:zlib";
 
-/** A prime: whatever bit of one of the integers changes, so does what remains of their sum. */
+/** Checksum modulus. It is prime, so any single bit flip in a column changes the weighted sum. */
 const MODULUS = 2_147_483_647;
 
-/** The sum of the integers of a row of `history`, whose products stay far below 2^53. */
+/** Checksum of the integer columns of a `history` row. The products stay well below 2^53. */
 export function historySum(
   sequence: number,
   revision: number,
@@ -29,22 +29,22 @@ export function historySum(
     jump * 53 + ordinal * 59) % MODULUS;
 }
 
-/** The same in SQL, of a row `h`. */
+/** {@linkcode historySum} as an SQL expression over `history` row `h`. */
 export const HISTORY_SUM_SQL =
   "((1 + (h.lease IS NOT NULL) * 61 + h.sequence * 31 + h.revision * 37 + h.create_revision * 41 + " +
   `h.version * 43 + h.previous * 47 + h.jump * 53 + h.ordinal * 59) % ${MODULUS})`;
 
-/** The sum of the integers of a row of `current`. */
+/** Checksum of the integer columns of a `current` row. */
 export function currentSum(sequence: number, version: number, lease: bigint | null): number {
   const ofLease = lease === null ? 0 : 61 + Number(lease % BigInt(MODULUS)) * 41;
   return (1 + sequence * 31 + version * 37 + ofLease) % MODULUS;
 }
 
-/** The same in SQL, of a row `c`. */
+/** {@linkcode currentSum} as an SQL expression over `current` row `c`. */
 export const CURRENT_SUM_SQL = "((1 + c.sequence * 31 + c.version * 37 + " +
   `ifnull(61 + c.lease % ${MODULUS} * 41, 0)) % ${MODULUS})`;
 
-/** The checksum of the bytes of a row of `history`, given that of its key. */
+/** CRC-32 of a `history` row's value and lease, seeded with its key checksum and revision. */
 export function historyChecksum(
   keyChecksum: number,
   revision: number,
@@ -52,23 +52,23 @@ export function historyChecksum(
   value: Uint8Array,
 ): number {
   let checksum = (keyChecksum ^ revision) >>> 0;
-  // Node 22 gives 0 for an empty blob as SQLite hands it out.
+  // On Node 22, `crc32` returns 0 for an empty blob read from SQLite.
   if (value.length > 0) checksum = crc32(value, checksum);
   return lease === null ? checksum : crc32(lease, checksum);
 }
 
-/** The checksum of a key, with which that of its row begins. */
+/** CRC-32 of a key, which seeds the row checksum. */
 export function keyChecksum(key: Uint8Array): number {
   return crc32(key);
 }
 
-/** The checksum of a record with a name, a row of `auth` or `node_state`. */
+/** Checksum of a row in the `auth` or `node_state` table. */
 export function recordChecksum(key: string, value: Uint8Array): number {
   const head = crc32(`${key.length}\n${key}`);
   return value.length === 0 ? head : crc32(value, head);
 }
 
-/** The checksum of a row of integers alone, in the order of their columns. */
+/** Checksum of a row that has only integer columns, given in column order. */
 export function integersChecksum(...counters: readonly (number | bigint)[]): number {
   return crc32(counters.join("\n"));
 }

@@ -1,18 +1,18 @@
 /**
- * The tables of the store and the version of their layout.
+ * Schema of the key-value database.
  *
- * - `history`: every version of every key in the order of writing; rows are appended, which is what
- *   SQLite does fastest. `previous` and `jump` link a version to older ones (see
- *   `../mvcc/version_chain.ts`). A version number of 0 is a tombstone.
- * - `current`: the newest row of each key, tombstones included. One small row a key, so that reads of
- *   the newest revision never meet old versions. Its index leads from a lease to the keys attached.
- * - `lease`: the leases that were granted and neither revoked nor expired.
- * - `alarm`: what members raised an alarm about.
+ * - `history`: all key versions in write order, because appending is SQLite's fastest write.
+ *   `previous` and `jump` link to older versions (see `../mvcc/version_chain.ts`). Version 0 is a
+ *   tombstone.
+ * - `current`: one small row per key that references its latest version or tombstone, so reads at
+ *   the latest revision skip old versions. Also indexed by lease.
+ * - `lease`: active leases.
+ * - `alarm`: active alarms.
  * - `auth`: users and roles.
- * - `node_state`: what the node keeps in the machine.
- * - `meta`: one row of counters, written once a transaction.
+ * - `node_state`: client session records, stored on behalf of the Raft node.
+ * - `meta`: one row of counters, written once per transaction.
  *
- * Every row has a checksum (see `row_checksum.ts`), checked whenever the row is read.
+ * Every row has a checksum that is verified on read (see `row_checksum.ts`).
  *
  * @module
  */
@@ -22,7 +22,9 @@ import { type Database, reasonOf } from "./database.ts";
 import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 import { integersChecksum, recordChecksum } from "./row_checksum.ts";
 
-/** The value comes last: what is before it is read without the pages that a long one fills. */
+/**
+ * Schema statements. `history.value` is last so that reading other columns skips overflow pages.
+ */
 export const TABLES: readonly string[] = [
   `CREATE TABLE history (
     sequence INTEGER PRIMARY KEY,
@@ -80,13 +82,13 @@ export const TABLES: readonly string[] = [
   ) STRICT`,
 ];
 
-/** The layout this build writes and reads, kept in SQLite's `user_version`. */
+/** Schema version that this build reads and writes, stored in SQLite's `user_version`. */
 export const SCHEMA_VERSION = 1;
 
 /**
- * Creates the tables in a new database.
+ * Creates the tables if the database is new.
  *
- * @throws KvStorageError when it has another layout
+ * @throws KvStorageError if the schema version is unsupported.
  */
 export function prepareSchema(database: Database): void {
   if (!isEmpty(database)) return;
@@ -105,28 +107,32 @@ export function prepareSchema(database: Database): void {
   }
 }
 
-/** Whether a database has no tables yet. @throws KvStorageError when its layout is not ours */
+/**
+ * Whether a database has no tables yet.
+ *
+ * @throws KvStorageError if the schema version is unsupported.
+ */
 export function isEmpty(database: Database): boolean {
   const [found] = database.query("PRAGMA user_version", ["integer"]).first()!;
   if (found === 0 || found === SCHEMA_VERSION) return found === 0;
   throw new KvStorageError(
-    `Cannot open ${database.path} as its layout must be of version ${SCHEMA_VERSION}: found ${found}; ` +
-      "it was written by another version of this software",
+    `Cannot open ${database.path}: expected schema version ${SCHEMA_VERSION}, found ${found}; ` +
+      "run the release that wrote it",
   );
 }
 
-/** The counters of the store. */
+/** Store-wide counters, persisted in the `meta` table. */
 export interface Meta {
   lastApplied: number;
-  /** The main revision: 1 for an empty store, one more with each command that changes something. */
+  /** Store revision. Starts at 1 and increments with each command that modifies keys. */
   revision: number;
-  /** Reads before it are refused; -1 when nothing was ever compacted. */
+  /** Lowest readable revision, or -1 if the store has never been compacted. */
   compactedRevision: number;
-  /** The row of `history` written last. */
+  /** Sequence number of the last `history` row. */
   sequence: number;
-  /** Up to which row `history` is rid of what nobody can read any more; see `../mvcc/purge.ts`. */
+  /** Last `history` row that physical compaction has processed; see `../mvcc/purge.ts`. */
   purgedSequence: number;
-  /** What the rows that were removed would add to the check of the links; see `../verify/consistency.ts`. */
+  /** Contribution of deleted rows to the version chain checksum; see `../verify/consistency.ts`. */
   purgedLinks: number;
 }
 
@@ -139,7 +145,11 @@ const NEW_META: Meta = {
   purgedLinks: 0,
 };
 
-/** Reads the counters. @throws KvCorruptError */
+/**
+ * Reads the store counters.
+ *
+ * @throws KvCorruptError if the row is missing or corrupt.
+ */
 export function readMeta(database: Database): Meta {
   const integers = ["integer", "integer", "integer", "integer", "integer", "integer"] as const;
   const row = database.query("SELECT * FROM meta", [...integers, "integer", "integer"]).first();
@@ -153,12 +163,12 @@ export function readMeta(database: Database): Meta {
   throw new KvCorruptError(database.path, "the row of meta is missing or fails its checksum");
 }
 
-/** The statement that writes the counters; its values are those of {@linkcode metaRow}. */
+/** SQL that updates the `meta` row. {@linkcode metaRow} supplies its parameters. */
 export const WRITE_META =
   "UPDATE meta SET last_applied = ?, revision = ?, compacted_revision = ?, " +
   "sequence = ?, purged_sequence = ?, purged_links = ?, checksum = ?";
 
-/** The counters as a row. */
+/** Encodes the store counters as a row, with the checksum last. */
 export function metaRow(meta: Meta): number[] {
   const counters = [
     meta.lastApplied,
@@ -171,25 +181,29 @@ export function metaRow(meta: Meta): number[] {
   return [...counters, integersChecksum(...counters)];
 }
 
-/** The tables of records that are read by a name of theirs alone. */
+/** Tables that map a string key to an opaque value. */
 export type RecordTable = "auth" | "node_state";
 
-/** The statement that writes a record to each table; its values are those of {@linkcode recordRow}. */
+/** Upsert statement for each record table. {@linkcode recordRow} supplies its parameters. */
 export const WRITE_RECORD: Readonly<Record<RecordTable, string>> = {
   auth: "INSERT OR REPLACE INTO auth VALUES (?, ?, ?)",
   node_state: "INSERT OR REPLACE INTO node_state VALUES (?, ?, ?)",
 };
 
-/** A record and its key, as a row. */
+/** Encodes a key and value as a row, with the checksum last. */
 export function recordRow(key: string, value: Uint8Array): [string, Uint8Array, number] {
   return [key, value, recordChecksum(key, value)];
 }
 
-/** The records of a table, in the order of their keys. @throws KvCorruptError */
+/**
+ * Reads all records of a table in key order.
+ *
+ * @throws KvCorruptError if a row is corrupt.
+ */
 export function readRecords(database: Database, table: RecordTable): Map<string, Uint8Array> {
   const records = new Map<string, Uint8Array>();
   const query = database.query(
-    // Names may hold a NUL, where Deno and Node 22 end a text that they read.
+    // Read keys as BLOBs, because Deno and Node 22 truncate TEXT values at a NUL character.
     `SELECT CAST(key AS BLOB), value, checksum FROM ${table} ORDER BY key`,
     ["bytes", "bytes", "integer"],
   );

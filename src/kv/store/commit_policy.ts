@@ -1,6 +1,6 @@
 /**
- * When the store commits what it has written, and when a checkpoint makes that durable. A transaction is
- * kept open over several batches, so that pages which many of them touch are written once.
+ * Decides when the store commits and checkpoints. A transaction spans several apply batches, so
+ * pages that they share are written only once.
  *
  * @module
  */
@@ -10,29 +10,29 @@ import type { Database, Statement } from "../sqlite/database.ts";
 import { type Meta, metaRow, WRITE_META } from "../sqlite/schema.ts";
 import type { StoreLimits } from "./options.ts";
 
-/** How much was written up to some moment, since the database was opened. */
-interface Written {
+/** Cumulative write counters at a point in time. */
+interface WriteTotals {
   readonly rows: number;
   readonly bytes: number;
 }
 
-/** Commits and checkpoints one database. */
-export class WritePace {
+/** Commits and checkpoints the database when write thresholds are reached. */
+export class CommitPolicy {
   readonly #database: Database;
   readonly #meta: Meta;
   readonly #limits: StoreLimits;
   readonly #writeMeta: Statement;
   readonly #commits: Histogram;
-  /** The last index whose effects survive a crash, as of the last whole checkpoint. */
+  /** Applied index at the last complete checkpoint. */
   #durableIndex = 0;
   #changes = 0;
   #bytes = 0;
-  #committed: Written;
-  #checkpointed: Written;
+  #committed: WriteTotals;
+  #checkpointed: WriteTotals;
 
   /**
-   * @param meta is written with every commit.
-   * @param commits is told how long they took.
+   * @param meta Store counters, persisted with every commit.
+   * @param commits Histogram that records commit latency.
    */
   constructor(database: Database, meta: Meta, limits: StoreLimits, commits: Histogram) {
     this.#commits = commits;
@@ -48,46 +48,51 @@ export class WritePace {
     return this.#durableIndex;
   }
 
-  /** Opens a transaction, unless one is. */
+  /** Begins a transaction unless one is already open. */
   begin(): void {
     if (!this.#database.inTransaction) this.#database.begin("immediate");
   }
 
   /**
-   * Takes note of what was written, and commits when that is much.
+   * Records a write, then commits and checkpoints if their thresholds are reached.
    *
-   * @param changes rows that were changed apart from `history` growing.
+   * @param changes Number of modified rows, excluding appends to `history`.
    */
   add(bytes: number, changes = 0): void {
     this.#bytes += bytes;
     this.#changes += changes;
     const { commitRows, commitBytes, checkpointRows, checkpointBytes } = this.#limits;
-    if (!this.#isMuch(this.#committed, commitRows, commitBytes)) return;
+    if (!this.#reachedThreshold(this.#committed, commitRows, commitBytes)) return;
     this.commit();
-    if (this.#isMuch(this.#checkpointed, checkpointRows, checkpointBytes)) this.checkpoint();
+    if (this.#reachedThreshold(this.#checkpointed, checkpointRows, checkpointBytes)) {
+      this.checkpoint();
+    }
   }
 
   /** Commits the open transaction, if there is one. */
   commit(): void {
     if (!this.#database.inTransaction) return;
-    const begunAt = performance.now();
+    const startedAt = performance.now();
     this.#writeMeta.run(...metaRow(this.#meta));
     this.#database.commit();
-    this.#commits.observe((performance.now() - begunAt) / 1000);
+    this.#commits.observe((performance.now() - startedAt) / 1000);
     this.#committed = this.#written();
   }
 
-  /** Nothing may be uncommitted. An incomplete one is tried again after as much again is written. */
+  /**
+   * Checkpoints the WAL; no transaction may be open. An incomplete checkpoint is retried when the
+   * threshold is next reached.
+   */
   checkpoint(): void {
     if (this.#database.checkpoint()) this.#durableIndex = this.#meta.lastApplied;
     this.#checkpointed = this.#written();
   }
 
-  #written(): Written {
+  #written(): WriteTotals {
     return { rows: this.#meta.sequence + this.#changes, bytes: this.#bytes };
   }
 
-  #isMuch(since: Written, rowsMax: number, bytesMax: number): boolean {
+  #reachedThreshold(since: WriteTotals, rowsMax: number, bytesMax: number): boolean {
     const { rows, bytes } = this.#written();
     return rows - since.rows >= rowsMax || bytes - since.bytes >= bytesMax;
   }

@@ -1,17 +1,16 @@
 /**
- * Carrying out commands: puts, deletions and transactions with etcd's rules. A command either changes
- * the store as one revision, or is refused as a failure and changes nothing; it never throws because
- * of what it asks for.
+ * Executes store commands with etcd's semantics. A command either takes effect atomically, in at
+ * most one revision, or returns a failure and changes nothing. Invalid requests never throw.
  *
  * @module
  */
 
 import type { Access } from "../auth/access.ts";
 import type { AuthFailureReason } from "../model/auth_messages.ts";
-import { NOBODY } from "../model/caller.ts";
-import type { CalledCommand, CommandRejection } from "../model/command_codec.ts";
+import { ANONYMOUS } from "../model/caller.ts";
+import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
-import { ComparisonLimit, holds } from "../mvcc/comparison.ts";
+import { ComparisonLimit, evaluateCompare } from "../mvcc/comparison.ts";
 import { keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { readAll } from "../mvcc/range_cursor.ts";
@@ -41,24 +40,24 @@ import { leaseFromColumn } from "../mvcc/version_rows.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 
 /**
- * Keys that the comparisons of one command may look at: every member does so before it applies
- * anything else. Constant, as every member must decide alike.
+ * Maximum number of keys that one command may compare, since comparisons block the apply loop. Not
+ * configurable, because all members must reach the same result.
  */
 export const COMPARED_KEYS_MAX = 4_096;
 
-/** Keys that a command changes at a time. */
-const KEYS_AT_A_TIME = 64;
+/** Number of keys or leases that a command modifies between yields. */
+const KEYS_PER_STEP = 64;
 
-/** Why a command is refused while an alarm is raised. */
-const ALARMED = {
-  "corrupt": "Cannot write as the members hold different data",
-  "no-space": "Cannot write as a member has raised the alarm for its space",
+/** Failure messages for commands blocked by an alarm. */
+const ALARM_MESSAGES = {
+  "corrupt": "Cannot write: the CORRUPT alarm is active because members hold different data",
+  "no-space": "Cannot write: the NOSPACE alarm is active; free some space, then disarm the alarm",
 };
 
-/** A command under way: each `next()` does a piece of it, the last one returns the outcome. */
+/** A command in progress. Each `next()` runs one step, and the last call returns the outcome. */
 export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undefined>;
 
-/** Carries out commands, one after the other, inside a database transaction that its owner holds. */
+/** Executes commands sequentially within the caller's database transaction. */
 export class Executor {
   readonly #versions: VersionTable;
   readonly #meta: Meta;
@@ -66,12 +65,12 @@ export class Executor {
   readonly #alarms: AlarmTable;
   readonly #access: Access;
   readonly #onHash: (hash: KvHash) => void;
-  /** Whether the command under way has changed something: then its revision has begun. */
+  /** Whether the current command has modified a key, and so needs a new revision. */
   #changed = false;
 
   /**
-   * @param meta is moved on by every command that changes something.
-   * @param onHash is told what the leader's history hashed to.
+   * @param meta Store counters, updated in place.
+   * @param onHash Called with the leader's key history hash when a `hash` command is applied.
    */
   constructor(
     versions: VersionTable,
@@ -89,14 +88,14 @@ export class Executor {
     this.#alarms = alarms;
   }
 
-  /** Carries out one command of a log entry, a few keys at a time. */
+  /** Executes a command, yielding periodically if it modifies many keys. */
   *execute(
-    command: CalledCommand | CommandRejection,
+    command: CommandWithCaller | CommandRejection,
     entry: { term: number; index: number },
   ): Execution {
-    if (command.kind === "refused") return this.#failure(command.reason, command.message);
-    const alarm = this.#alarms.against(command);
-    if (alarm !== undefined) return this.#failure(alarm, ALARMED[alarm]);
+    if (command.kind === "rejected") return this.#failure(command.reason, command.message);
+    const alarm = this.#alarms.blocking(command);
+    if (alarm !== undefined) return this.#failure(alarm, ALARM_MESSAGES[alarm]);
     const denied = this.#access.isEnabled ? this.#checkAccess(command) : undefined;
     if (denied !== undefined) return denied;
     this.#changed = false;
@@ -105,9 +104,9 @@ export class Executor {
     return result;
   }
 
-  #checkAccess(command: CalledCommand): KvFailure | undefined {
+  #checkAccess(command: CommandWithCaller): KvFailure | undefined {
     try {
-      this.#access.requireCommand(command.caller ?? NOBODY, command);
+      this.#access.requireCommand(command.caller ?? ANONYMOUS, command);
     } catch (error) {
       if (!(error instanceof KvAccessError)) throw error;
       return this.#failure(error.reason, error.message);
@@ -128,7 +127,7 @@ export class Executor {
       case "lease-grant":
         return this.#grantLease(command.request, entry.index);
       case "lease-revoke":
-        return yield* this.#endLease(command.request.id);
+        return yield* this.#revokeLease(command.request.id);
       case "lease-expire":
         return yield* this.#expireLease(command.request, entry.term);
       case "lease-renew":
@@ -140,13 +139,13 @@ export class Executor {
         this.#alarms.change(command.request);
         return this.#done();
       case "auth":
-        return this.#doneUnless(this.#access.change(command.request));
+        return this.#authOutcome(this.#access.change(command.request));
       case "login":
-        return this.#doneUnless(this.#access.login(command.request));
+        return this.#authOutcome(this.#access.login(command.request));
     }
   }
 
-  #doneUnless(reason: AuthFailureReason | undefined): KvOutcome {
+  #authOutcome(reason: AuthFailureReason | undefined): KvOutcome {
     if (reason === undefined) return this.#done();
     return this.#failure(reason, `Cannot change users or roles: ${reason}`);
   }
@@ -161,7 +160,10 @@ export class Executor {
       return this.#failure("compacted", `Revision ${revision} has been compacted`);
     }
     if (revision > newest) {
-      return this.#failure("future-revision", `The store is at revision ${newest}`);
+      return this.#failure(
+        "future-revision",
+        `Cannot compact to ${revision}: the store is at revision ${newest}`,
+      );
     }
     this.#meta.compactedRevision = revision;
     return this.#done();
@@ -169,7 +171,7 @@ export class Executor {
 
   #grantLease({ id, ttl }: KvRequests["lease-grant"], renewedIndex: number): KvOutcome {
     if (this.#leases.all.has(id)) {
-      return this.#failure("lease-exists", `Cannot grant lease ${id} as there is one`);
+      return this.#failure("lease-exists", `Cannot grant lease ${id}: it already exists`);
     }
     this.#leases.write(id, { ttl, renewedIndex });
     return this.#done();
@@ -179,7 +181,7 @@ export class Executor {
     for (let at = 0; at < ids.length; at++) {
       const lease = this.#leases.all.get(ids[at]);
       if (lease !== undefined) this.#leases.write(ids[at], { ...lease, renewedIndex });
-      if (at % KEYS_AT_A_TIME === KEYS_AT_A_TIME - 1) yield;
+      if (at % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
     }
     return this.#done();
   }
@@ -190,18 +192,18 @@ export class Executor {
   ): Execution {
     if (term !== entryTerm) return this.#done();
     const { renewedIndex = 0 } = this.#leases.all.get(id) ?? {};
-    return renewedIndex > index ? this.#done() : yield* this.#endLease(id);
+    return renewedIndex > index ? this.#done() : yield* this.#revokeLease(id);
   }
 
-  *#endLease(id: bigint): Execution {
+  *#revokeLease(id: bigint): Execution {
     if (!this.#leases.all.has(id)) return this.#noLease(id);
-    yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_AT_A_TIME, after));
+    yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_PER_STEP, after));
     this.#leases.delete(id);
     return this.#done();
   }
 
   #noLease(id: bigint): KvFailure {
-    return this.#failure("lease-not-found", `There is no lease ${id}`);
+    return this.#failure("lease-not-found", `Lease ${id} not found`);
   }
 
   #failure(reason: KvFailureReason, message: string): KvFailure {
@@ -222,13 +224,16 @@ export class Executor {
     if (!request.ignoreValue && !request.ignoreLease) return undefined;
     const head = this.#versions.head(request.key);
     if (head !== undefined && head.version > 0) return undefined;
-    return this.#failure("key-not-found", "Cannot keep the value or lease of a key that is absent");
+    return this.#failure(
+      "key-not-found",
+      "Cannot use ignoreValue or ignoreLease: the key does not exist",
+    );
   }
 
   #put(request: PutRequest): PutOutcome {
     const { key } = request;
     const revision = this.#meta.revision + 1;
-    // Gone when the same transaction deleted it just before.
+    // The key may be missing if an earlier operation in this transaction deleted it.
     const kept = request.ignoreValue || request.ignoreLease
       ? this.#versions.find(key, this.#meta.sequence, request.ignoreValue)
       : undefined;
@@ -254,7 +259,7 @@ export class Executor {
     const deleted = range === undefined
       ? Number(this.#delete(key))
       : yield* this.#deleteAll((after = range.key) =>
-        this.#versions.newestKeys({ key: after, end: range.end }, KEYS_AT_A_TIME)
+        this.#versions.newestKeys({ key: after, end: range.end }, KEYS_PER_STEP)
       );
     const previous = prevKv && deleted > 0
       ? { ...before, request: rangeRequest({ key, rangeEnd }) }
@@ -263,9 +268,10 @@ export class Executor {
   }
 
   /**
-   * Deletes keys in their order, and counts those that existed.
+   * Deletes keys in order and returns the number deleted.
    *
-   * @param next the next keys from `first` on, or from the beginning; none at the end.
+   * @param next Returns the next page of keys, starting at `first` if given. An empty page ends the
+   * deletion.
    */
   *#deleteAll(next: (first?: Uint8Array) => Uint8Array[]): Execution<number> {
     let deleted = 0;
@@ -293,20 +299,20 @@ export class Executor {
     return true;
   }
 
-  /** The revision of the store as the command under way sees it. */
+  /** Returns the store revision, including the current command's changes. */
   #revision(): number {
     return this.#meta.revision + (this.#changed ? 1 : 0);
   }
 
-  /** Where a read is to be made that the command asks for now. */
+  /** Captures the current position in history for a deferred read. */
   #readPoint(): Omit<RangeOutcome, "kind" | "request"> {
     const { sequence, revision: base } = this.#meta;
     return { revision: this.#revision(), sequence, base };
   }
 
   /**
-   * Every comparison, nested ones included, sees the state before the transaction; all that could
-   * fail is checked before anything is written.
+   * Executes a transaction. All comparisons, including nested ones, see the state before the
+   * transaction. Operations are validated before anything is written.
    */
   *#transaction(request: TxnRequest): Execution {
     const path: boolean[] = [];
@@ -320,10 +326,10 @@ export class Executor {
     return failure ?? (yield* this.#runBranch(request, path.values()));
   }
 
-  /** Appends which branch is taken, of the transaction and then of those nested in that branch. */
+  /** Evaluates the comparisons depth-first and appends each branch decision to `path`. */
   #compareAll(request: TxnRequest, path: boolean[], limit: ComparisonLimit): void {
     const succeeded = request.compare.every((compare) =>
-      readAll(holds(this.#versions, compare, this.#meta.sequence, limit))
+      readAll(evaluateCompare(this.#versions, compare, this.#meta.sequence, limit))
     );
     path.push(succeeded);
     for (const operation of succeeded ? request.success : request.failure) {

@@ -1,13 +1,13 @@
 /**
- * `KvStore`: the multi-version key-value state machine. It lives in `kv.db` (SQLite, WAL) in the
- * node's directory; commands, `lastApplied` and the node's state commit in one transaction.
+ * The MVCC key-value state machine, stored in `kv.db` (SQLite in WAL mode). Command effects, the
+ * applied index and client sessions commit atomically.
  *
- * A transaction is kept open over several batches, until {@linkcode KvStoreOptions.commitRows} rows
- * or {@linkcode KvStoreOptions.commitBytes} bytes are written: pages that many batches touch are then
- * written once. Reads go over the same connection and see it all. A crash loses the open transaction
- * whole, and a power cut may lose committed ones that no checkpoint has synced; never a part of one.
- * Either way `lastApplied()` says after the restart what is there, and the log brings the rest again.
- * `durableIndex()` moves only when a checkpoint has synced everything up to it.
+ * A transaction spans several batches, until {@linkcode KvStoreOptions.commitRows} or {@linkcode
+ * KvStoreOptions.commitBytes} is reached, so shared pages are written once. Reads use the same
+ * connection and see uncommitted changes. A crash loses the open transaction, and a power failure
+ * may also lose commits since the last checkpoint, but never part of a transaction. After a
+ * restart, the Raft log is replayed from `lastApplied()`. `durableIndex()` advances only on a
+ * complete checkpoint.
  *
  * @module
  */
@@ -32,10 +32,10 @@ import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
 import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
 import type { Execution } from "./executor.ts";
-import { changeMany } from "./write_estimate.ts";
+import { isLargeBatch } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
 import { readAll } from "../mvcc/range_cursor.ts";
-import { installRestoration, removeRestoration, writeRestoration } from "../snapshot/restore.ts";
+import { installRestoreFile, removeRestoreFile, writeRestoreFile } from "../snapshot/restore.ts";
 import { RESULT_CODEC } from "../model/result_codec.ts";
 import { prepareSchema } from "../sqlite/schema.ts";
 import { checkStoreOptions, type KvStoreOptions, type StoreLimits } from "./options.ts";
@@ -43,44 +43,44 @@ import { type StoreListener, StoreTables } from "./tables.ts";
 import { StoreView } from "./view.ts";
 import type { Alarm, KvHash, KvOutcome, Lease } from "../model/types.ts";
 import { Maintenance } from "./maintenance.ts";
-import { WatchHub } from "../watch/dispatcher.ts";
+import { WatchDispatcher } from "../watch/dispatcher.ts";
 
-/** The name of the store's file in its directory. */
+/** File name of the key-value database in the data directory. */
 export const KV_FILE = "kv.db";
 
-/** For how long a batch that changes many keys is applied in one tick of the event loop, in milliseconds. */
+/** Time spent applying a large batch per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
-/** For how long more reads are expected after one that did not ask the leader, in milliseconds. */
+/** Time after a serializable read during which more are expected, in milliseconds. */
 const READS_EXPECTED_MS = 60_000;
 
 /** The replicated key-value store of one member. */
 export class KvStore implements DurableStateMachine<KvOutcome> {
-  /** The file it lives in. */
+  /** Path of the database file. */
   readonly path: string;
-  /** How its results are kept for client sessions. */
+  /** Codec for the command outcomes that client sessions cache. */
   readonly resultCodec: ResultCodec<KvOutcome> = RESULT_CODEC;
   /**
-   * Told of every lease that is granted, renewed or ended, as it is applied; of undefined when a snapshot
-   * has replaced them all. It must not throw.
+   * Called with the lease ID when a grant, renewal, revocation or expiry is applied, or with
+   * undefined after a snapshot restore. Must not throw.
    */
   onLeaseChange: ((id: bigint | undefined) => void) | undefined;
-  /** Told of every user who logs in, as that is applied. It must not throw. */
+  /** Called when a user's login is applied. Must not throw. */
   onLogin: ((login: Login) => void) | undefined;
-  /** Told what the leader's history hashed to, as that is applied. It must not throw. */
+  /** Called with the leader's key history hash when a `hash` command is applied. Must not throw. */
   onHash: ((expected: KvHash) => void) | undefined;
-  /** How long commits took since the store was opened; only some are synced. */
+  /** Commit latency since open, in seconds. Most commits do not include a sync. */
   readonly commitDurations: Histogram = new Histogram();
   /**
-   * Resolves when the store can be of no more use, with the reason: its database failed, or holds a
-   * damaged row, which a read may find as well as `apply`. Never rejects.
+   * Resolves with the cause when the store fails permanently, because a read or write hit a
+   * database error or corruption. Never rejects.
    */
   readonly failed: Promise<RaftError>;
   readonly #limits: StoreLimits;
   readonly #clock: Clock;
   readonly #database: LiveDatabase;
-  readonly #upkeep: Maintenance;
-  readonly #watchers: WatchHub;
+  readonly #maintenance: Maintenance;
+  readonly #watchers: WatchDispatcher;
   #readsUntil = -Infinity;
 
   private constructor(options: KvStoreOptions) {
@@ -90,36 +90,41 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.path = join(options.directory, KV_FILE);
     this.#database = new LiveDatabase(this.path);
     this.failed = this.#database.failed;
-    this.#watchers = new WatchHub((read) => this.#readInBackground(read), clock, watchLimits);
-    this.#upkeep = new Maintenance(this.#database, clock);
+    this.#watchers = new WatchDispatcher(
+      (read) => this.#readInBackground(read),
+      clock,
+      watchLimits,
+    );
+    this.#maintenance = new Maintenance(this.#database, clock);
     withKvErrors("open the store", this.path, () => {
       makePrivateDirectory(options.directory);
       checkStored(this.path);
-      removeRestoration(this.path);
+      removeRestoreFile(this.path);
     });
     const log = `${this.path}-wal`;
-    withKvErrors("write what a process left once more", log, () => {
+    withKvErrors("rewrite the recovered WAL frames", log, () => {
       if (!existsSync(log)) return;
-      // A checkpoint would copy frames that are in memory alone, and a power cut leave half of them.
+      // WAL frames may exist only in the OS page cache. Rewrite them, or a power failure during a
+      // checkpoint could leave the database partially updated.
       rewriteFile(log);
       syncDirectory(options.directory);
     });
     this.#attach();
-    // SQLite does so too, but says nothing when it fails.
+    // SQLite also syncs the directory, but ignores failures.
     withKvErrors("open the store", this.path, () => syncDirectory(options.directory));
-    this.#upkeep.wake();
+    this.#maintenance.wake();
   }
 
   get #tables(): StoreTables {
     return this.#database.tables;
   }
 
-  /** Opens the database, and takes what is read again and again into memory. */
+  /** Opens the database, loads the cached tables and attaches the watchers. */
   #attach(): void {
     const { cacheBytes, databaseBytesMax: bytesMax } = this.#limits;
     const pages = { cacheBytes: cacheBytes / 2, synchronous: "normal", bytesMax } as const;
     const database = new Database(this.path, pages);
-    const told: StoreListener = {
+    const listener: StoreListener = {
       changed: () => this.#watchers.recheck(this.#tables.access),
       loggedIn: (login) => this.onLogin?.(login),
       leaseChanged: (id) => this.onLeaseChange?.(id),
@@ -127,13 +132,13 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     };
     try {
       prepareSchema(database);
-      const tables = new StoreTables(database, this.#limits, this.commitDurations, told);
+      const tables = new StoreTables(database, this.#limits, this.commitDurations, listener);
       this.#database.tables = tables;
       const { versions, meta } = tables;
       this.#watchers.attach(new EventReader(database, versions, meta), meta);
       this.#watchers.recheck(tables.access);
       versions.onAppend = (row) => this.#watchers.record(row);
-      tables.pace.checkpoint();
+      tables.commitPolicy.checkpoint();
     } catch (cause) {
       database.abandon();
       throw databaseError("read", this.path, cause);
@@ -141,96 +146,103 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   }
 
   /**
-   * Opens the store of a directory, or creates it. Every row is read and checked; a store that is
-   * refused is left as it is. Nobody else may have it open: who opens it holds the lock of the node's
-   * storage in the same directory, as its write-ahead log is written once more.
+   * Opens or creates the store in a directory and verifies every row. A store that fails
+   * verification is left unchanged. Opening rewrites the WAL, so the caller needs exclusive access,
+   * normally by opening the node's Raft storage in the same directory first.
    *
-   * @throws ConfigError when a limit is not a positive integer
-   * @throws KvStorageError when the file cannot be opened, or is of a newer version
-   * @throws KvCorruptError when stored data is damaged
+   * @throws ConfigError if a limit is not a positive integer.
+   * @throws KvStorageError if the file cannot be opened or has an unsupported version.
+   * @throws KvCorruptError if stored data is corrupt.
    */
   static open(options: KvStoreOptions): KvStore {
     return new KvStore(options);
   }
 
-  /** The main revision: 1 for an empty store, one more with each command that changed something. */
+  /** Store revision. Starts at 1 and increments with each command that modifies keys. */
   get revision(): number {
     return this.#tables.meta.revision;
   }
 
-  /** Reads before this revision are refused; -1 when nothing was ever compacted. */
+  /** Lowest readable revision, or -1 if the store has never been compacted. */
   get compactedRevision(): number {
     return this.#tables.meta.compactedRevision;
   }
 
-  /** The leases that were granted and have not ended, by id. */
+  /** Active leases by ID. */
   get leases(): ReadonlyMap<bigint, Lease> {
     return this.#tables.leases.all;
   }
 
-  /** What members have raised alarms about. */
+  /** Active alarms. */
   get alarms(): readonly Alarm[] {
     return this.#tables.alarms.all;
   }
 
-  /** Whether users count, and the revision of users and roles. */
+  /** Whether authentication is enabled, and the auth revision. */
   get authState(): AuthState {
     return this.#tables.auth.state;
   }
 
-  /** The store as a caller may read it, and work on it apart from commands; `MEMBER` may do everything. */
+  /**
+   * Returns a view for reads, watches and maintenance, authorized as `caller`. Pass `MEMBER` for
+   * full access.
+   */
   as(caller: Caller): StoreView {
-    return new StoreView(this.#database, this.#watchers, this.#upkeep, caller);
+    return new StoreView(this.#database, this.#watchers, this.#maintenance, caller);
   }
 
-  /** The last index whose effects the store holds. */
+  /** Returns the index of the last applied log entry. */
   lastApplied(): number {
     return this.#tables.meta.lastApplied;
   }
 
-  /** The last index whose effects survive a crash. */
+  /** Returns the last applied index whose effects survive a power failure. */
   durableIndex(): number {
-    return this.#tables.pace.durableIndex;
+    return this.#tables.commitPolicy.durableIndex;
   }
 
-  /** Whether somebody wants to see at once what is applied: watchers, or who `expectReads` is for. */
+  /**
+   * Whether commits should reach this member promptly, because it has watchers or recently served a
+   * serializable read.
+   */
   isWatched(): boolean {
     return this.#watchers.isInUse || this.#clock.now() < this.#readsUntil;
   }
 
   /**
-   * Takes note of a read that did not ask the leader. More may come, and shall not be a heartbeat behind:
-   * programs use them to see what they have just written.
+   * Records a serializable read, so that `isWatched()` stays true for a minute. Clients use such
+   * reads to see their own writes, so the member should not lag by a heartbeat interval.
    */
   expectReads(): void {
     this.#readsUntil = this.#clock.now() + READS_EXPECTED_MS;
   }
 
-  /** What the node keeps in the store, by key. */
+  /** Returns the stored client session records, by key. */
   sessionRows(): ReadonlyMap<string, Uint8Array> {
     return this.#tables.nodeState;
   }
 
-  /** Bytes of the write-ahead log's file, which grows while a snapshot is read. */
+  /** Returns the size of the WAL file, which grows while a snapshot is being streamed. */
   logBytes(): number {
     return statSync(`${this.path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
 
-  /** Bytes of the database, and bytes of it in use; what is still in the write-ahead log included. */
+  /** Returns the total and in-use database size in bytes, including pages still in the WAL. */
   size(): { bytes: number; inUseBytes: number } {
     this.#database.expectUsable("size");
     return this.#tables.database.size();
   }
 
   /**
-   * Applies a batch. A command that cannot be carried out is a `KvFailure` in its place.
+   * Applies a batch and returns one outcome per command. A rejected command yields a `KvFailure`.
    *
-   * A batch that changes more than 1,000 keys takes a few milliseconds at a time, and returns a promise.
-   * Until that resolves everybody sees the state before it, and no other batch may come.
+   * A batch that deletes or renews more than 1,000 keys or leases is applied in time slices and
+   * returns a promise. Until it resolves, reads see the previous state and no other batch may be
+   * applied.
    *
-   * @throws KvUsageError when the batch is not after `lastApplied()`: it would be applied twice
-   * @throws KvStorageError when the database fails, KvCorruptError when a row is damaged; the store
-   *   is then of no more use, and what it holds on disk is the state as of the last commit
+   * @throws KvUsageError if the batch does not come after `lastApplied()`.
+   * @throws KvStorageError or KvCorruptError on a database failure or corrupt row. The store is
+   * then unusable, and the file retains the last committed state.
    */
   apply(batch: ApplyBatch): KvOutcome[] | Promise<KvOutcome[]> {
     this.#expectIdle("apply");
@@ -238,39 +250,39 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#database.guard("apply", () => {
       const commands = batch.commands.map(({ bytes }) => decodeCommand(bytes));
       const execution = this.#tables.execute(batch, commands);
-      if (changeMany(this.#tables.versions, commands)) return this.#applyInPieces(execution);
-      this.#tables.pace.begin();
+      if (isLargeBatch(this.#tables.versions, commands)) return this.#applyIncrementally(execution);
+      this.#tables.commitPolicy.begin();
       const results = readAll(execution);
-      this.#upkeep.wake();
+      this.#maintenance.wake();
       return results;
     });
   }
 
   /**
-   * Others have the processor between the pieces, and see the state before the batch: reads go by the
-   * counters, which move at its end, and other connections by the last commit.
+   * Applies a large batch in time slices. Concurrent reads see the previous state: the revision
+   * counters advance only at the end, and other connections see only the last commit.
    */
-  async #applyInPieces(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
-    this.#tables.pace.commit();
-    this.#tables.pace.begin();
+  async #applyIncrementally(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
+    this.#tables.commitPolicy.commit();
+    this.#tables.commitPolicy.begin();
     this.#database.isApplying = true;
     this.#watchers.hold();
     try {
       for (;;) {
         const end = this.#clock.now() + SLICE_MS;
-        const piece = this.#database.guard("apply", () => {
+        const step = this.#database.guard("apply", () => {
           let done = execution.next();
           while (done.done !== true && this.#clock.now() < end) done = execution.next();
           return done;
         });
-        if (piece.done === true) return piece.value;
+        if (step.done === true) return step.value;
         await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
         this.#database.expectOpen("apply");
       }
     } finally {
       this.#database.isApplying = false;
       this.#watchers.release();
-      this.#upkeep.wake();
+      this.#maintenance.wake();
     }
   }
 
@@ -279,67 +291,67 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       this.#database.read(read);
       return true;
     } catch {
-      // Whoever runs the store was told.
+      // A database failure is already reported through `failed`.
       return false;
     }
   }
 
-  /** Resolves when what compaction has made unreadable is removed as well, or the store is closed. */
+  /** Resolves once all compacted rows are physically deleted, or the store is closed. */
   compacted(): Promise<void> {
-    return this.#upkeep.compacted();
+    return this.#maintenance.compacted();
   }
 
   /**
-   * Commits what is applied and syncs it to the disk: `durableIndex()` reaches `lastApplied()`, unless a
-   * snapshot is being read, or a batch applied in pieces.
+   * Commits and syncs all applied changes. `durableIndex()` then equals `lastApplied()`, unless a
+   * snapshot is being streamed or a large batch is in progress.
    */
   flush(): void {
     this.#database.flush();
   }
 
   /**
-   * The whole state as of this call, as a stream that is read while the store goes on. Until it ends
-   * or is given up (`return()`), it holds a connection, and the write-ahead log cannot shrink.
+   * Streams a point-in-time snapshot without blocking writes. The stream holds a connection and
+   * keeps the WAL from shrinking until it ends or is cancelled with `return()`.
    *
-   * @throws KvSnapshotError (by rejection) when the store is closed meanwhile
+   * @throws KvSnapshotError (as a rejection) if the store closes during streaming.
    */
   snapshot(): SnapshotChunks {
     return this.#database.snapshot();
   }
 
   /**
-   * Replaces the whole state by a snapshot. It is written to a file of its own, which takes the place
-   * of the store's once the whole stream was found sound and is on the disk. Reads see the old state
-   * until then; snapshots of it that are still being read end with an error.
+   * Replaces the store's state with a snapshot. The snapshot is written to a temporary file, which
+   * replaces the database once verified and synced. Until then, reads see the old state. Outgoing
+   * snapshot streams that are still open at that point fail.
    *
-   * @param lastApplied the index the snapshot was taken at, which it must agree with.
-   * @throws KvSnapshotError when the stream is damaged; the old state remains
-   * @throws KvStorageError when the database fails; the old state remains on the disk
+   * @param lastApplied Expected applied index of the snapshot.
+   * @throws KvSnapshotError if the stream is corrupt. The old state is kept.
+   * @throws KvStorageError if the database fails. The old state remains on disk.
    */
   async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
     this.#expectIdle("restore");
     this.flush();
     this.#database.status = "restoring";
     try {
-      await writeRestoration(this.path, chunks, lastApplied, this.#limits.databaseBytesMax);
+      await writeRestoreFile(this.path, chunks, lastApplied, this.#limits.databaseBytesMax);
     } catch (cause) {
       if (this.#database.status === "restoring") this.#database.status = "open";
       throw databaseError("restore a snapshot", this.path, cause);
     }
     if (this.#database.status !== "restoring") {
-      withKvErrors("restore a snapshot", this.path, () => removeRestoration(this.path));
+      withKvErrors("restore a snapshot", this.path, () => removeRestoreFile(this.path));
       throw this.#database.unusable("restore");
     }
     this.#moveToRestored();
     this.#database.status = "open";
     this.onLeaseChange?.(undefined);
-    this.#upkeep.wake();
+    this.#maintenance.wake();
   }
 
   #moveToRestored(): void {
     try {
       this.#database.disconnect();
-      installRestoration(this.path);
+      installRestoreFile(this.path);
       this.#attach();
     } catch (cause) {
       const error = databaseError("restore a snapshot", this.path, cause);
@@ -349,11 +361,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   }
 
   /**
-   * Commits, syncs and closes; snapshots being read end with an error. After a failure it only closes.
-   * Idempotent.
+   * Commits, syncs and closes the store. Open snapshot streams fail. A failed store is closed
+   * without committing. Idempotent.
    *
-   * @throws KvStorageError when the database fails, KvCorruptError when it is damaged; it is closed then
-   *   as well, and the log brings what it lacks
+   * @throws KvStorageError or KvCorruptError on a database failure or corruption. The store is
+   * still closed, and uncommitted changes are replayed from the Raft log on restart.
    */
   close(): void {
     this.#watchers.close();
@@ -374,9 +386,9 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     );
   }
 
-  #expectIdle(what: string): void {
-    this.#database.expectOpen(what);
+  #expectIdle(operation: string): void {
+    this.#database.expectOpen(operation);
     if (!this.#database.isApplying) return;
-    throw new KvUsageError(`Cannot ${what} as a batch is being applied`);
+    throw new KvUsageError(`Cannot ${operation} as a batch is being applied`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The database of a store that is open: what it holds, connections that read beside the one that writes,
- * and whether it can still be used. When it fails, that is final.
+ * Lifecycle of an open store's database: its tables, read connections and status. A database
+ * failure is permanent.
  *
  * @module
  */
@@ -13,65 +13,70 @@ import { readMeta } from "../sqlite/schema.ts";
 import { snapshotChunks } from "../snapshot/snapshot.ts";
 import type { StoreTables } from "./tables.ts";
 
-/** A snapshot reads every page once. */
+/** Page cache size of a read connection. Snapshots read each page once, so it can be small. */
 const SNAPSHOT_CACHE_BYTES = 1024 * 1024;
 
-/** The database of one store. */
+/** The connections and status of an open store. */
 export class LiveDatabase {
-  /** The file. */
   readonly path: string;
-  /** What it holds; a snapshot that is restored replaces all of it. */
+  /** The database's tables. Replaced when a snapshot is restored. */
   tables!: StoreTables;
   status: "open" | "restoring" | "failed" | "closed" = "open";
-  /** Whether a batch is being applied in pieces. The open transaction is its own then. */
+  /** Whether a large batch is being applied incrementally. That batch owns the open transaction. */
   isApplying = false;
   readonly #readers = new Set<Database>();
-  #tellFailure!: (error: RaftError) => void;
-  /** Resolves when it has failed, with the reason. Never rejects. */
-  readonly failed: Promise<RaftError> = new Promise((resolve) => this.#tellFailure = resolve);
+  #reportFailure!: (error: RaftError) => void;
+  /** Resolves with the cause when the database fails. Never rejects. */
+  readonly failed: Promise<RaftError> = new Promise((resolve) => this.#reportFailure = resolve);
 
   constructor(path: string) {
     this.path = path;
   }
 
-  /** What it holds, while that may be changed. */
+  /** The tables, or undefined if the store is restoring, failed or closed. */
   get writable(): StoreTables | undefined {
     return this.status === "open" ? this.tables : undefined;
   }
 
-  /** Runs what reads it. @throws what `guard` does, and when it cannot be used any more */
+  /**
+   * Runs a read under {@linkcode guard}.
+   *
+   * @throws KvClosedError if the store has failed or is closed.
+   */
   read<T>(read: (tables: StoreTables) => T): T {
     this.expectUsable("read");
     return this.guard("read", () => read(this.tables));
   }
 
-  /** Changes something apart from commands, in the open transaction, unless that is a batch's own. */
-  change(what: string, change: (tables: StoreTables) => number): void {
+  /**
+   * Runs a maintenance write in the open transaction. Skipped while a large batch is in progress.
+   */
+  change(operation: string, change: (tables: StoreTables) => number): void {
     if (this.isApplying) return;
-    this.guard(what, () => {
-      this.tables.pace.begin();
-      this.tables.pace.add(0, change(this.tables));
+    this.guard(operation, () => {
+      this.tables.commitPolicy.begin();
+      this.tables.commitPolicy.add(0, change(this.tables));
     });
   }
 
-  /** Commits and syncs what is applied, unless that is a part of a batch. */
+  /** Commits and checkpoints applied changes. Skipped while a large batch is in progress. */
   flush(): void {
     this.expectOpen("flush");
     if (this.isApplying) return;
     this.guard("flush", () => {
-      this.tables.pace.commit();
-      this.tables.pace.checkpoint();
+      this.tables.commitPolicy.commit();
+      this.tables.commitPolicy.checkpoint();
     });
   }
 
-  /** Runs `read` with a connection that sees the state as of now. */
-  async withReader<T>(what: string, read: (reader: Database) => Promise<T>): Promise<T> {
-    this.expectOpen(what);
-    const reader = this.guard(what, () => this.openReader());
+  /** Runs `read` on a temporary connection with a point-in-time view of the store. */
+  async withReader<T>(operation: string, read: (reader: Database) => Promise<T>): Promise<T> {
+    this.expectOpen(operation);
+    const reader = this.guard(operation, () => this.openReader());
     try {
       return await read(reader);
     } catch (cause) {
-      const error = databaseError(what, this.path, cause);
+      const error = databaseError(operation, this.path, cause);
       if (error instanceof KvCorruptError) this.fail(error);
       throw error;
     } finally {
@@ -79,10 +84,10 @@ export class LiveDatabase {
     }
   }
 
-  /** Another connection, which sees the state as of now until it is closed. */
+  /** Opens a read connection with a point-in-time view of the store. */
   openReader(): Database {
-    if (!this.isApplying) this.tables.pace.commit();
-    // To write, even to its settings, it would have to wait for the open transaction.
+    if (!this.isApplying) this.tables.commitPolicy.commit();
+    // Open read-only: even setting a persistent pragma would block on the open write transaction.
     const options = { synchronous: "normal", readOnly: true } as const;
     const reader = new Database(this.path, { ...options, cacheBytes: SNAPSHOT_CACHE_BYTES });
     this.#readers.add(reader);
@@ -108,7 +113,7 @@ export class LiveDatabase {
     });
   }
 
-  /** Closes all connections, so that another file can take its place. */
+  /** Closes all connections so that the database file can be replaced. */
   disconnect(): void {
     for (const reader of this.#readers) reader.close();
     this.tables.database.close();
@@ -117,7 +122,7 @@ export class LiveDatabase {
   /** See `KvStore.close`. */
   close(): void {
     if (this.status === "closed") return;
-    const { status, tables: { database, pace } } = this;
+    const { status, tables: { database, commitPolicy } } = this;
     this.status = "closed";
     withKvErrors("close the store", this.path, () => {
       try {
@@ -125,53 +130,56 @@ export class LiveDatabase {
         if (status === "failed") return;
         if (status === "open") {
           if (this.isApplying) database.rollback();
-          pace.commit();
-          pace.checkpoint();
+          commitPolicy.commit();
+          commitPolicy.checkpoint();
         }
         database.close();
       } finally {
-        // Does nothing to one that is closed.
+        // No-op if the database closed normally.
         database.abandon();
       }
     });
   }
 
-  /** @throws KvClosedError or KvUsageError unless it may be changed */
-  expectOpen(what: string): void {
-    if (this.status !== "open") throw this.unusable(what);
+  /** Throws `KvClosedError` or `KvUsageError` unless the store is writable. */
+  expectOpen(operation: string): void {
+    if (this.status !== "open") throw this.unusable(operation);
   }
 
-  /** @throws KvClosedError unless it may be read */
-  expectUsable(what: string): void {
-    if (this.status !== "open" && this.status !== "restoring") throw this.unusable(what);
+  /** Throws `KvClosedError` unless the store is readable. */
+  expectUsable(operation: string): void {
+    if (this.status !== "open" && this.status !== "restoring") throw this.unusable(operation);
   }
 
-  /** Why something cannot be done. */
-  unusable(what: string): RaftError {
+  /** Creates the error for an operation on a store that is restoring, failed or closed. */
+  unusable(operation: string): RaftError {
     if (this.status === "restoring") {
-      return new KvUsageError(`Cannot ${what} as the store is restoring a snapshot`);
+      return new KvUsageError(`Cannot ${operation} as the store is restoring a snapshot`);
     }
-    const why = this.status === "failed" ? "of no use since its database failed" : "closed";
-    return new KvClosedError(`Cannot ${what} as the store is ${why}`);
+    const state = this.status === "failed" ? "unusable after a database failure" : "closed";
+    return new KvClosedError(`Cannot ${operation} as the store is ${state}`);
   }
 
-  /** Errors that are not ours come from the database, after which nothing can be relied on. */
-  guard<T>(what: string, action: () => T): T {
+  /**
+   * Runs `action`. A SQLite error or corruption permanently fails the store; other errors
+   * propagate.
+   */
+  guard<T>(operation: string, action: () => T): T {
     try {
       return action();
     } catch (cause) {
       if (cause instanceof RaftError && !(cause instanceof KvCorruptError)) throw cause;
-      const error = databaseError(what, this.path, cause);
+      const error = databaseError(operation, this.path, cause);
       this.fail(error);
       throw error;
     }
   }
 
-  /** From now on it is of no use. */
+  /** Marks the store as permanently failed and rolls back the open transaction. */
   fail(error: RaftError): void {
     if (this.status === "closed") return;
     this.status = "failed";
     this.tables.database.rollback();
-    this.#tellFailure(error);
+    this.#reportFailure(error);
   }
 }

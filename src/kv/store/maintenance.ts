@@ -1,6 +1,6 @@
 /**
- * Long work on the store that goes on a little at a time between everything else: removing what
- * compaction has made unreadable, giving free pages back, and hashing the state.
+ * Background maintenance that runs in short time slices: physical compaction, defragmentation and
+ * state hashing.
  *
  * @module
  */
@@ -11,21 +11,21 @@ import { checkRevision } from "../mvcc/range.ts";
 import { hashRecords, hashVersions } from "../verify/state_hash.ts";
 import type { KvHash } from "../model/types.ts";
 
-/** For how long something is done in one tick of the event loop, in milliseconds. */
+/** Time spent on maintenance per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
-/** For how long others have the processor after each slice, in milliseconds. */
-const REST_MS = 2;
+/** Pause between maintenance slices, in milliseconds. */
+const PAUSE_MS = 2;
 
-/** Pages that are given back in one slice. */
+/** Pages released per defragmentation step. */
 const RELEASED_PAGES = 128;
 
-/** Does the work. */
+/** Schedules and runs a store's maintenance tasks. */
 export class Maintenance {
   readonly #database: LiveDatabase;
   readonly #clock: Clock;
   #purging: Promise<void> | undefined;
-  /** Resolves when what was asked for last has ended. */
+  /** Resolves when the most recently queued task finishes. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(database: LiveDatabase, clock: Clock) {
@@ -33,14 +33,14 @@ export class Maintenance {
     this.#clock = clock;
   }
 
-  /** Goes on with what compaction has left to do, if anything. */
+  /** Starts deleting compacted rows in the background, if any remain. */
   wake(): void {
     const tables = this.#database.writable;
     if (tables === undefined || tables.purge.isDone || this.#purging !== undefined) return;
     this.#purging = this.#purge().finally(() => this.#purging = undefined);
   }
 
-  /** Resolves when what compaction has made unreadable is removed, or the store is not open. */
+  /** Resolves once all compacted rows are deleted, or the store is no longer open. */
   async compacted(): Promise<void> {
     for (;;) {
       this.wake();
@@ -49,11 +49,11 @@ export class Maintenance {
     }
   }
 
-  /** Gives the pages that are free now back to the file system. */
+  /** Returns the currently free pages to the file system. */
   defragment(): Promise<void> {
     this.#database.expectOpen("defragment");
-    return this.#afterOthers(async () => {
-      // Further ones may become free all the time.
+    return this.#enqueue(async () => {
+      // Fix the page count up front, so that the loop ends even if more pages keep being freed.
       let left = this.#database.writable?.database.freePages ?? 0;
       while (left > 0 && this.#database.writable !== undefined) {
         let released = 0;
@@ -62,16 +62,20 @@ export class Maintenance {
         });
         if (released === 0 && !this.#database.isApplying) break;
         left -= released;
-        await this.#rest();
+        await this.#pause();
       }
       if (this.#database.writable !== undefined) this.#database.flush();
     });
   }
 
-  /** Hashes all versions up to `revision`, 0 for the newest. @throws KvReadError by rejection */
+  /**
+   * Hashes all versions up to `revision` (0 for the latest).
+   *
+   * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
+   */
   hashVersions(revision: number): Promise<KvHash> {
     this.#database.expectOpen("hash");
-    return this.#afterOthers(() =>
+    return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
         const meta = this.#database.writable!.meta;
         checkRevision(revision, meta);
@@ -86,23 +90,23 @@ export class Maintenance {
     );
   }
 
-  /** Hashes all versions, leases and alarms. */
+  /** Hashes all key versions, leases, alarms, users and roles. */
   hashAll(): Promise<number> {
     this.#database.expectOpen("hash");
-    return this.#afterOthers(() =>
+    return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
         return hashRecords(reader, await hashVersions(reader, Infinity, this.#clock));
       })
     );
   }
 
-  /** Each reads or moves all there is: however many are asked for, one goes on at a time. */
-  #afterOthers<T>(task: () => Promise<T>): Promise<T> {
+  /** Queues a full-database task. Tasks run one at a time, after any pending compaction. */
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
       await this.compacted();
-      // The batch that is being applied may hold a compaction.
+      // Wait for the batch in progress, which may contain a compaction.
       while (this.#database.isApplying) {
-        await this.#rest();
+        await this.#pause();
         await this.compacted();
       }
       return await task();
@@ -111,20 +115,20 @@ export class Maintenance {
     return result;
   }
 
-  /** Lets others have the processor. */
-  #rest(): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(REST_MS, resolve));
+  /** Yields the event loop to other work. */
+  #pause(): Promise<void> {
+    return new Promise((resolve) => void this.#clock.after(PAUSE_MS, resolve));
   }
 
   async #purge(): Promise<void> {
     for (;;) {
-      await this.#rest();
+      await this.#pause();
       const tables = this.#database.writable;
       if (tables === undefined || tables.purge.isDone) return;
       try {
         this.#database.change("compact", ({ purge }) => purge.run(this.#clock, SLICE_MS));
       } catch {
-        // The store has failed, and told so.
+        // The store has failed and has already reported the error.
         return;
       }
     }

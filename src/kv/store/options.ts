@@ -1,5 +1,5 @@
 /**
- * The options of the store: what they mean, their limits and defaults.
+ * Options of the key-value store, with their defaults and validation.
  *
  * @module
  */
@@ -8,32 +8,64 @@ import type { Clock } from "../../node/contract/clock.ts";
 import { checkInteger } from "../../raft/mod.ts";
 import type { WatchLimits } from "../watch/dispatcher.ts";
 
-/** What a `KvStore` is opened with. */
+/** Options for `KvStore.open`. */
 export interface KvStoreOptions {
-  /** The folder that holds `kv.db`; created when absent. One process at a time: the node sees to it. */
+  /**
+   * Directory for `kv.db`, created if missing. The node's storage lock ensures exclusive access.
+   */
   readonly directory: string;
-  /** Rows of history after which the open transaction is committed. Default 4,096. */
+  /**
+   * Number of written rows that triggers a commit.
+   *
+   * @default {4096}
+   */
   readonly commitRows?: number;
-  /** Bytes of commands after which it is. Default 4 MiB. */
+  /**
+   * Applied command bytes that trigger a commit.
+   *
+   * @default 4 MiB
+   */
   readonly commitBytes?: number;
-  /** Rows of history after which a checkpoint makes all of it durable. Default 16,384. */
+  /**
+   * Number of written rows that triggers a checkpoint, which makes commits durable.
+   *
+   * @default {16384}
+   */
   readonly checkpointRows?: number;
-  /** Bytes of commands after which one does. Default 16 MiB. */
+  /**
+   * Applied command bytes that trigger a checkpoint.
+   *
+   * @default 16 MiB
+   */
   readonly checkpointBytes?: number;
-  /** Memory for pages and for the newest versions of keys, half each, in bytes. Default 64 MiB. */
+  /**
+   * Cache size in bytes, split evenly between SQLite pages and the latest versions of keys.
+   *
+   * @default 64 MiB
+   */
   readonly cacheBytes?: number;
   /**
-   * Most bytes of `kv.db`; beyond it writes fail with `KV_STORAGE`, which is final. Rounded down to pages of
-   * 4096 bytes. Default 16 TiB, the most that SQLite knows.
+   * Maximum size of `kv.db` in bytes, rounded down to 4096-byte pages. Exceeding it permanently
+   * fails the store with `KV_STORAGE`.
+   *
+   * @default 16 TiB, SQLite's maximum
    */
   readonly databaseBytesMax?: number;
-  /** What the work between commands waits by. Default: the clock of the machine. */
+  /**
+   * Clock that schedules maintenance and watch delivery.
+   *
+   * @default the system clock
+   */
   readonly clock?: Clock;
-  /** How much of the history watchers are told at a time. The defaults suit all but simulations. */
+  /**
+   * Batch sizes for watchers that catch up from history. Intended for simulations.
+   *
+   * @default 1,000 revisions or 1 MiB per batch
+   */
   readonly watchLimits?: WatchLimits;
 }
 
-/** The limits with every default filled in. */
+/** The store's numeric options, with defaults applied. */
 export type StoreLimits = Required<Omit<KvStoreOptions, "directory" | "clock" | "watchLimits">>;
 
 const DEFAULTS: StoreLimits = {
@@ -46,9 +78,9 @@ const DEFAULTS: StoreLimits = {
 };
 
 /**
- * Checks the options and fills in the defaults.
+ * Validates the options and applies defaults.
  *
- * @throws ConfigError naming the option that is wrong.
+ * @throws ConfigError naming the invalid option.
  */
 export function checkStoreOptions(options: KvStoreOptions): StoreLimits {
   const limits: { -readonly [name in keyof StoreLimits]: number } = { ...DEFAULTS };

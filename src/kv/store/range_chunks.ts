@@ -1,6 +1,6 @@
 /**
- * Reading a range in parts, all of one revision, however the store goes on meanwhile: each part costs
- * what it holds, and others have the event loop in between.
+ * Streams a range in chunks at a fixed revision while writes continue. Each chunk's cost is
+ * proportional to its size, and the caller can yield the event loop between chunks.
  *
  * @module
  */
@@ -12,27 +12,29 @@ import type { StoreTables } from "./tables.ts";
 import type { KeyValue, RangeRequest } from "../model/types.ts";
 import { keyOnlyOf, pairOf } from "../mvcc/version_rows.ts";
 
-/** Most keys that are read at once. */
-const KEYS_AT_ONCE = 1_000;
+/** Maximum number of keys per chunk. */
+const CHUNK_KEYS_MAX = 1_000;
 
-/** Bytes of values after which no more are read at once. */
-const BYTES_AT_ONCE = 512 * 1024;
+/** Total value size at which a chunk ends. */
+const CHUNK_BYTES = 512 * 1024;
 
-/** A range that is read in parts. */
-export class RangeParts {
-  /** The revision that all parts are read at. */
+/** A cursor that reads a key range in chunks. */
+export class RangeChunks {
+  /** Revision at which all chunks are read. */
   readonly revision: number;
   readonly #database: LiveDatabase;
   readonly #keysOnly: boolean;
-  /** What was not read yet; undefined at the end. */
+  /** Unread remainder of the range, or undefined at the end. */
   #rest: KeyRange | undefined;
-  /** Keys to read next: more as long as their values are short, so that few are read in vain. */
+  /** Number of keys to fetch next. Adapts to value sizes so that few fetched rows go unused. */
   #keys = 100;
 
   /**
-   * @internal Begins at the first key.
+   * Positions the cursor at the start of the range.
    *
-   * @throws KvReadError when the revision is in the future or compacted
+   * @throws KvReadError if the revision is compacted or in the future.
+   *
+   * @internal
    */
   constructor(database: LiveDatabase, { key, rangeEnd, revision, keysOnly }: RangeRequest) {
     this.#database = database;
@@ -43,24 +45,28 @@ export class RangeParts {
     this.#rest = keyRangeOf(key, rangeEnd) ?? { key, end: successor(key) };
   }
 
-  /** Whether there is nothing more. */
+  /** Whether the whole range has been read. */
   get isDone(): boolean {
     return this.#rest === undefined;
   }
 
   /**
-   * Some of the next pairs in their order, at most `count`: so few that others need not wait for long.
-   * None do not mean the end, as keys that were deleted are passed over.
+   * Returns the next chunk of at most `count` pairs, in key order. Deleted keys are skipped, so a
+   * chunk can be empty before the end; check `isDone`.
    *
-   * @throws KvReadError when the revision was compacted meanwhile
+   * @throws KvReadError if the revision has since been compacted.
    */
   next(count: number): KeyValue[] {
     return this.#read(count, !this.#keysOnly);
   }
 
-  /** Counts some of what was not read yet, and passes over it. @throws KvReadError as `next` */
-  countSome(): number {
-    return this.#read(KEYS_AT_ONCE, false).length;
+  /**
+   * Skips the next chunk and returns its number of keys.
+   *
+   * @throws KvReadError if the revision has since been compacted.
+   */
+  skipChunk(): number {
+    return this.#read(CHUNK_KEYS_MAX, false).length;
   }
 
   #read(count: number, withValues: boolean): KeyValue[] {
@@ -72,11 +78,11 @@ export class RangeParts {
     if (this.#rest === undefined) return [];
     const last = versions.rowAt(this.revision, meta.sequence);
     const keys = Math.min(count, this.#keys);
-    // One more tells whether anything is left.
+    // Fetch one extra key to detect the end of the range.
     const newest = versions.newestOf(this.#rest, last, keys + 1, withValues);
     const found: KeyValue[] = [];
     let [read, bytes] = [0, 0];
-    for (; read < Math.min(keys, newest.length) && bytes < BYTES_AT_ONCE; read++) {
+    for (; read < Math.min(keys, newest.length) && bytes < CHUNK_BYTES; read++) {
       const version = versions.versionAt(newest[read], last);
       if (version === undefined || version.version === 0) continue;
       if (withValues) {
@@ -87,7 +93,7 @@ export class RangeParts {
     }
     const next = newest[read]?.key;
     this.#rest = next && { key: next, end: this.#rest.end };
-    this.#keys = Math.min(2 * read, KEYS_AT_ONCE);
+    this.#keys = Math.min(2 * read, CHUNK_KEYS_MAX);
     return found;
   }
 }

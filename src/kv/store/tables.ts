@@ -1,6 +1,5 @@
 /**
- * What one database of a store holds: its tables, with what is read again and again in memory, and how a
- * batch changes them.
+ * Groups the store's tables and their caches, and applies command batches to them.
  *
  * @module
  */
@@ -9,7 +8,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import type { ApplyBatch } from "../../node/contract/state_machine.ts";
 import { Access, type AccessListener } from "../auth/access.ts";
 import { AuthTable } from "../auth/table.ts";
-import type { CalledCommand, CommandRejection } from "../model/command_codec.ts";
+import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { type Execution, Executor } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
@@ -18,20 +17,20 @@ import { type Meta, readMeta, readRecords, recordRow, WRITE_RECORD } from "../sq
 import type { StoreLimits } from "./options.ts";
 import type { KvHash, KvOutcome } from "../model/types.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
-import { WritePace } from "./commit_policy.ts";
+import { CommitPolicy } from "./commit_policy.ts";
 
-/** Who is told of what is applied. None of it may throw. */
+/** Listener for applied changes. Its methods must not throw. */
 export interface StoreListener extends AccessListener {
-  /** A lease was granted, renewed or ended. */
+  /** Called when a lease is granted, renewed, revoked or expires. */
   leaseChanged(id: bigint): void;
-  /** The leader's history hashed to this. */
+  /** Called with the leader's key history hash when a `hash` command is applied. */
   hashed(expected: KvHash): void;
 }
 
 /** The tables of one database. */
 export class StoreTables {
   readonly database: Database;
-  /** The counters, as of the last batch that was applied whole. */
+  /** Store counters as of the last fully applied batch. */
   readonly meta: Meta;
   readonly versions: VersionTable;
   readonly leases: LeaseTable;
@@ -39,26 +38,31 @@ export class StoreTables {
   readonly auth: AuthTable;
   readonly access: Access;
   readonly purge: Purge;
-  readonly pace: WritePace;
-  /** What the node keeps in the store, by key. */
+  readonly commitPolicy: CommitPolicy;
+  /** Client session records, by key. */
   readonly nodeState: Map<string, Uint8Array>;
   readonly #setNodeState: Statement;
   readonly #deleteNodeState: Statement;
-  /** The counters as the batch under way sees them. */
+  /** Working copy of the store counters for the batch in progress. */
   readonly #nextMeta: Meta;
   readonly #executor: Executor;
 
-  /** @throws KvCorruptError when a row is damaged */
-  constructor(database: Database, limits: StoreLimits, commits: Histogram, told: StoreListener) {
+  /** @throws KvCorruptError if a row is corrupt. */
+  constructor(
+    database: Database,
+    limits: StoreLimits,
+    commits: Histogram,
+    listener: StoreListener,
+  ) {
     this.database = database;
     this.meta = readMeta(database);
     this.versions = new VersionTable(database, limits.cacheBytes / 2);
-    this.leases = new LeaseTable(database, told.leaseChanged);
+    this.leases = new LeaseTable(database, listener.leaseChanged);
     this.alarms = new AlarmTable(database);
     this.auth = new AuthTable(database);
-    this.access = new Access(this.auth, this.versions, told);
+    this.access = new Access(this.auth, this.versions, listener);
     this.purge = new Purge(database, this.meta);
-    this.pace = new WritePace(database, this.meta, limits, commits);
+    this.commitPolicy = new CommitPolicy(database, this.meta, limits, commits);
     this.nodeState = readRecords(database, "node_state");
     this.#setNodeState = database.prepare(WRITE_RECORD.node_state);
     this.#deleteNodeState = database.prepare("DELETE FROM node_state WHERE key = ?");
@@ -69,14 +73,14 @@ export class StoreTables {
       this.leases,
       this.alarms,
       this.access,
-      told.hashed,
+      listener.hashed,
     );
   }
 
-  /** Carries out a batch, a piece at a time. The counters move at its end. */
+  /** Executes a batch incrementally. `meta` is updated only when the batch completes. */
   *execute(
     batch: ApplyBatch,
-    commands: readonly (CalledCommand | CommandRejection)[],
+    commands: readonly (CommandWithCaller | CommandRejection)[],
   ): Execution<KvOutcome[]> {
     const meta = Object.assign(this.#nextMeta, this.meta);
     const results: KvOutcome[] = [];
@@ -92,7 +96,7 @@ export class StoreTables {
     }
     meta.lastApplied = batch.lastApplied;
     Object.assign(this.meta, meta);
-    this.pace.add(bytes);
+    this.commitPolicy.add(bytes);
     return results;
   }
 

@@ -1,6 +1,6 @@
 /**
- * The store as one caller may use it. What is asked for is checked in the same turn in which it is read,
- * so that no change of users or roles comes in between.
+ * Per-caller access to the store. Permissions are checked in the same event loop turn that starts
+ * the read, so no user or role change can intervene.
  *
  * @module
  */
@@ -10,14 +10,14 @@ import type { Access } from "../auth/access.ts";
 import { type AttachedKey, AttachedKeys } from "../mvcc/lease_keys.ts";
 import { ROOT } from "../auth/changes.ts";
 import { type Permission, PermissionType, type User } from "../model/auth_messages.ts";
-import { type AuthTable, inOrder } from "../auth/table.ts";
+import { type AuthTable, sortNames } from "../auth/table.ts";
 import type { Caller } from "../model/caller.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import { successor } from "../model/key_range.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { readRange, type ReadState } from "../mvcc/range.ts";
-import { RangeParts } from "./range_chunks.ts";
-import { readAll, type Reading, ResponseSize } from "../mvcc/range_cursor.ts";
+import { RangeChunks } from "./range_chunks.ts";
+import { type IncrementalRead, readAll, ResponseSize } from "../mvcc/range_cursor.ts";
 import { oldestRevision, readOutcome, readTransaction } from "../mvcc/transaction_reads.ts";
 import {
   type KvHash,
@@ -31,34 +31,43 @@ import {
 } from "../model/types.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
-import type { WatchHub } from "../watch/dispatcher.ts";
+import type { WatchDispatcher } from "../watch/dispatcher.ts";
 import type { Watch, WatchRequest, WatchSink } from "../watch/watcher.ts";
 
-/** What a caller must be to have something done that concerns no keys. */
-export type Standing = "user" | "root";
+/** Privilege required for an operation that involves no keys: any authenticated user, or root. */
+export type Privilege = "user" | "root";
 
-/** Keys of a lease that are read in one piece. */
-const KEYS_AT_ONCE = 1_000;
+/** Number of lease keys read between yields. */
+const KEYS_PER_STEP = 1_000;
 
-/** As in etcd the permission of the role root, whatever was granted to it. */
-const EVERYTHING: Permission = {
+/** Permission reported for the root role regardless of its grants, as in etcd. */
+const ROOT_PERMISSION: Permission = {
   type: PermissionType.readWrite,
   key: NO_BYTES,
   rangeEnd: Uint8Array.of(0),
 };
 
-/** The store for one caller. Its methods throw a `KvAccessError` for what that one may not do. */
+/** A view of the store for one caller. Methods throw `KvAccessError` if permission is missing. */
 export class StoreView {
   readonly #database: LiveDatabase;
-  readonly #watchers: WatchHub;
-  readonly #upkeep: Maintenance;
+  readonly #watchers: WatchDispatcher;
+  readonly #maintenance: Maintenance;
   readonly #caller: Caller;
 
-  /** @internal Made by `KvStore.as`. */
-  constructor(database: LiveDatabase, watchers: WatchHub, upkeep: Maintenance, caller: Caller) {
+  /**
+   * Created by `KvStore.as`.
+   *
+   * @internal
+   */
+  constructor(
+    database: LiveDatabase,
+    watchers: WatchDispatcher,
+    maintenance: Maintenance,
+    caller: Caller,
+  ) {
     this.#database = database;
     this.#watchers = watchers;
-    this.#upkeep = upkeep;
+    this.#maintenance = maintenance;
     this.#caller = caller;
   }
 
@@ -75,37 +84,37 @@ export class StoreView {
     return this.#database.tables.meta.revision;
   }
 
-  /** Returns when the caller is a user who has logged in, or may do everything. */
-  requireStanding(standing: Standing): void {
-    if (standing === "root") this.#access.requireRoot(this.#caller);
+  /** Throws `KvAccessError` unless the caller has the given privilege. */
+  requirePrivilege(privilege: Privilege): void {
+    if (privilege === "root") this.#access.requireRoot(this.#caller);
     else this.#access.requireUser(this.#caller);
   }
 
   /**
-   * Reads the state as of `lastApplied()`, or of a past revision, all at once.
+   * Reads a range synchronously, at the latest applied revision or an earlier one.
    *
-   * @throws KvReadError when the revision is in the future or compacted
-   * @throws KvStorageError when the database fails, KvCorruptError when a row is damaged; the store
-   *   is then of no more use
+   * @throws KvReadError if the revision is compacted or in the future.
+   * @throws KvStorageError or KvCorruptError on a database failure or corrupt row. The store is
+   * then unusable.
    */
   range(request: RangeRequest): RangeResult {
     return readAll(this.readRange(request));
   }
 
   /**
-   * The result of a command that was applied, with the pairs that its outcome names, all at once.
-   * Throws as `range` does.
+   * Synchronously loads the pairs that an outcome references and returns the full result. Throws
+   * the same errors as `range`.
    */
   resultOf(outcome: KvOutcome): KvResult {
     return readAll(this.readResult(outcome));
   }
 
   /**
-   * Reads a range in pieces, between which the store may be written.
+   * Reads a range incrementally. Writes may be applied between steps.
    *
-   * @param bytesMax the most bytes that the response may have. Default: no limit.
+   * @param bytesMax Maximum response size. Unlimited by default.
    */
-  *readRange(request: RangeRequest, bytesMax?: number): Reading<RangeResult> {
+  *readRange(request: RangeRequest, bytesMax?: number): IncrementalRead<RangeResult> {
     this.#access.requireKeys(this.#caller, "read", request);
     return yield* this.#read(
       request.revision,
@@ -113,8 +122,8 @@ export class StoreView {
     );
   }
 
-  /** Carries out a transaction that only reads, in pieces; see {@linkcode readRange}. */
-  *readTransaction(request: TxnRequest, bytesMax?: number): Reading<TxnResult> {
+  /** Evaluates a read-only transaction incrementally; see {@linkcode readRange}. */
+  *readTransaction(request: TxnRequest, bytesMax?: number): IncrementalRead<TxnResult> {
     this.#access.requireTransaction(this.#caller, request);
     return yield* this.#read(
       oldestRevision(request),
@@ -122,8 +131,8 @@ export class StoreView {
     );
   }
 
-  /** Reads what {@linkcode resultOf} does in pieces; see {@linkcode readRange}. */
-  *readResult(outcome: KvOutcome, bytesMax?: number): Reading<KvResult> {
+  /** Incremental form of {@linkcode resultOf}; see {@linkcode readRange}. */
+  *readResult(outcome: KvOutcome, bytesMax?: number): IncrementalRead<KvResult> {
     const { compactedRevision } = this.#database.tables.meta;
     this.#access.requireOutcome(this.#caller, outcome, compactedRevision);
     const oldest = "revision" in outcome ? outcome.revision - 1 : 0;
@@ -134,11 +143,15 @@ export class StoreView {
     );
   }
 
-  /** @param oldest the oldest revision that is read; 0 for the newest. */
+  /**
+   * Runs an incremental read, aborting if a restore or compaction invalidates it.
+   *
+   * @param oldest Lowest revision that the read needs, or 0 for the latest.
+   */
   *#read<Result>(
     oldest: number,
-    begin: (versions: VersionTable, state: ReadState) => Reading<Result>,
-  ): Reading<Result> {
+    begin: (versions: VersionTable, state: ReadState) => IncrementalRead<Result>,
+  ): IncrementalRead<Result> {
     const { tables } = this.#database;
     const { meta } = tables;
     const state = { ...meta };
@@ -150,26 +163,27 @@ export class StoreView {
       if (this.#database.tables !== tables || isCompacted) {
         throw new KvReadError("KV_READ_INTERRUPTED");
       }
-      const piece = this.#database.guard("read", () => reading.next());
-      if (piece.done === true) return piece.value;
+      const step = this.#database.guard("read", () => reading.next());
+      if (step.done === true) return step.value;
       yield;
     }
   }
 
   /**
-   * Reads a range in parts, all as of one revision. Sort order, limit and filters of the request are left
-   * to the caller.
+   * Returns a cursor that reads a range in chunks at one revision. The caller must apply the
+   * request's sort order, limit and filters.
    *
-   * @throws KvReadError as `range`, also for a part whose revision was compacted meanwhile
+   * @throws KvReadError if the revision is compacted or in the future.
    */
-  rangeParts(request: RangeRequest): RangeParts {
+  rangeChunks(request: RangeRequest): RangeChunks {
     this.#access.requireKeys(this.#caller, "read", request);
-    return new RangeParts(this.#database, request);
+    return new RangeChunks(this.#database, request);
   }
 
   /**
-   * Tells `sink` of every change of some keys from a revision on, in order, each once, until the caller may
-   * not read the keys any more. What it has no room for is not kept in memory, but read again when it has.
+   * Delivers each change to the watched keys to `sink` exactly once and in order, until the caller
+   * loses read permission. Under backpressure, events are not buffered but are reread from history
+   * on resume.
    */
   watch(request: WatchRequest, sink: WatchSink): Watch {
     this.requireWatch(request);
@@ -182,33 +196,35 @@ export class StoreView {
     };
   }
 
-  /** Returns when the caller may watch these keys. */
+  /** Throws `KvAccessError` unless the caller may watch the given keys. */
   requireWatch(request: Pick<WatchRequest, "key" | "rangeEnd">): void {
     this.#access.requireKeys(this.#caller, "read", request);
   }
 
-  /** The keys that are attached to a lease, in their order, all of which the caller may read. */
-  *keysOfLease(id: bigint): Reading<Uint8Array[]> {
+  /**
+   * Returns the keys attached to a lease, in key order. Requires read permission on all of them.
+   */
+  *keysOfLease(id: bigint): IncrementalRead<Uint8Array[]> {
     const keys: Uint8Array[] = [];
     for (let first: Uint8Array | undefined;; first = successor(keys.at(-1)!)) {
       this.#requireLease("read", id);
-      const page = this.#readAttached((keys) => keys.ofLease(id, KEYS_AT_ONCE, first));
+      const page = this.#readAttached((keys) => keys.ofLease(id, KEYS_PER_STEP, first));
       for (const key of page) keys.push(key);
-      if (page.length < KEYS_AT_ONCE) return keys;
+      if (page.length < KEYS_PER_STEP) return keys;
       yield;
     }
   }
 
   #requireLease(use: "read" | "write", id: bigint): void {
-    const keysOf: AttachedKeys["ofLease"] = (...asked) =>
-      this.#readAttached((keys) => keys.ofLease(...asked));
+    const keysOf: AttachedKeys["ofLease"] = (...args) =>
+      this.#readAttached((keys) => keys.ofLease(...args));
     this.#access.requireLease(this.#caller, use, id, keysOf);
   }
 
   #readAttached<T>(read: (keys: AttachedKeys) => T): T {
     return this.#database.read(({ versions }) => {
       if (!this.#database.isApplying) return read(versions.attached);
-      // Which keys were attached before the batch is only in the last commit.
+      // A batch is in progress, so read the last committed state over a separate connection.
       const reader = this.#database.openReader();
       try {
         return read(new AttachedKeys(reader));
@@ -218,24 +234,24 @@ export class StoreView {
     });
   }
 
-  /** Returns when the caller may read all keys that are attached to leases. */
-  *requireAttachedKeys(): Reading<void> {
-    this.requireStanding("user");
+  /** Throws `KvAccessError` unless the caller may read every key that is attached to any lease. */
+  *requireAttachedKeys(): IncrementalRead<void> {
+    this.requirePrivilege("user");
     let page: AttachedKey[] = [];
     do {
-      if (this.#access.isUnlimited(this.#caller)) return;
+      if (this.#access.hasFullAccess(this.#caller)) return;
       const last = page.at(-1);
-      page = this.#readAttached((keys) => keys.all(KEYS_AT_ONCE, last));
+      page = this.#readAttached((keys) => keys.all(KEYS_PER_STEP, last));
       for (const { key } of page) {
         this.#access.requireKeys(this.#caller, "read", { key, rangeEnd: NO_BYTES });
       }
       yield;
-    } while (page.length === KEYS_AT_ONCE);
+    } while (page.length === KEYS_PER_STEP);
   }
 
-  /** Whether the caller may write all keys of a lease, and so keep it alive. */
+  /** Whether the caller may renew a lease, which requires write permission on all its keys. */
   mayRenew(id: bigint): boolean {
-    this.requireStanding("user");
+    this.requirePrivilege("user");
     try {
       this.#requireLease("write", id);
       return true;
@@ -247,57 +263,63 @@ export class StoreView {
 
   /** See `KvStore.snapshot`. */
   snapshot(): SnapshotChunks {
-    this.requireStanding("root");
+    this.requirePrivilege("root");
     return this.#database.snapshot();
   }
 
   /**
-   * Gives free space back to the file system, a little at a time while the store goes on.
+   * Returns free space to the file system incrementally, without blocking reads or writes.
    *
-   * @throws KvStorageError by rejection when the database fails; the store is then of no more use
+   * @throws KvStorageError (as a rejection) if the database fails. The store is then unusable.
    */
   async defragment(): Promise<void> {
-    this.requireStanding("root");
-    await this.#upkeep.defragment();
+    this.requirePrivilege("root");
+    await this.#maintenance.defragment();
   }
 
   /**
-   * A hash of every version of a key up to `revision`, 0 for the newest. It is the same on all members
-   * that hold the same and are compacted at the same revision.
+   * Hashes all key versions up to `revision` (0 for the latest). Consistent members with the same
+   * compacted revision return the same hash.
    *
-   * @throws KvReadError by rejection when the revision is in the future or compacted
-   * @throws KvCorruptError by rejection when a row is damaged; the store is then of no more use
+   * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
+   * @throws KvCorruptError (as a rejection) if a row is corrupt. The store is then unusable.
    */
   async hashKv(revision = 0): Promise<KvHash> {
-    this.requireStanding("root");
-    return await this.#upkeep.hashVersions(revision);
+    this.requirePrivilege("root");
+    return await this.#maintenance.hashVersions(revision);
   }
 
-  /** A hash of all versions, leases and alarms, an unsigned 32-bit integer. @throws as `hashKv` */
+  /**
+   * Returns an unsigned 32-bit hash of all key versions, leases, alarms, users and roles.
+   *
+   * @throws KvCorruptError (as a rejection) if a row is corrupt.
+   */
   async hash(): Promise<number> {
-    this.requireStanding("root");
-    return await this.#upkeep.hashAll();
+    this.requirePrivilege("root");
+    return await this.#maintenance.hashAll();
   }
 
-  /** The hash of a user's password, empty for none; undefined when there is no such user. */
+  /**
+   * Returns a user's password hash: empty if there is no password, undefined for an unknown user.
+   */
   passwordOf(name: string): string | undefined {
-    this.requireStanding("root");
+    this.requirePrivilege("root");
     return this.#auth.users.get(name)?.password;
   }
 
   /** The names of all users. */
   userNames(): string[] {
-    this.requireStanding("root");
-    return inOrder(this.#auth.users.keys());
+    this.requirePrivilege("root");
+    return sortNames(this.#auth.users.keys());
   }
 
   /** The names of all roles. */
   roleNames(): string[] {
-    this.requireStanding("root");
-    return inOrder(this.#auth.roles.keys());
+    this.requirePrivilege("root");
+    return sortNames(this.#auth.roles.keys());
   }
 
-  /** A user: the caller itself, or any for those who may do everything. */
+  /** Returns a user record. Only root may read the records of other users. */
   user(name: string): User {
     this.#access.requireUserRecord(this.#caller, name);
     const user = this.#auth.users.get(name);
@@ -305,11 +327,11 @@ export class StoreView {
     return user;
   }
 
-  /** What a role permits: one that the caller has, or any for those who may do everything. */
+  /** Returns a role's permissions. The caller must have that role or the root role. */
   permissionsOf(role: string): readonly Permission[] {
     this.#access.requireRoleRecord(this.#caller, role);
     const found = this.#auth.roles.get(role);
     if (found === undefined) throw new KvAccessError("role-not-found");
-    return role === ROOT ? [EVERYTHING] : found.permissions;
+    return role === ROOT ? [ROOT_PERMISSION] : found.permissions;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * How much commands change, which is known before they are carried out: many keys are changed a few at a
- * time, so that others have the processor in between.
+ * Estimates how many keys a batch modifies, so that large batches can be applied incrementally
+ * without blocking the event loop.
  *
  * @module
  */
@@ -10,15 +10,17 @@ import { keyRangeOf } from "../model/key_range.ts";
 import type { KvCommand, TxnOperation } from "../model/types.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 
-/** Keys and leases that are changed at once: a few milliseconds. */
-export const CHANGED_AT_ONCE_MAX = 1_000;
+/**
+ * Maximum key deletions and lease renewals applied synchronously, which take a few milliseconds.
+ */
+export const SYNC_CHANGES_MAX = 1_000;
 
-/** Whether commands delete more keys, or renew more leases, than are changed at once. */
-export function changeMany(
+/** Whether a batch deletes too many keys or renews too many leases to apply synchronously. */
+export function isLargeBatch(
   versions: VersionTable,
   commands: readonly (KvCommand | CommandRejection)[],
 ): boolean {
-  return sumUpTo(versions, commands, CHANGED_AT_ONCE_MAX + 1) > CHANGED_AT_ONCE_MAX;
+  return sumUpTo(versions, commands, SYNC_CHANGES_MAX + 1) > SYNC_CHANGES_MAX;
 }
 
 function sumUpTo(
@@ -34,7 +36,7 @@ function sumUpTo(
   return sum;
 }
 
-/** Of a transaction both branches count, as nobody knows yet which is taken. */
+/** Estimates a command's changes. Counts both branches of a transaction, since either may run. */
 function changedBy(
   versions: VersionTable,
   command: KvCommand | CommandRejection | TxnOperation,

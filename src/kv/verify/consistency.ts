@@ -1,12 +1,12 @@
 /**
- * The check of a whole store: every row's checksum, and that the tables fit each other, so that no
- * damage can hide a row or show an older one in its place. It reads every page once, with bounded
+ * Full consistency check of the store. Verifies every row checksum and cross-checks the tables, so
+ * that corruption cannot hide a row or expose a stale one. Reads each page once, with bounded
  * memory.
  *
- * Whether `current` leads to the newest row of every key is seen without sorting or random access:
- * every row of `history` but the newest of its key is the `previous` one of exactly one other, so the
- * rows less the previous ones must be what `current` lists. They are compared as sums of hashes, to
- * which `meta` adds what the rows had that compaction has removed.
+ * Checking that `current` references each key's latest version needs no sorting or random access.
+ * Every other `history` row is the `previous` of exactly one row, so all rows minus all `previous`
+ * rows must equal the rows in `current`. The two sets are compared as sums of hashes, and `meta`
+ * supplies the contribution of compacted rows.
  *
  * @module
  */
@@ -14,7 +14,7 @@
 import { existsSync, statSync } from "node:fs";
 import { freeBytes } from "../../base/free_bytes.ts";
 import { RaftError } from "../../raft/mod.ts";
-import { Database, databaseError, isDamage, type Query, reasonOf } from "../sqlite/database.ts";
+import { Database, databaseError, isCorruption, type Query, reasonOf } from "../sqlite/database.ts";
 import type { ColumnType, Row } from "../sqlite/columns.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { compareBytes } from "../model/key_range.ts";
@@ -28,12 +28,12 @@ import {
 } from "../sqlite/row_checksum.ts";
 import { isEmpty, type Meta, readMeta, readRecords, TABLES } from "../sqlite/schema.ts";
 
-/** Takes what was found to be wrong, as a clause. May throw to end the check. */
-export type ReportDamage = (found: string) => void;
+/** Receives a description of each problem found. May throw to abort the check. */
+export type ReportCorruption = (found: string) => void;
 
-/** How large a store is. */
+/** Counters and row counts collected by the consistency check. */
 export interface StoreSize {
-  /** Its counters, where they are sound. */
+  /** Store counters, or undefined if they are corrupt. */
   readonly meta: Meta | undefined;
   /** Rows of `history`: versions of keys, tombstones included. */
   readonly versions: number;
@@ -41,18 +41,18 @@ export interface StoreSize {
   readonly keys: number;
 }
 
-/** Pages are read once, in order. */
+/** Page cache size for the check. Pages are read once, so it can be small. */
 const CACHE_BYTES = 1024 * 1024;
 
 /**
- * Checks what is stored at `path`, if anything, through a connection that alters nothing.
+ * Checks the store at `path`, if it exists, over a read-only connection.
  *
- * @throws KvCorruptError naming the first damage
- * @throws KvStorageError when it cannot be read
+ * @throws KvCorruptError describing the first corruption found.
+ * @throws KvStorageError if the database cannot be read.
  */
 export function checkStored(path: string): void {
   if (!existsSync(path) || statSync(path).size === 0) return;
-  // A crash interrupted its creation, before any table was there.
+  // A rollback journal means that a crash interrupted creation, before any table existed.
   if (existsSync(`${path}-journal`)) return;
   const database = new Database(path, {
     cacheBytes: CACHE_BYTES,
@@ -73,14 +73,13 @@ export function checkStored(path: string): void {
 }
 
 /**
- * Checks all tables of a store of the layout this version writes.
- *
- * @throws what `report` throws, and the driver's errors that do not say that data is damaged
+ * Checks all tables of a database with the current schema version. Propagates errors from `report`,
+ * and driver errors that do not indicate corruption.
  */
-export function checkTables(database: Database, report: ReportDamage): StoreSize {
+export function checkTables(database: Database, report: ReportCorruption): StoreSize {
   const changed = database.changedTables(TABLES);
-  for (const name of changed) report(`the definition of ${name} is damaged`);
-  // Our queries may name what these tables no longer have.
+  for (const name of changed) report(`the definition of ${name} is corrupt`);
+  // The remaining queries may reference columns that a corrupt schema lacks.
   if (changed.length > 0) return { meta: undefined, versions: 0, keys: 0 };
   const meta = attempt(report, () => readMeta(database));
   attempt(report, () => readRecords(database, "node_state"));
@@ -92,29 +91,29 @@ export function checkTables(database: Database, report: ReportDamage): StoreSize
   const current = attempt(report, () => checkCurrent(database, report));
   const sums = [history?.newest, current?.newest, meta?.purgedLinks];
   if (!sums.includes(undefined) && (sums[0]! + sums[2]! | 0) !== sums[1]) {
-    report("the rows of current do not lead to the newest rows of history");
+    report("table current does not reference the latest rows of table history");
   }
   return { meta, versions: history?.rows ?? 0, keys: current?.rows ?? 0 };
 }
 
-function attempt<T>(report: ReportDamage, step: () => T): T | undefined {
+function attempt<T>(report: ReportCorruption, step: () => T): T | undefined {
   try {
     return step();
   } catch (error) {
     if (error instanceof KvCorruptError) report(error.found);
-    else if (isDamage(error)) report(`a read fails: ${reasonOf(error)}`);
+    else if (isCorruption(error)) report(`a read failed: ${reasonOf(error)}`);
     else throw error;
     return undefined;
   }
 }
 
-/** What was read of a table: how many rows, and the sum of the hashes of the newest ones. */
+/** Result of a table scan: the row count, and the hash sum of each key's latest version. */
 interface Summary {
   readonly rows: number;
   readonly newest: number;
 }
 
-/** Rows that are read at a time: each may hold a value of many bytes. */
+/** Rows per query. Kept small because values can be large. */
 const PAGE_ROWS = 64;
 
 const HISTORY_SQL = `SELECT h.sequence, h.previous, h.revision, h.checksum,
@@ -143,23 +142,23 @@ const CURRENT_TYPES = ["bytes", "integer", "integer", "integer", "integer"] as c
 function checkHistory(
   database: Database,
   meta: Meta | undefined,
-  report: ReportDamage,
+  report: ReportCorruption,
 ): Summary {
   let [rows, newest, last, revision] = [0, 0, 0, 0];
   for (const row of pagesOf(database.query(HISTORY_SQL, HISTORY_TYPES), 0)) {
-    const [sequence, previous, ownRevision, checksum, sound, key, lease, value] = row;
-    const ofKey = keyChecksum(key);
-    if (sound !== 1 || historyChecksum(ofKey, ownRevision, lease, value) !== checksum) {
+    const [sequence, previous, ownRevision, checksum, valid, key, lease, value] = row;
+    const keyCrc = keyChecksum(key);
+    if (valid !== 1 || historyChecksum(keyCrc, ownRevision, lease, value) !== checksum) {
       report(`row ${sequence} of history fails its checksum`);
     }
-    // Compaction removes rows; without one there are no gaps.
+    // Sequence numbers have no gaps until the first compaction.
     if (meta !== undefined && meta.compactedRevision < 1 && sequence !== last + 1) {
-      report(`row ${sequence} of history follows row ${last}: those between are missing`);
+      report(`row ${sequence} of history follows row ${last}: the rows in between are missing`);
     }
     if (previous >= sequence || ownRevision < revision) {
       report(`row ${sequence} of history contradicts the rows before it`);
     }
-    newest = (newest + linksOf(sequence, previous, ofKey)) | 0;
+    newest = (newest + linksOf(sequence, previous, keyCrc)) | 0;
     last = sequence;
     revision = ownRevision;
     rows++;
@@ -174,16 +173,16 @@ function checkHistory(
   return { rows, newest };
 }
 
-function checkCurrent(database: Database, report: ReportDamage): Summary {
+function checkCurrent(database: Database, report: ReportCorruption): Summary {
   let [rows, newest] = [0, 0];
   let last: Uint8Array | undefined;
   const query = database.query(CURRENT_SQL, CURRENT_TYPES);
-  for (const [key, sequence, sound, , hasLease] of pagesOf(query, new Uint8Array(0))) {
-    if (sound !== 1 || hasLease !== 1) {
-      report(`the row of current that leads to row ${sequence} of history fails its checksum`);
+  for (const [key, sequence, valid, , hasLease] of pagesOf(query, new Uint8Array(0))) {
+    if (valid !== 1 || hasLease !== 1) {
+      report(`the row of current that references row ${sequence} of history fails its checksum`);
     }
     if (last !== undefined && compareBytes(last, key) >= 0) {
-      report(`the row of current that leads to row ${sequence} of history is out of order`);
+      report(`the row of current that references row ${sequence} of history is out of order`);
     }
     newest = (newest + linkHash(sequence, keyChecksum(key))) | 0;
     last = key;
@@ -192,19 +191,19 @@ function checkCurrent(database: Database, report: ReportDamage): Summary {
   return { rows, newest };
 }
 
-/** Whether the index of leases leads to the same rows of `current` as the table itself. */
-function checkLeaseIndex(database: Database, report: ReportDamage): void {
+/** Checks that the lease index matches the leased rows of the `current` table. */
+function checkLeaseIndex(database: Database, report: ReportCorruption): void {
   const sum = "SELECT count(*), total(c.sequence % 1000003) FROM current c";
   const [byTable, byIndex] = [
-    // The plus keeps SQLite from the index: a table without row ids ignores NOT INDEXED.
+    // Unary plus forces a table scan, because WITHOUT ROWID tables ignore NOT INDEXED.
     `${sum} WHERE +c.lease IS NOT NULL`,
-    // What the index itself has as leases; IS NOT NULL would take it for granted.
+    // BETWEEN tests the index's stored values. SQLite would skip IS NOT NULL on this partial index.
     `${sum} INDEXED BY current_lease WHERE c.lease BETWEEN ${-(2n ** 63n)} AND ${2n ** 63n - 1n}`,
   ].map((sql) => database.query(sql, ["integer", "integer"]).first()!.join());
-  if (byTable !== byIndex) report("the index of the leases does not fit the table current");
+  if (byTable !== byIndex) report("the lease index does not match table current");
 }
 
-/** All rows of a query that goes on after the key in the first column of the last row. */
+/** Iterates over all rows of a query, using keyset pagination on the first column. */
 function* pagesOf<const Types extends readonly [ColumnType, ...ColumnType[]]>(
   query: Query<Types>,
   first: Row<Types>[0],

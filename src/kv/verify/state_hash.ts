@@ -1,7 +1,7 @@
 /**
- * A hash of what the store holds up to a revision, to compare members with. Members that are compacted
- * at the same revision have the same rows, so those of equal state have equal hashes. How rows are
- * linked does not count: it depends on when compaction removed others. Every row is checked on the way.
+ * Hashes the store's state to detect divergence between members. Consistent members with the same
+ * compacted revision have equal hashes. Version chain links are excluded, because they depend on
+ * the timing of physical compaction. Hashing also verifies every row's checksum.
  *
  * @module
  */
@@ -19,22 +19,22 @@ import {
   recordChecksum,
 } from "../sqlite/row_checksum.ts";
 
-/** Rows that are read at a time: each may hold a value of many bytes. */
+/** Rows per query. Kept small because values can be large. */
 const PAGE_ROWS = 64;
 
 const NUMBERS = ["integer", "integer", "integer", "integer", "integer", "integer"] as const;
 
-/** The numbers that are hashed of a row. */
+/** Number of integer fields hashed per row. */
 const ROW_NUMBERS = 4;
 
-/** For how long rows are read in one tick of the event loop, in milliseconds. */
+/** Time spent hashing per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
 /**
- * Hashes all versions of keys up to a revision, without keeping the event loop for long.
+ * Hashes all key versions up to a revision, yielding to the event loop periodically.
  *
- * @param reader sees one state until the end.
- * @throws KvCorruptError when a row is damaged
+ * @param reader Connection with an open read transaction.
+ * @throws KvCorruptError if a row is corrupt.
  */
 export async function hashVersions(
   reader: Database,
@@ -53,9 +53,9 @@ export async function hashVersions(
     const rows = page.all(last);
     let count = 0;
     for (const row of rows) {
-      const [sequence, revision, createRevision, version, checksum, sound, ...bytes] = row;
+      const [sequence, revision, createRevision, version, checksum, valid, ...bytes] = row;
       const [key, lease, value] = bytes;
-      if (sound !== 1 || historyChecksum(keyChecksum(key), revision, lease, value) !== checksum) {
+      if (valid !== 1 || historyChecksum(keyChecksum(key), revision, lease, value) !== checksum) {
         throw new KvCorruptError(reader.path, `row ${sequence} of history fails its checksum`);
       }
       if (revision > revisionMax) break;
@@ -70,7 +70,7 @@ export async function hashVersions(
   }
 }
 
-/** Continues a hash with the leases, the alarms, and users and roles. */
+/** Extends `hash` with the leases, alarms, users and roles. */
 export function hashRecords(reader: Database, hash: number): number {
   const leases = [...readLeases(reader)].sort(([a], [b]) => a < b ? -1 : 1);
   const alarms = readAlarms(reader).map(({ memberId, type }) => `${memberId} ${type}`).sort();

@@ -1,56 +1,64 @@
 /**
- * The check of a stored key-value store, for people and scripts: everything that opening checks, and
- * the structure of the database's pages. It reports all it finds instead of the first.
+ * Offline verification of the key-value database. Runs the checks performed on open plus SQLite's
+ * integrity check, and reports all problems instead of stopping at the first.
  *
  * @module
  */
 
-import { checkTables, type ReportDamage } from "./consistency.ts";
-import { Database, isDamage, reasonOf } from "../sqlite/database.ts";
+import { checkTables, type ReportCorruption } from "./consistency.ts";
+import { Database, isCorruption, reasonOf } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { isEmpty, SCHEMA_VERSION } from "../sqlite/schema.ts";
 
-/** Most problems that SQLite looks for in the structure of its pages. */
+/** Maximum number of errors requested from SQLite's `integrity_check`. */
 const PAGE_PROBLEMS_MAX = 20;
 
-/** What a stored key-value store holds. */
+/** Summary of a verified key-value database. */
 export interface StoreReport {
-  /** The version of its layout; 0 when it has no tables yet. */
+  /** Schema version, or 0 if the database has no tables yet. */
   readonly layout: number;
-  /** The last index that it has applied, when that could be read; 0 when it has no tables yet. */
+  /** Last applied log index: 0 if the database has no tables yet, undefined if unreadable. */
   readonly appliedIndex: number | undefined;
-  /** Its revision, when that could be read. */
+  /** Store revision, if readable. */
   readonly revision: number | undefined;
-  /** The keys that exist, or existed and left a tombstone. */
+  /** Number of keys, including deleted keys that still have a tombstone. */
   readonly keys: number;
-  /** The versions of all keys, tombstones included. */
+  /** Number of key versions, including tombstones. */
   readonly versions: number;
 }
 
 /**
- * Verifies the database of a store, which nobody writes, and alters nothing in it.
+ * Verifies a key-value database without modifying it. There must be no concurrent writer.
  *
- * @param location its path, or a URL of SQLite's.
- * @param report is told each problem, as a clause.
- * @throws KvStorageError when it cannot be read, or is of a newer version
+ * @param location Path or SQLite URI of the database.
+ * @param report Called with a description of each problem.
+ * @throws KvStorageError if the database is unreadable or has an unsupported version.
  */
-export function verifyStore(location: string | URL, report: ReportDamage): StoreReport {
-  const nothing = { layout: 0, appliedIndex: undefined, revision: undefined, keys: 0, versions: 0 };
+export function verifyStore(location: string | URL, report: ReportCorruption): StoreReport {
+  const emptyReport = {
+    layout: 0,
+    appliedIndex: undefined,
+    revision: undefined,
+    keys: 0,
+    versions: 0,
+  };
   let database: Database | undefined;
   try {
     const [cacheBytes, synchronous] = [1024 * 1024, "normal"] as const;
     database = new Database(location, { cacheBytes, synchronous, readOnly: true });
     const empty = isEmpty(database);
-    for (const problem of pageProblems(database)) report(`SQLite finds: ${problem}`);
-    if (empty) return { ...nothing, appliedIndex: 0 };
+    for (const problem of pageProblems(database)) {
+      report(`SQLite's integrity check reports: ${problem}`);
+    }
+    if (empty) return { ...emptyReport, appliedIndex: 0 };
     const { meta, keys, versions } = checkTables(database, report);
     const { lastApplied: appliedIndex, revision } = meta ?? {};
     return { layout: SCHEMA_VERSION, appliedIndex, revision, keys, versions };
   } catch (error) {
     if (error instanceof KvCorruptError) report(error.found);
-    else if (isDamage(error)) report(reasonOf(error));
+    else if (isCorruption(error)) report(reasonOf(error));
     else throw error;
-    return nothing;
+    return emptyReport;
   } finally {
     database?.close();
   }

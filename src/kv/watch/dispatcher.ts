@@ -1,11 +1,10 @@
 /**
- * Watchers of the store: each is told of every change of its keys from a revision on, in order, once,
- * and of whole revisions.
+ * Watch event delivery. Each watcher receives every change to its keys from its start revision, in
+ * order, exactly once and in whole revisions.
  *
- * A watcher is either synced, and then told of changes as they are applied, or behind, and then reads
- * them from the history, a page at a time. Who does not take what it is told falls behind: nothing is
- * kept for it in memory, and nobody waits for it. A write costs nothing but what the watchers of its
- * key cost.
+ * A synced watcher receives events as they are applied. A watcher that is behind reads them from
+ * history, one page at a time. Under backpressure a watcher falls behind, so it neither buffers
+ * events nor blocks writes. The cost of a write depends only on the watchers of its key.
  *
  * @module
  */
@@ -14,70 +13,75 @@ import type { Clock } from "../../node/contract/clock.ts";
 import type { Access } from "../auth/access.ts";
 import type { Caller } from "../model/caller.ts";
 import { KvAccessError } from "../model/errors.ts";
-import type { EventReader, KvEvent, Written } from "../mvcc/event_reader.ts";
+import type { EventReader, HistoryRef, KvEvent } from "../mvcc/event_reader.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { HistoryRow } from "../mvcc/version_rows.ts";
 import { Watcher, type WatchRequest, type WatchSink } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
 
-/** How much of the history is read, and told, at a time. */
+/** Batch sizes for watchers that catch up from history. */
 export interface WatchLimits {
-  /** Most revisions that a watcher is told of at once when it reads the history. */
-  readonly revisionsAtOnce: number;
-  /** Bytes of keys and values after which it is told what there is. */
-  readonly bytesAtOnce: number;
-  /** Rows of the history that are looked at together. */
+  /** Maximum number of revisions per delivered batch. */
+  readonly batchRevisionsMax: number;
+  /** Total key and value size at which a batch ends, at the next revision boundary. */
+  readonly batchBytes: number;
+  /** Number of history rows read per query. */
   readonly pageRows: number;
-  /** Versions of a single key up to which its own links are followed, instead of reading all rows. */
+  /**
+   * Maximum versions that a single-key watcher reads through the key's version chain. Beyond this,
+   * it scans the whole history instead.
+   */
   readonly linksMax: number;
-  /** Who is further behind than so many rows shares what is read with others like it. */
+  /** Lag, in history rows, beyond which watchers are grouped to share one scan. */
   readonly farRows: number;
 }
 
 const LIMITS: WatchLimits = {
-  // As in etcd.
-  revisionsAtOnce: 1000,
-  bytesAtOnce: 1024 * 1024,
+  // etcd also limits a watch batch to 1,000 revisions.
+  batchRevisionsMax: 1000,
+  batchBytes: 1024 * 1024,
   pageRows: 2000,
   linksMax: 1000,
   farRows: 20_000,
 };
 
-/** For how long the history is read in one tick of the event loop, in milliseconds. */
+/** Time spent reading history per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
-/** All watchers of a store. */
-export class WatchHub {
+/** Tracks a store's watchers and delivers their events. */
+export class WatchDispatcher {
   readonly #watchers = new Set<Watcher>();
   readonly #synced = new WatcherIndex<Watcher>();
-  /** Those that read the history, in the order of their turns. */
+  /** Watchers that are catching up from history, in round-robin order. */
   readonly #behind = new Set<Watcher>();
   #touched: Watcher[] = [];
   #reader!: EventReader;
   #meta!: Meta;
-  /** Each ends a wait, while there is one. */
-  #endFlushWait: (() => void) | undefined;
-  #endReadWait: (() => void) | undefined;
-  /** Whether a revision is being written in pieces, of which nobody may be told before its end. */
+  /** Cancel functions of the pending flush and catch-up timers. */
+  #cancelFlush: (() => void) | undefined;
+  #cancelRead: (() => void) | undefined;
+  /** Whether delivery is paused because a batch is only partly applied. */
   #isHeld = false;
   readonly #attempt: (read: () => void) => boolean;
   readonly #clock: Clock;
   readonly #limits: WatchLimits;
 
-  /** @param attempt runs what reads the database. Returns false when it failed, which the store has told. */
+  /**
+   * @param attempt Runs a database read. Returns false on failure, which the store reports itself.
+   */
   constructor(attempt: (read: () => void) => boolean, clock: Clock, limits = LIMITS) {
     this.#attempt = attempt;
     this.#clock = clock;
     this.#limits = limits;
   }
 
-  /** Goes on with another database, whose revision may be far ahead. */
+  /** Switches to a newly opened or restored database, whose revision may be far ahead. */
   attach(reader: EventReader, meta: Meta): void {
     const next = (this.#meta?.revision ?? 0) + 1;
     this.#reader = reader;
     this.#meta = meta;
     for (const watcher of this.#watchers) {
-      watcher.lookUpAgain();
+      watcher.resetPosition();
       if (watcher.state !== "synced") continue;
       this.#synced.delete(watcher);
       const first = watcher.pending[0]?.pair.modRevision ?? next;
@@ -87,12 +91,12 @@ export class WatchHub {
     }
   }
 
-  /** Whether there are any. */
+  /** Whether any watcher is registered. */
   get isInUse(): boolean {
     return this.#watchers.size > 0;
   }
 
-  /** Watches from the next tick on. */
+  /** Registers a watcher. Delivery starts in a later event loop turn. */
   add(request: WatchRequest, sink: WatchSink, caller: Caller): Watcher {
     const revision = request.startRevision || this.#meta.revision + 1;
     const watcher = new Watcher(request, revision, sink, caller);
@@ -101,7 +105,7 @@ export class WatchHub {
     return watcher;
   }
 
-  /** Ends a watcher; it is told nothing more. */
+  /** Cancels a watcher and drops its undelivered events. */
   remove(watcher: Watcher): void {
     this.#watchers.delete(watcher);
     if (watcher.state === "synced") this.#synced.delete(watcher);
@@ -111,7 +115,7 @@ export class WatchHub {
     watcher.gathered = [];
   }
 
-  /** Ends the watchers whose callers may not read their keys any more. */
+  /** Cancels the watchers whose callers have lost read permission. */
   recheck(access: Access): void {
     if (!access.isEnabled) return;
     for (const watcher of this.#watchers) {
@@ -125,18 +129,18 @@ export class WatchHub {
     }
   }
 
-  /** Goes on with a watcher whose sink has room again. */
+  /** Resumes a watcher whose sink is no longer full. */
   resume(watcher: Watcher): void {
     if (watcher.state === "waiting") this.#begin(watcher);
   }
 
-  /** Whether a watcher has been told of everything up to the store's revision; tells it what is due. */
+  /** Flushes pending events and returns whether the watcher has reached the store revision. */
   isSynced(watcher: Watcher): boolean {
     if (watcher.pending.length > 0) this.flush();
     return watcher.state === "synced" && watcher.request.startRevision <= this.#meta.revision;
   }
 
-  /** Takes note of a version that was just applied. */
+  /** Queues a newly applied version for the synced watchers of its key. */
   record(row: HistoryRow): void {
     if (this.#synced.size === 0) return;
     let event: KvEvent | undefined;
@@ -150,13 +154,13 @@ export class WatchHub {
     this.#flushSoon();
   }
 
-  /** Tells nobody anything from now on, but takes note of what is written, until `release`. */
+  /** Pauses delivery until `release`. Events are still queued. */
   hold(): void {
     this.flush();
     this.#isHeld = true;
   }
 
-  /** Goes on: what was written since `hold` is applied. */
+  /** Resumes delivery once the batch started after `hold` is fully applied. */
   release(): void {
     this.#isHeld = false;
     this.#flushSoon();
@@ -165,14 +169,14 @@ export class WatchHub {
 
   #flushSoon(): void {
     if (this.#touched.length === 0 || this.#isHeld) return;
-    this.#endFlushWait ??= this.#clock.after(0, () => this.flush());
+    this.#cancelFlush ??= this.#clock.after(0, () => this.flush());
   }
 
-  /** Tells everybody what was applied. Between two commands only, as revisions are whole then. */
+  /** Delivers all queued events. Call only between commands, so that no revision is split. */
   flush(): void {
     if (this.#isHeld) return;
-    this.#endFlushWait?.();
-    this.#endFlushWait = undefined;
+    this.#cancelFlush?.();
+    this.#cancelFlush = undefined;
     const touched = this.#touched;
     this.#touched = [];
     for (const watcher of touched) {
@@ -184,16 +188,17 @@ export class WatchHub {
     }
   }
 
-  /** Tells nobody anything more. */
+  /** Cancels all watchers and timers. */
   close(): void {
-    this.#endFlushWait?.();
-    this.#endReadWait?.();
+    this.#cancelFlush?.();
+    this.#cancelRead?.();
     for (const watcher of this.#watchers) this.remove(watcher);
   }
 
-  /** Begins with a watcher where its revision says. */
+  /** Marks a watcher as synced or behind, depending on its next revision. */
   #begin(watcher: Watcher): void {
-    // While it is held, some of the next revision may have been noted already.
+    // While delivery is paused, part of the next revision may already be written, so the watcher
+    // must read that revision from history.
     if (watcher.revision > this.#meta.revision && !this.#isHeld) {
       watcher.state = "synced";
       this.#synced.add(watcher);
@@ -206,33 +211,33 @@ export class WatchHub {
 
   #readSoon(): void {
     if (this.#behind.size === 0 || this.#isHeld) return;
-    this.#endReadWait ??= this.#clock.after(0, () => this.#readOn());
+    this.#cancelRead ??= this.#clock.after(0, () => this.#readHistory());
   }
 
   #fallBehind(watcher: Watcher, revision: number): void {
     this.#synced.delete(watcher);
     watcher.state = "waiting";
     watcher.revision = revision;
-    watcher.lookUpAgain();
+    watcher.resetPosition();
   }
 
-  #readOn(): void {
-    this.#endReadWait = undefined;
+  #readHistory(): void {
+    this.#cancelRead = undefined;
     if (this.#isHeld) return;
-    const end = this.#clock.now() + SLICE_MS;
-    const isSound = this.#attempt(() => {
-      while (this.#behind.size > 0 && this.#clock.now() < end) this.#step(end);
+    const deadline = this.#clock.now() + SLICE_MS;
+    const succeeded = this.#attempt(() => {
+      while (this.#behind.size > 0 && this.#clock.now() < deadline) this.#step(deadline);
     });
-    if (isSound) this.#readSoon();
+    if (succeeded) this.#readSoon();
   }
 
-  /** Tells the watcher whose turn it is of more. */
-  #step(end: number): void {
+  /** Runs one catch-up step for the next watcher in the queue. */
+  #step(deadline: number): void {
     const [next] = this.#behind;
     if (next.sink.isFull) {
       this.#behind.delete(next);
       next.state = "waiting";
-      next.lookUpAgain();
+      next.resetPosition();
       return;
     }
     if (this.#isCompacted(next)) {
@@ -242,13 +247,16 @@ export class WatchHub {
     const written = next.range === undefined && next.gathered.length === 0
       ? this.#reader.writtenTo(next.key, next.revision, this.#limits.linksMax)
       : undefined;
-    if (written === undefined) this.#tellPage(this.#isFar(next) ? this.#furthest() : next, end);
-    else if (this.#tell(next, written, new Map(), end, this.#meta.revision)) this.#catchUp(next);
-    // To the end of the line.
+    if (written === undefined) {
+      this.#deliverPage(this.#isFar(next) ? this.#furthest() : next, deadline);
+    } else if (this.#deliver(next, written, new Map(), deadline, this.#meta.revision)) {
+      this.#markSynced(next);
+    }
+    // Move the watcher to the back of the queue.
     if (this.#behind.delete(next)) this.#behind.add(next);
   }
 
-  /** Whether something that a watcher must be told next may be gone. It hears so when its turn comes. */
+  /** Whether the watcher's next revision is compacted. The watcher is notified on its next turn. */
   #isCompacted(watcher: Watcher): boolean {
     return watcher.revision < this.#meta.compactedRevision;
   }
@@ -258,7 +266,9 @@ export class WatchHub {
     return this.#meta.sequence - watcher.sequence > this.#limits.farRows;
   }
 
-  /** Of those who are far behind, the one that is most; the others wait until it has come to them. */
+  /**
+   * Returns the watcher that lags most. Other far-behind watchers join its scan as it reaches them.
+   */
   #furthest(): Watcher {
     let furthest: Watcher | undefined;
     for (const watcher of this.#behind) {
@@ -269,13 +279,16 @@ export class WatchHub {
     return furthest!;
   }
 
-  /** Reads a page of the history for a watcher, and tells everybody of it whom it concerns as well. */
-  #tellPage(first: Watcher, end: number): void {
+  /**
+   * Reads the next history page for `first` and delivers it to all watchers positioned in that
+   * page.
+   */
+  #deliverPage(first: Watcher, deadline: number): void {
     const { page, isWhole } = this.#reader.writtenFrom(first.sequence, this.#limits.pageRows);
     const last = page.at(-1);
     const next = last === undefined ? this.#meta.sequence + 1 : last.sequence + 1;
     const index = new WatcherIndex<Watcher>();
-    const written = new Map<Watcher, Written[]>();
+    const written = new Map<Watcher, HistoryRef[]>();
     for (const watcher of this.#behind) {
       const { sequence, sink } = watcher;
       const isHere = sequence >= first.sequence && sequence < next || watcher === first;
@@ -291,42 +304,42 @@ export class WatchHub {
     const reached = next > this.#meta.sequence ? this.#meta.revision : last!.revision;
     const events = new Map<number, KvEvent>();
     for (const [watcher, rows] of written) {
-      if (!this.#tell(watcher, rows, events, end, isWhole ? reached : undefined)) continue;
+      if (!this.#deliver(watcher, rows, events, deadline, isWhole ? reached : undefined)) continue;
       watcher.sequence = next;
       if (!isWhole) continue;
       watcher.revision = Math.max(watcher.revision, (last?.revision ?? this.#meta.revision) + 1);
-      if (next > this.#meta.sequence) this.#catchUp(watcher);
+      if (next > this.#meta.sequence) this.#markSynced(watcher);
     }
   }
 
   /**
-   * Tells a watcher of some rows, as long as it has room and there is time. Returns whether it was told
-   * of all; if not, it goes on where it stopped.
+   * Delivers rows to a watcher until its sink is full or the deadline passes. Returns true if all
+   * rows were handled; otherwise saves the position to resume from.
    *
-   * @param known events that were read, by the row.
-   * @param reached the revision up to which the rows go; undefined when they are a part of one.
+   * @param known Cache of loaded events, by sequence number.
+   * @param reached Last revision that the rows cover, or undefined if they end mid-revision.
    */
-  #tell(
+  #deliver(
     watcher: Watcher,
-    written: readonly Written[],
+    written: readonly HistoryRef[],
     known: Map<number, KvEvent>,
-    end: number,
+    deadline: number,
     reached: number | undefined,
   ): boolean {
     let events = watcher.gathered;
     watcher.gathered = [];
     let [bytes, revisions, revision] = [0, 0, 0];
-    // So much is told by itself.
+    // A revision that spans several pages is delivered as a batch of its own.
     if (events.length > 0) [bytes, revision] = [Infinity, events[0].pair.modRevision];
     for (const row of written) {
       if (row.revision !== revision) {
-        if (revisions === this.#limits.revisionsAtOnce || bytes >= this.#limits.bytesAtOnce) {
+        if (revisions === this.#limits.batchRevisionsMax || bytes >= this.#limits.batchBytes) {
           if (events.length > 0) watcher.sink.take(events, revision);
           events = [];
           bytes = revisions = 0;
           watcher.revision = row.revision;
           watcher.sequence = row.sequence;
-          if (watcher.sink.isFull || this.#clock.now() >= end) return false;
+          if (watcher.sink.isFull || this.#clock.now() >= deadline) return false;
         }
         revision = row.revision;
         revisions++;
@@ -343,10 +356,10 @@ export class WatchHub {
     return true;
   }
 
-  /** Nothing that was applied is missing: the watcher is told of what follows at once. */
-  #catchUp(watcher: Watcher): void {
+  /** Marks a caught-up watcher as synced, so that it receives new events directly. */
+  #markSynced(watcher: Watcher): void {
     if (!this.#behind.delete(watcher)) return;
-    // It may have begun with one to come.
+    // The watcher's start revision may still be in the future.
     watcher.revision = Math.max(watcher.revision, this.#meta.revision + 1);
     this.#begin(watcher);
     watcher.sink.caughtUp?.();

@@ -1,5 +1,5 @@
 /**
- * One watcher of the store: what it asked for, whom it tells, and how far it was told.
+ * Watch requests, event sinks and per-watcher delivery state.
  *
  * @module
  */
@@ -10,54 +10,56 @@ import type { KvEvent } from "../mvcc/event_reader.ts";
 import { type KeyRange, keyRangeOf } from "../model/key_range.ts";
 import type { Watched } from "./watcher_index.ts";
 
-/** What to watch. */
+/** Keys, start revision and filters of a watch. */
 export interface WatchRequest {
-  /** The key; in a range the first one. */
+  /** Key to watch, or the start of the range. */
   readonly key: Uint8Array;
-  /** As in a range request. */
+  /** Exclusive range end: empty for a single key, or one zero byte for no upper bound. */
   readonly rangeEnd: Uint8Array;
-  /** The first revision of interest, also one to come; 0 for what comes from now on. */
+  /** First revision to deliver, which may be in the future. 0 starts after the current revision. */
   readonly startRevision: number;
-  /** Whether events are to hold what was before them. */
+  /** Whether events include the previous key-value pair. */
   readonly prevKv: boolean;
-  /** Leave puts out. */
+  /** Whether to filter out put events. */
   readonly noPut: boolean;
-  /** Leave deletions out. */
+  /** Whether to filter out delete events. */
   readonly noDelete: boolean;
 }
 
-/** Who watches: told of events, and asked whether there is room for more. */
+/** Receives watch events and signals backpressure. */
 export interface WatchSink {
-  /** Whether it has no room. Once it has again, it calls {@linkcode WatchHub.resume}. */
+  /**
+   * True while the sink cannot accept events. Call {@linkcode Watch.resume} once it has drained.
+   */
   readonly isFull: boolean;
   /**
-   * Takes events of whole revisions.
+   * Receives the events of one or more whole revisions.
    *
-   * @param revision up to which the watcher has been told everything: where to go on from.
+   * @param revision Revision up to which all events have been delivered.
    */
   take(events: readonly KvEvent[], revision: number): void;
-  /** Its caller may not read the keys any more: it is told nothing more. */
+  /** Called when the watch is cancelled because its caller lost read permission. */
   denied?(error: KvAccessError): void;
-  /** The next revision it should be told of is compacted: it is told nothing more. */
+  /** Called when the watch is cancelled because its next revision has been compacted. */
   compacted(compactedRevision: number): void;
-  /** It was behind, and has now been told of everything. */
+  /** Called when a lagging watcher catches up with the store revision. */
   caughtUp?(): void;
 }
 
-/** A watch that goes on. */
+/** Handle to an active watch. */
 export interface Watch {
-  /** Ends it; its sink is told nothing more. */
+  /** Cancels the watch. The sink receives no further events. */
   end(): void;
-  /** Goes on after the sink was full. */
+  /** Resumes delivery after the sink has drained. */
   resume(): void;
   /**
-   * Whether the sink has been told of everything up to the store's revision, once what is due was told.
-   * False as well while the first revision of interest is yet to come.
+   * Flushes pending events and returns whether the sink has received everything up to the store
+   * revision. False while the start revision is in the future.
    */
   isSynced(): boolean;
 }
 
-/** One watcher. */
+/** Delivery state of one watch. */
 export class Watcher implements Watched {
   readonly key: Uint8Array;
   readonly range: KeyRange | undefined;
@@ -65,13 +67,13 @@ export class Watcher implements Watched {
   readonly sink: WatchSink;
   readonly caller: Caller;
   state: "synced" | "behind" | "waiting" | "ended" = "behind";
-  /** The next revision that it must be told of, if it is behind or only begins there. */
+  /** Lowest revision still to deliver. Not advanced while the watcher is synced. */
   revision: number;
-  /** Where that is in the history; 0 when it was not looked up yet. */
+  /** Next `history` row to read, or 0 if not looked up yet. */
   sequence = 0;
-  /** What was read of a revision that is longer than a page: it is told of all of it at once. */
+  /** Events of a revision that spans several pages, buffered until the revision is complete. */
   gathered: KvEvent[] = [];
-  /** What it is told at the end of this tick. */
+  /** Events queued for the next flush. */
   pending: KvEvent[] = [];
 
   constructor(request: WatchRequest, revision: number, sink: WatchSink, caller: Caller) {
@@ -83,13 +85,13 @@ export class Watcher implements Watched {
     this.caller = caller;
   }
 
-  /** Nothing of its next revision is read yet, nor known where that is. */
-  lookUpAgain(): void {
+  /** Discards the cached history position and any partially read revision. */
+  resetPosition(): void {
     this.sequence = 0;
     this.gathered = [];
   }
 
-  /** Whether an event is of interest, once its key is. */
+  /** Whether an event on a watched key passes the revision and event type filters. */
   wants({ pair }: KvEvent): boolean {
     if (pair.modRevision < this.revision) return false;
     return pair.version > 0 ? !this.request.noPut : !this.request.noDelete;

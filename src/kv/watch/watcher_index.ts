@@ -9,14 +9,16 @@ import { Buffer } from "node:buffer";
 import IntervalTree, { Interval, Node } from "@flatten-js/interval-tree";
 import type { KeyRange } from "../model/key_range.ts";
 
-/** What is watched: a range, or a single key. */
+/** The key or key range that a watcher observes. */
 export interface Watched {
   readonly key: Uint8Array;
-  /** Undefined for a single key. */
+  /** The watched range, or undefined for a single key. */
   readonly range: KeyRange | undefined;
 }
 
-/** The watchers of one range. A set, as the tree removes equal intervals in linear time. */
+/**
+ * Watchers that share a range. They are grouped because the tree removes duplicates in linear time.
+ */
 interface Group<Watcher> {
   readonly interval: Interval;
   readonly watchers: Set<Watcher>;
@@ -25,18 +27,18 @@ interface Group<Watcher> {
 /** Sorts after every Latin-1 string. */
 const UNBOUNDED = "\u0100";
 
-/** Watchers by what they watch. */
+/** Index of watchers by key and key range. */
 export class WatcherIndex<Watcher extends Watched> {
-  readonly #ofKeys = new Map<string, Set<Watcher>>();
+  readonly #byKey = new Map<string, Set<Watcher>>();
   readonly #ranges = new IntervalTree<Group<Watcher>>();
   #size = 0;
 
-  /** How many there are. */
+  /** Number of indexed watchers. */
   get size(): number {
     return this.#size;
   }
 
-  /** Adds a watcher that is not there. */
+  /** Adds a watcher, which must not already be in the index. */
   add(watcher: Watcher): void {
     this.#size++;
     if (watcher.range !== undefined) {
@@ -47,12 +49,12 @@ export class WatcherIndex<Watcher extends Watched> {
       return;
     }
     const name = nameOf(watcher.key);
-    const watchers = this.#ofKeys.get(name);
-    if (watchers === undefined) this.#ofKeys.set(name, new Set([watcher]));
+    const watchers = this.#byKey.get(name);
+    if (watchers === undefined) this.#byKey.set(name, new Set([watcher]));
     else watchers.add(watcher);
   }
 
-  /** Removes a watcher that is there. */
+  /** Removes a watcher, which must be in the index. */
   delete(watcher: Watcher): void {
     this.#size--;
     if (watcher.range !== undefined) {
@@ -62,16 +64,16 @@ export class WatcherIndex<Watcher extends Watched> {
       return;
     }
     const name = nameOf(watcher.key);
-    const watchers = this.#ofKeys.get(name);
+    const watchers = this.#byKey.get(name);
     watchers?.delete(watcher);
-    if (watchers?.size === 0) this.#ofKeys.delete(name);
+    if (watchers?.size === 0) this.#byKey.delete(name);
   }
 
-  /** Calls `visit` with every watcher that a key concerns. */
+  /** Calls `visit` for each watcher whose key or range matches `key`. */
   forEach(key: Uint8Array, visit: (watcher: Watcher) => void): void {
     if (this.#size === 0) return;
     const name = nameOf(key);
-    this.#ofKeys.get(name)?.forEach(visit);
+    this.#byKey.get(name)?.forEach(visit);
     for (const { interval, watchers } of this.#ranges.search(new Interval(name, name))) {
       // The tree's intervals include their end, and key ranges do not.
       if (interval.high !== name) watchers.forEach(visit);

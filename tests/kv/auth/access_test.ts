@@ -1,7 +1,8 @@
-/** The store itself decides who may do what, whoever asks it: members, sessions and snapshots included. */
+/** Authorization in the store: commands, cached session outcomes, snapshots and leases. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  ANONYMOUS,
   type AuthChange,
   type Caller,
   deleteRangeRequest,
@@ -9,7 +10,6 @@ import {
   type KvOutcome,
   KvStore,
   MEMBER,
-  NOBODY,
   PermissionType,
   putRequest,
   rangeRequest,
@@ -17,7 +17,7 @@ import {
 } from "../../../src/kv/mod.ts";
 import { Access } from "../../../src/kv/auth/access.ts";
 import { AuthTable } from "../../../src/kv/auth/table.ts";
-import { ALWAYS } from "../../../src/kv/model/caller.ts";
+import { CERTIFICATE_REVISION } from "../../../src/kv/model/caller.ts";
 import { Database } from "../../../src/kv/sqlite/database.ts";
 import { prepareSchema } from "../../../src/kv/sqlite/schema.ts";
 import { VersionTable } from "../../../src/kv/mvcc/version_table.ts";
@@ -33,7 +33,7 @@ function apply(store: KvStore, ...commands: Uint8Array[]): KvOutcome[] {
   }) as KvOutcome[];
 }
 
-/** Users count, and `ann` may read and write what begins with `a`. */
+/** Enables authentication and grants user `ann` read and write access to the prefix `a`. */
 function addUsers(store: KvStore): void {
   const add = (name: string) => ({
     name,
@@ -60,7 +60,7 @@ function addUsers(store: KvStore): void {
 const reasonOf = (outcome: KvOutcome | undefined) =>
   outcome?.kind === "failure" ? outcome.reason : outcome?.kind;
 
-test("a command is nobody's unless it says whose it is", () =>
+test("a command is authorized as its caller, and is unauthenticated without one", () =>
   withStore((store) => {
     addUsers(store);
     const put = (text: string) => encodeCommand("put", putRequest({ key: key(text) }));
@@ -72,7 +72,7 @@ test("a command is nobody's unless it says whose it is", () =>
       withCaller(put("b"), ann),
       withCaller(put("a"), { user: "ann", revision: 1 }),
       withCaller(put("a"), { user: "bob", revision: ann.revision }),
-      // Signed before the cluster was restored from an older backup.
+      // A token issued before the cluster was restored from an older backup.
       withCaller(put("a"), { ...ann, revision: ann.revision + 1 }),
       withCaller(put("b"), MEMBER),
     );
@@ -87,7 +87,7 @@ test("a command is nobody's unless it says whose it is", () =>
     ]);
   }));
 
-test("what a repeated command answers with is read as whoever asks, not as who sent it first", () =>
+test("a cached outcome is authorized against its reader, not its original sender", () =>
   withStore((store) => {
     addUsers(store);
     const ann: Caller = { user: "ann", revision: store.authState.revision };
@@ -99,7 +99,7 @@ test("what a repeated command answers with is read as whoever asks, not as who s
       "delete-range",
       deleteRangeRequest({ key: key("z"), prevKv: true }),
     );
-    const outcomes = apply(store, ...[put, put, remove].map((one) => withCaller(one, MEMBER)));
+    const outcomes = apply(store, ...[put, put, remove].map((item) => withCaller(item, MEMBER)));
     for (const outcome of outcomes.slice(1)) {
       assert.throws(() => store.as(ann).readResult(outcome).next(), {
         reason: "permission-denied",
@@ -108,7 +108,7 @@ test("what a repeated command answers with is read as whoever asks, not as who s
     }
   }));
 
-test("users, roles and whether they count are in snapshots and in the hash of all", () =>
+test("snapshots and the full hash include users, roles and the auth state", () =>
   withStore((store) =>
     withStore(async (copy) => {
       const before = await store.as(MEMBER).hash();
@@ -127,7 +127,7 @@ test("users, roles and whether they count are in snapshots and in the hash of al
     })
   ));
 
-test("a name may hold any character, also after the store was opened again", () =>
+test("user names with any character survive reopening", () =>
   withDirectory((directory) => {
     const names = ["ann", "ann\0", "ann\0bob", "\ufeffann", "\u{1f511}"];
     let store = KvStore.open({ directory });
@@ -145,20 +145,20 @@ test("a name may hold any character, also after the store was opened again", () 
     }
   }));
 
-test("who waits while a snapshot is installed is judged by the users in that", () =>
+test("a view created before a restore is authorized against the restored users", () =>
   withStore((store) =>
     withStore(async (behind) => {
       addUsers(store);
-      const stranger = behind.as(NOBODY);
-      const reading = stranger.readRange(rangeRequest({ key: key("a") }));
+      const anonymous = behind.as(ANONYMOUS);
+      const reading = anonymous.readRange(rangeRequest({ key: key("a") }));
       await behind.restore(store.snapshot(), store.lastApplied());
       assert.throws(() => reading.next(), { reason: "user-name-empty" });
-      assert.throws(() => stranger.userNames(), { reason: "user-name-empty" });
-      assert.throws(() => stranger.snapshot(), { reason: "user-name-empty" });
+      assert.throws(() => anonymous.userNames(), { reason: "user-name-empty" });
+      assert.throws(() => anonymous.snapshot(), { reason: "user-name-empty" });
     })
   ));
 
-test("the permission for a lease is found without a look at all its keys", () => {
+test("the lease permission check does not scan all attached keys", () => {
   const database = new Database(":memory:", { cacheBytes: 1024 * 1024, synchronous: "normal" });
   prepareSchema(database);
   const listener = { changed() {}, loggedIn() {} };
@@ -188,12 +188,17 @@ test("the permission for a lease is found without a look at all its keys", () =>
   const attached = [...many("a"), ...many("c")];
   let read = 0;
   const requireLease = (keys: readonly string[]): void =>
-    access.requireLease({ user: "ann", revision: ALWAYS }, "write", 1n, (_id, count, first) => {
-      const found = keys.filter((one) => one >= new TextDecoder().decode(first))
-        .slice(0, count < 0 ? Infinity : count);
-      read += found.length;
-      return found.map(key);
-    });
+    access.requireLease(
+      { user: "ann", revision: CERTIFICATE_REVISION },
+      "write",
+      1n,
+      (_id, count, first) => {
+        const found = keys.filter((item) => item >= new TextDecoder().decode(first))
+          .slice(0, count < 0 ? Infinity : count);
+        read += found.length;
+        return found.map(key);
+      },
+    );
   requireLease(attached);
   assert.equal(read, 2);
   for (const foreign of ["Z", "b", "bb", "d", "e"]) {

@@ -1,6 +1,6 @@
 /**
- * Holds a codec of ours to the .proto files: protobufjs reads them and encodes and decodes by
- * reflection, and both sides must agree on every message.
+ * Checks the project's codecs against protobufjs, which encodes and decodes by reflection from the
+ * .proto files.
  */
 
 import assert from "node:assert/strict";
@@ -15,12 +15,12 @@ root.loadSync(
 );
 root.resolveAll();
 
-/** A message type as the .proto files have it. */
+/** Looks up a message type in the .proto files. */
 export function reflect(name: string): protobuf.Type {
   return root.lookupType(name);
 }
 
-/** The names of the request and the response of a method, by its path. */
+/** Returns the request and response type names of a gRPC method path. */
 export function reflectMethod(path: string): [request: string, response: string] {
   const [service, name] = path.slice(1).split("/") as [string, string];
   const { requestType, responseType } = root.lookupService(service).methods[name]!;
@@ -28,7 +28,7 @@ export function reflectMethod(path: string): [request: string, response: string]
   return [fullName(requestType), fullName(responseType)];
 }
 
-/** Numbers of every kind as text, bytes as hex, absent fields omitted: what two decoders can agree on. */
+/** Normalizes a message for comparison: numbers as strings, bytes as hex, absent fields omitted. */
 export function normalize(value: unknown): unknown {
   if (value === null || value === undefined) return null;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
@@ -43,7 +43,7 @@ export function normalize(value: unknown): unknown {
   );
 }
 
-/** What protobufjs takes: a bigint as text. */
+/** Converts bigints to strings, as protobufjs requires. */
 function toInput(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
   if (value === null || typeof value !== "object" || value instanceof Uint8Array) return value;
@@ -54,20 +54,20 @@ function toInput(value: unknown): unknown {
   );
 }
 
-/** A codec of ours for one message. */
+/** A codec under test, with a generator of its messages. */
 export interface Codec<Message> {
-  /** The name in the .proto files. */
+  /** Fully qualified protobuf message name. */
   readonly name: string;
   readonly arbitrary: fc.Arbitrary<Message>;
   readonly codec: {
     encode(message: NoInfer<Message>): Uint8Array;
     decode(bytes: Uint8Array): unknown;
   };
-  /** The message with the field names of the .proto files. */
+  /** Maps a message to the field names in the .proto files. */
   readonly toProto?: (message: Message) => unknown;
 }
 
-/** Checks a codec both ways, and against itself. */
+/** Checks that a codec round-trips and interoperates with protobufjs in both directions. */
 export async function checkCodec<Message>(
   { name, arbitrary, codec, toProto = (message) => message }: Codec<Message>,
 ): Promise<void> {
@@ -85,21 +85,21 @@ export async function checkCodec<Message>(
   );
 }
 
-/** A record of arbitraries, as plain an object as decoders make. */
+/** Like `fc.record`, but never generates null-prototype objects, to match decoder output. */
 export function record<Model extends object>(
   model: { [Field in keyof Model]: fc.Arbitrary<Model[Field]> },
 ): fc.Arbitrary<Model> {
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<Model>;
 }
 
-/** Bytes of every length that changes how a length is written. */
+/** Byte strings whose length prefix takes one, two or three bytes. */
 export const someBytes: fc.Arbitrary<Uint8Array> = fc.oneof(
   { weight: 9, arbitrary: fc.uint8Array({ maxLength: 40 }) },
   { weight: 1, arbitrary: fc.uint8Array({ minLength: 120, maxLength: 140 }) },
   { weight: 1, arbitrary: fc.constant(new Uint8Array(20_000).fill(7)) },
 );
 
-/** Safe integers from 0, small and large. */
+/** Non-negative safe integers, including varint boundaries. */
 export const someNumbers: fc.Arbitrary<number> = fc.oneof(
   fc.nat(300),
   fc.nat(),

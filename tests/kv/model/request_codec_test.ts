@@ -24,28 +24,28 @@ import {
 import { checkCodec, normalize, reflect } from "./reflection.ts";
 import { bytes } from "../support.ts";
 
-test("KeyValue is encoded as the .proto says", () =>
+test("KeyValue encoding matches the .proto schema", () =>
   checkCodec({
     name: "mvccpb.KeyValue",
     arbitrary: keyValues,
     codec: pb.KeyValue,
   }));
 
-test("RangeRequest is encoded as the .proto says", () =>
+test("RangeRequest encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.RangeRequest",
     arbitrary: rangeRequests,
     codec: pb.RangeRequest,
   }));
 
-test("PutRequest is encoded as the .proto says", () =>
+test("PutRequest encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.PutRequest",
     arbitrary: putRequests,
     codec: pb.PutRequest,
   }));
 
-test("DeleteRangeRequest is encoded as the .proto says", () =>
+test("DeleteRangeRequest encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.DeleteRangeRequest",
     arbitrary: deleteRangeRequests,
@@ -90,7 +90,7 @@ function txnToProto(request: TxnRequest): unknown {
   };
 }
 
-test("Compare is encoded as the .proto says", () =>
+test("Compare encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.Compare",
     arbitrary: compares,
@@ -98,7 +98,7 @@ test("Compare is encoded as the .proto says", () =>
     toProto: compareToProto,
   }));
 
-test("TxnRequest is encoded as the .proto says, nested ones included", () =>
+test("TxnRequest encoding matches the .proto schema, including nested transactions", () =>
   checkCodec({
     name: "etcdserverpb.TxnRequest",
     arbitrary: txnRequests,
@@ -106,7 +106,7 @@ test("TxnRequest is encoded as the .proto says, nested ones included", () =>
     toProto: txnToProto,
   }));
 
-test("a command is its request in a versioned envelope", async () => {
+test("encodeCommand() wraps the request in a versioned envelope", async () => {
   const type = reflect("flaredb.kv.Command");
   const check = (command: Uint8Array, field: string, request: unknown) => {
     const envelope = type.toObject(type.decode(command), { defaults: true, arrays: true });
@@ -134,7 +134,7 @@ test("a command is its request in a versioned envelope", async () => {
   );
 });
 
-test("no bytes make a decoder throw anything but its own error", async () => {
+test("decoders throw only WireError on arbitrary input", async () => {
   await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       decodeCommand(garbage);
@@ -150,17 +150,17 @@ test("no bytes make a decoder throw anything but its own error", async () => {
   );
 });
 
-test("a message cut anywhere is refused or reads as a shorter message, never past its end", async () => {
+test("a truncated command is rejected", async () => {
   await fc.assert(fc.property(putRequests, (request) => {
     const command = encodeCommand("put", request);
     for (let length = 0; length < Math.min(command.length, 200); length++) {
       const decoded = decodeCommand(command.subarray(0, length));
-      assert.equal(decoded.kind, "refused");
+      assert.equal(decoded.kind, "rejected");
     }
   }));
 });
 
-test("fields that are not known are passed over, whatever their wire type", () => {
+test("unknown fields of any wire type are skipped", () => {
   const known = putRequest({ key: bytes("a"), value: bytes("b") });
   const unknown = [
     [15 << 3 | 0, 0xff, 0x01],
@@ -173,7 +173,7 @@ test("fields that are not known are passed over, whatever their wire type", () =
   assert.deepEqual(pb.PutRequest.decode(message), known);
 });
 
-test("a number beyond 2^53-1 is refused where it must be exact", () => {
+test("an integer above 2^53-1 is rejected in a field that must be exact", () => {
   const type = reflect("mvccpb.KeyValue");
   const message = type.encode(type.fromObject({ modRevision: "9007199254740992" })).finish();
   assert.throws(() => pb.KeyValue.decode(message), {
@@ -182,7 +182,7 @@ test("a number beyond 2^53-1 is refused where it must be exact", () => {
   });
 });
 
-test("a limit or revision beyond 2^53-1 counts as the greatest there is", () => {
+test("limits and revisions are clamped to the safe integer range", () => {
   const type = reflect("etcdserverpb.RangeRequest");
   const message = type.encode(type.fromObject({
     limit: "9223372036854775807",
@@ -195,7 +195,7 @@ test("a limit or revision beyond 2^53-1 counts as the greatest there is", () => 
   assert.equal(request.revision, Number.MIN_SAFE_INTEGER);
 });
 
-test("a number that is no safe integer cannot be written, and leaves the writer usable", () => {
+test("encoding an unsafe integer throws and leaves the encoder usable", () => {
   for (const value of [0.5, Number.NaN, 2 ** 53, Number.POSITIVE_INFINITY]) {
     assert.throws(() => pb.KeyValue.encode({ key: bytes("a"), version: value }), {
       code: "WIRE_INTEGER_RANGE",
@@ -207,7 +207,7 @@ test("a number that is no safe integer cannot be written, and leaves the writer 
   assert.equal(pb.KeyValue.encode({}).length, 0);
 });
 
-test("a comparison whose operand does not belong to its target is refused or counts as absent", () => {
+test("a compare operand that does not match its target fails to encode and decodes as empty", () => {
   const compare = { result: 0, target: 3, key: bytes("a"), rangeEnd: bytes(""), operand: 5 };
   assert.throws(() => COMPARE.encode(compare), { code: "WIRE_NOT_ENCODABLE" });
   const type = reflect("etcdserverpb.Compare");
@@ -215,7 +215,7 @@ test("a comparison whose operand does not belong to its target is refused or cou
   assert.deepEqual(COMPARE.decode(message).operand, bytes(""));
 });
 
-test("transactions nested too deep are refused", () => {
+test("transactions above the nesting limit are rejected", () => {
   const put = { kind: "put", request: putRequest({ key: bytes("a") }) } as const;
   let request: TxnRequest = { compare: [], success: [put], failure: [] };
   for (let depth = 1; depth < TXN_DEPTH_MAX; depth++) {
@@ -224,13 +224,13 @@ test("transactions nested too deep are refused", () => {
   assert.equal(decodeCommand(encodeCommand("txn", request)).kind, "txn");
   const deeper = encodeCommand("txn", nest(request, 1));
   assert.deepEqual(decodeCommand(deeper), {
-    kind: "refused",
+    kind: "rejected",
     reason: "malformed-command",
     message: "Cannot decode TxnRequest.success as messages must be nested at most 33 deep",
   });
   const empty = nest({ compare: [], success: [], failure: [] }, TXN_DEPTH_MAX);
   assert.deepEqual(decodeCommand(encodeCommand("txn", empty)), {
-    kind: "refused",
+    kind: "rejected",
     reason: "malformed-command",
     message: "Cannot decode transaction: nested deeper than 16",
   });
@@ -243,7 +243,7 @@ function nest(request: TxnRequest, levels: number): TxnRequest {
 
 test("decodeCommand() reports an unknown version even if the request does not parse", () => {
   const command = decodeCommand(pb.Command.encode({ version: 2, put: Uint8Array.of(0xff) }));
-  assert.equal(command.kind === "refused" && command.reason, "unknown-command-version");
+  assert.equal(command.kind === "rejected" && command.reason, "unknown-command-version");
 });
 
 test("decodeCommand() copies the keys of a permission out of the log entry", () => {

@@ -1,4 +1,4 @@
-/** Outcomes as bytes, and the sessions that keep them, in the store and its snapshots. */
+/** Encoding of command outcomes, and persistence of the client sessions that cache them. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -50,15 +50,15 @@ const OUTCOME: fc.Arbitrary<KvOutcome> = fc.oneof(
     })),
 );
 
-/** Bytes compare by what they hold, whatever their class. */
+/** Converts a value to plain JSON, so that Buffer and Uint8Array compare equal. */
 function plain(value: unknown): unknown {
-  return JSON.parse(JSON.stringify(value, (_, one) => {
-    if (one instanceof Uint8Array) return [...one];
-    return typeof one === "bigint" ? `${one}n` : one;
+  return JSON.parse(JSON.stringify(value, (_, field) => {
+    if (field instanceof Uint8Array) return [...field];
+    return typeof field === "bigint" ? `${field}n` : field;
   }));
 }
 
-test("property: every outcome survives its encoding, and equal ones have equal bytes", async () => {
+test("every outcome round-trips and encodes deterministically", async () => {
   await fc.assert(fc.property(OUTCOME, (outcome) => {
     const bytes = RESULT_CODEC.encode(outcome);
     const decoded = RESULT_CODEC.decode(bytes);
@@ -67,28 +67,28 @@ test("property: every outcome survives its encoding, and equal ones have equal b
   }));
 });
 
-test("an outcome of a kind that this version does not know is refused", () => {
+test("an outcome of an unknown kind is rejected", () => {
   assert.throws(() => RESULT_CODEC.decode(Uint8Array.of(15 << 3 | 2, 0)), {
     code: "WIRE_UNKNOWN_TYPE",
   });
   assert.throws(() => RESULT_CODEC.decode(new Uint8Array()), { code: "WIRE_UNKNOWN_TYPE" });
 });
 
-test("what a session keeps is committed with its batch, lasts, and travels with a snapshot", () =>
+test("session records commit with their batch and survive reopening and snapshots", () =>
   withDirectory((first) =>
     withDirectory(async (second) => {
-      const asked: unknown[] = [];
+      const calls: unknown[] = [];
       const batch = {
         commands: [{ index: 2, term: 1, bytes: Uint8Array.of(0xff) }],
         lastApplied: 2,
         sessionChanges: (results: readonly unknown[]) => {
-          asked.push(results);
+          calls.push(results);
           return [["session/2", Uint8Array.of(2)]] as const;
         },
       };
       let store = KvStore.open({ directory: first });
       const results = store.apply(batch);
-      assert.deepEqual(asked, [results]);
+      assert.deepEqual(calls, [results]);
       store.close();
       store = KvStore.open({ directory: first });
       assert.deepEqual(stateOf(store), [["session/2", [2]]]);
@@ -100,7 +100,7 @@ test("what a session keeps is committed with its batch, lasts, and travels with 
     })
   ));
 
-/** The node's own state, in the order of keys. */
+/** Returns the store's session records in key order. */
 function stateOf(store: KvStore): unknown {
   return [...store.sessionRows()].sort(([a], [b]) => a < b ? -1 : 1).map((
     [key, value],

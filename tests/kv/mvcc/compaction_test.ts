@@ -1,4 +1,4 @@
-/** Compaction of revisions: what is refused, what goes from the tables, and what it leaves. */
+/** MVCC compaction: revision checks, deleted and retained rows, hashes and space reclamation. */
 
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
@@ -39,7 +39,7 @@ function reasonOf(result: KvResult): string {
   return result.kind === "failure" ? result.reason : result.kind;
 }
 
-/** The rows of `history` by key and revision, as they are on the disk. */
+/** Returns the on-disk `history` rows as key and revision, such as `"a3"`. */
 function rows(directory: string): string[] {
   const database = new DatabaseSync(join(directory, "kv.db"), { readOnly: true });
   try {
@@ -50,7 +50,7 @@ function rows(directory: string): string[] {
   }
 }
 
-test("a revision is compacted once, 0 too, and none of the future", () =>
+test("compaction accepts revision 0 and rejects compacted and future revisions", () =>
   withStore((store) => {
     assert.equal(store.compactedRevision, -1);
     assert.equal(reasonOf(compact(store, 0)), "done");
@@ -65,7 +65,7 @@ test("a revision is compacted once, 0 too, and none of the future", () =>
     assert.equal(store.as(MEMBER).range(rangeRequest({ ...everything, revision: 4 })).count, 1);
   }));
 
-test("what nobody can read any more goes, and what was written at the revision itself stays", () =>
+test("compaction deletes unreachable rows and keeps writes at the compacted revision", () =>
   withDirectory(async (directory) => {
     const store = KvStore.open({ directory });
     put(store, "a", "1"); // 2
@@ -97,7 +97,7 @@ test("what nobody can read any more goes, and what was written at the revision i
     verifyStore(join(directory, "kv.db"), assert.fail);
   }));
 
-test("two writes of one key in one revision both stay at the compacted revision", () =>
+test("compaction keeps both writes to a key within the compacted revision", () =>
   withDirectory(async (directory) => {
     const store = KvStore.open({ directory });
     put(store, "a", "1");
@@ -128,35 +128,38 @@ test("two writes of one key in one revision both stay at the compacted revision"
     store.close();
   }));
 
-test("members that compact at different times have equal hashes, and others have not", () =>
-  withStore((one) =>
+test("hashes do not depend on compaction timing, but differ when the data differs", () =>
+  withStore((primary) =>
     withStore(async (other) => {
-      const writeBoth = (write: (store: KvStore) => void) => [one, other].forEach(write);
+      const writeBoth = (write: (store: KvStore) => void) => [primary, other].forEach(write);
       writeBoth((store) => {
         for (let i = 0; i < 300; i++) put(store, `key ${i % 7}`, `${i}`);
         remove(store, "key 3");
         compact(store, 200);
       });
-      await one.compacted();
+      await primary.compacted();
       writeBoth((store) => {
         put(store, "key 3", "again");
         for (let i = 0; i < 300; i++) put(store, `key ${i % 5}`, `${i}`);
         compact(store, 400);
       });
-      assert.deepEqual(await one.as(MEMBER).hashKv(), await other.as(MEMBER).hashKv());
-      assert.equal(await one.as(MEMBER).hash(), await other.as(MEMBER).hash());
-      const past = await one.as(MEMBER).hashKv(450);
+      assert.deepEqual(await primary.as(MEMBER).hashKv(), await other.as(MEMBER).hashKv());
+      assert.equal(await primary.as(MEMBER).hash(), await other.as(MEMBER).hash());
+      const past = await primary.as(MEMBER).hashKv(450);
       assert.equal(past.compactedRevision, 400);
-      put(one, "a", "1");
+      put(primary, "a", "1");
       put(other, "a", "2");
-      assert.notEqual((await one.as(MEMBER).hashKv()).hash, (await other.as(MEMBER).hashKv()).hash);
+      assert.notEqual(
+        (await primary.as(MEMBER).hashKv()).hash,
+        (await other.as(MEMBER).hashKv()).hash,
+      );
       assert.deepEqual(await other.as(MEMBER).hashKv(450), past);
-      await assert.rejects(one.as(MEMBER).hashKv(399), { code: "KV_COMPACTED" });
-      await assert.rejects(one.as(MEMBER).hashKv(4000), { code: "KV_FUTURE_REVISION" });
+      await assert.rejects(primary.as(MEMBER).hashKv(399), { code: "KV_COMPACTED" });
+      await assert.rejects(primary.as(MEMBER).hashKv(4000), { code: "KV_FUTURE_REVISION" });
     })
   ));
 
-test("a compaction that a restart interrupts is finished after it", () =>
+test("an interrupted compaction resumes after a restart", () =>
   withDirectory(async (directory) => {
     let store = KvStore.open({ directory });
     for (let i = 0; i < 3000; i++) put(store, "a", `${i}`);
@@ -169,7 +172,7 @@ test("a compaction that a restart interrupts is finished after it", () =>
     assert.deepEqual(rows(directory), ["a3000", "a3001"]);
   }));
 
-test("defragmentation gives the space back", () =>
+test("defragmentation shrinks the database file", () =>
   withDirectory(async (directory) => {
     const store = KvStore.open({ directory });
     const value = "x".repeat(10_000);
@@ -196,7 +199,7 @@ const steps = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom("wait" as const, "reopen" as const, "move" as const) },
 );
 
-fullTest("whatever is compacted when, all revisions from there on read as before", () =>
+fullTest("random compactions do not change reads at retained revisions", () =>
   fc.assert(
     fc.property(fc.array(steps, { minLength: 10, maxLength: 60 }), (sequence) =>
       withDirectory(async (root) => {
@@ -248,7 +251,7 @@ fullTest("whatever is compacted when, all revisions from there on read as before
     { numRuns: 40 },
   ));
 
-test("a hot key that is compacted again and again takes no more space", () =>
+test("the database does not grow when hot keys are compacted regularly", () =>
   withStore(async (store) => {
     const sizes: number[] = [];
     for (let round = 0; round < 6; round++) {

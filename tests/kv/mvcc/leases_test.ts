@@ -1,4 +1,4 @@
-/** Leases and alarms in the store: what they attach, delete and refuse, and that they survive. */
+/** Leases and alarms in the store: attached keys, expiry, blocked commands and persistence. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });
 
-/** Ids that no number holds exactly. */
+/** Lease IDs beyond the safe integer range, and a negative ID. */
 const [LEASE, OTHER, NEGATIVE] = [2n ** 63n - 1n, 2n ** 63n - 2n, -5n];
 
 function kindOf(store: KvStore, command: Uint8Array): string {
@@ -38,7 +38,7 @@ function keysOf(store: KvStore, lease: bigint): string[] {
   return readAll(store.as(MEMBER).keysOfLease(lease)).map(text);
 }
 
-test("a lease is granted once, deletes its keys in one revision, and is gone", () =>
+test("a lease ID is granted only once, and revoking it deletes its keys in one revision", () =>
   withStore((store) => {
     assert.equal(
       kindOf(store, encodeCommand("lease-grant", { id: LEASE, ttl: 60 })),
@@ -75,7 +75,7 @@ test("a lease is granted once, deletes its keys in one revision, and is gone", (
     assert.deepEqual([...store.leases].map(([id, { ttl }]) => [id, ttl]), [[OTHER, 9_000_000_000]]);
   }));
 
-test("a key leaves its lease when it is deleted or put without it", () =>
+test("a key is detached from its lease when deleted or put without the lease", () =>
   withStore((store) => {
     applyAll(store, encodeCommand("lease-grant", { id: NEGATIVE, ttl: 60 }));
     put(store, "a", "1", { lease: NEGATIVE });
@@ -92,11 +92,11 @@ test("a key leaves its lease when it is deleted or put without it", () =>
     );
   }));
 
-test("a lease expires only in an entry of the leader who found it over", () =>
+test("a lease expiry applies only in the term of the leader that detected it", () =>
   withStore((store) => {
     applyAll(store, encodeCommand("lease-grant", { id: LEASE, ttl: 60 }));
     put(store, "a", "1", { lease: LEASE });
-    // Entries of these tests are of term 1.
+    // `applyAll` uses term 1 for all entries.
     const index = store.lastApplied();
     assert.equal(
       kindOf(
@@ -130,7 +130,7 @@ test("a lease expires only in an entry of the leader who found it over", () =>
     );
   }));
 
-test("a lease that was renewed meanwhile does not expire, after a restart neither", () =>
+test("a lease renewed after its expiry was detected survives, even across a restart", () =>
   withDirectory((directory) => {
     let store = KvStore.open({ directory });
     applyAll(
@@ -157,7 +157,7 @@ test("a lease that was renewed meanwhile does not expire, after a restart neithe
     store.close();
   }));
 
-test("without space, what may need some is refused, and what frees some is not", () =>
+test("the NOSPACE alarm blocks puts and lease grants, but not deletions", () =>
   withStore((store) => {
     put(store, "a", "1");
     applyAll(store, encodeCommand("lease-grant", { id: 1n, ttl: 60 }));
@@ -195,7 +195,7 @@ test("without space, what may need some is refused, and what frees some is not",
     assert.equal(kindOf(store, encodeCommand("put", put1)), "put 4");
   }));
 
-test("when the members differ, nothing is written but what clears the alarm", () =>
+test("the CORRUPT alarm blocks key writes until it is cleared", () =>
   withStore((store) => {
     applyAll(store, encodeCommand("lease-grant", { id: 1n, ttl: 60 }));
     const alarm = { memberId: 7n, type: AlarmType.corrupt };
@@ -216,7 +216,7 @@ test("when the members differ, nothing is written but what clears the alarm", ()
     );
   }));
 
-test("leases, their keys and alarms survive a restart and travel in snapshots", () =>
+test("leases, attached keys and alarms survive a restart and a snapshot restore", () =>
   withDirectory(async (root) => {
     const store = KvStore.open({ directory: `${root}/a` });
     applyAll(
@@ -236,16 +236,16 @@ test("leases, their keys and alarms survive a restart and travel in snapshots", 
     assert.equal(await moved.as(MEMBER).hash(), await store.as(MEMBER).hash());
     store.close();
     const again = KvStore.open({ directory: `${root}/a` });
-    for (const one of [moved, again]) {
+    for (const restored of [moved, again]) {
       assert.deepEqual(
-        new Map(one.leases),
+        new Map(restored.leases),
         new Map([
           [LEASE, { ttl: 60, renewedIndex: 1 }],
           [NEGATIVE, { ttl: 5, renewedIndex: 2 }],
         ]),
       );
-      assert.deepEqual([keysOf(one, LEASE), keysOf(one, NEGATIVE)], [["a"], ["b"]]);
-      assert.deepEqual(one.alarms, [alarm]);
-      one.close();
+      assert.deepEqual([keysOf(restored, LEASE), keysOf(restored, NEGATIVE)], [["a"], ["b"]]);
+      assert.deepEqual(restored.alarms, [alarm]);
+      restored.close();
     }
   }));

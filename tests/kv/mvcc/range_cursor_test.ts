@@ -1,4 +1,4 @@
-/** Reads in pieces, and what a write costs whoever waits for its answer. */
+/** Chunked range reads, deferred transaction reads, and response and comparison limits. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -9,13 +9,13 @@ import {
   CompareResult,
   CompareTarget,
   encodeCommand,
+  type IncrementalRead,
   type KvOutcome,
   KvStore,
   MEMBER,
   putRequest,
   type RangeRequest,
   rangeRequest,
-  type Reading,
   SortOrder,
   SortTarget,
   type TxnRequest,
@@ -31,7 +31,7 @@ function nameOf(number: number): string {
   return `key-${String(number).padStart(5, "0")}`;
 }
 
-/** Puts so many keys, each with a value of its own of `valueBytes`. */
+/** Puts `count` keys with values of `valueBytes` bytes. */
 function fill(store: KvStore, count: number, valueBytes = 8): void {
   applyAll(
     store,
@@ -42,12 +42,15 @@ function fill(store: KvStore, count: number, valueBytes = 8): void {
   );
 }
 
-/** Reads all of it, and calls `between` before each further piece. */
-function readWith<Result>(reading: Reading<Result>, between: (piece: number) => void): Result {
-  for (let piece = 1;; piece++) {
+/** Runs an incremental read to completion, calling `between` between chunks. */
+function readWith<Result>(
+  reading: IncrementalRead<Result>,
+  between: (chunk: number) => void,
+): Result {
+  for (let chunk = 1;; chunk++) {
     const step = reading.next();
     if (step.done === true) return step.value;
-    between(piece);
+    between(chunk);
   }
 }
 
@@ -60,26 +63,26 @@ const REQUESTS: Readonly<Record<string, Partial<RangeRequest>>> = {
 };
 
 for (const [name, request] of Object.entries(REQUESTS)) {
-  test(`a range with ${name} shows one state, however the store changes between its pieces`, () =>
+  test(`a range with ${name} stays consistent when the store changes between chunks`, () =>
     withStore((store) => {
-      // Keys are counted by the thousand.
+      // Counting uses larger pages, so it needs more keys to span several chunks.
       const keys = request.countOnly ? 9_000 : 900;
       fill(store, keys);
       for (let number = 0; number < keys; number += 100) remove(store, nameOf(number));
       const complete = rangeRequest({ ...everything, ...request });
       const expected = store.as(MEMBER).range(complete);
-      let pieces = 0;
-      const found = readWith(store.as(MEMBER).readRange(complete), (piece) => {
-        pieces = piece;
-        if (piece > 3) return;
-        put(store, nameOf(keys - 50 - piece), "changed");
+      let chunks = 0;
+      const found = readWith(store.as(MEMBER).readRange(complete), (chunk) => {
+        chunks = chunk;
+        if (chunk > 3) return;
+        put(store, nameOf(keys - 50 - chunk), "changed");
         put(store, nameOf(keys - 100), "created again");
-        put(store, `${nameOf(keys - 200)}-${piece}`, "new");
-        remove(store, nameOf(keys - 20 + piece));
+        put(store, `${nameOf(keys - 200)}-${chunk}`, "new");
+        remove(store, nameOf(keys - 20 + chunk));
       });
-      assert.ok(pieces > 0, "it is read in pieces");
+      assert.ok(chunks > 0, "the read spans several chunks");
       assert.deepEqual(found, expected);
-      // The same state has a revision of its own.
+      // A historical read at the original revision returns the same result.
       const { revision } = expected;
       assert.deepEqual(
         { ...store.as(MEMBER).range({ ...complete, revision }), revision },
@@ -89,7 +92,7 @@ for (const [name, request] of Object.entries(REQUESTS)) {
 }
 
 fullTest(
-  "ranges of many pages agree with a plain model, at every revision",
+  "multi-page ranges match the reference model at current and past revisions",
   () =>
     withStore((store) => {
       const model = new Model();
@@ -113,21 +116,21 @@ fullTest(
     }),
 );
 
-test("parts of a range stay small where long values follow many short ones", () =>
+test("range chunks stay small when large values follow many small ones", () =>
   withStore((store) => {
     fill(store, 200);
     for (let i = 0; i < 20; i++) put(store, `long-${i}`, "x".repeat(200_000));
-    const parts = store.as(MEMBER).rangeParts(rangeRequest(everything));
+    const cursor = store.as(MEMBER).rangeChunks(rangeRequest(everything));
     const sizes: number[] = [];
-    while (!parts.isDone) {
-      const pairs = parts.next(Infinity);
+    while (!cursor.isDone) {
+      const pairs = cursor.next(Infinity);
       sizes.push(pairs.reduce((sum, { value }) => sum + value.length, 0));
     }
     assert.equal(sizes.reduce((sum, size) => sum + size), 200 * 8 + 20 * 200_000);
     assert.ok(Math.max(...sizes) <= 800_000, `${sizes}`);
   }));
 
-test("a transaction costs little to apply and to keep, whatever it asks to read", () =>
+test("a transaction's outcome stays small regardless of how much it reads", () =>
   withStore((store) => {
     fill(store, 100, 100_000);
     const reading = { kind: "range", request: rangeRequest(everything) } as const;
@@ -145,7 +148,7 @@ test("a transaction costs little to apply and to keep, whatever it asks to read"
     );
   }));
 
-test("a kept outcome gives the same result again, whatever was written since", () =>
+test("a cached outcome resolves to the same result after later writes", () =>
   withStore((store) => {
     put(store, "a", "1");
     const request = putRequest({ key: bytes("a"), value: bytes("2"), prevKv: true });
@@ -165,7 +168,7 @@ test("a kept outcome gives the same result again, whatever was written since", (
     );
   }));
 
-test("what a compaction takes away is missed by nobody, and taken for no damage", () =>
+test("compaction interrupts affected reads without reporting corruption", () =>
   withStore(async (store) => {
     fill(store, 900);
     const request = putRequest({ key: bytes(nameOf(1)), prevKv: true });
@@ -188,7 +191,7 @@ test("what a compaction takes away is missed by nobody, and taken for no damage"
     assert.equal(store.as(MEMBER).range(rangeRequest(everything)).count, 900);
   }));
 
-test("an answer with a byte more than allowed is refused, and one that is sorted likewise", () =>
+test("a sorted or unsorted response one byte over the limit is rejected", () =>
   withStore((store) => {
     fill(store, 10, 1_000);
     const perPair = 32 + nameOf(0).length + 1_000;
@@ -201,7 +204,7 @@ test("an answer with a byte more than allowed is refused, and one that is sorted
     }
   }));
 
-test("sorting holds no more than its limit", () =>
+test("sorting with a limit does not retain the whole range", () =>
   withStore((store) => {
     fill(store, 2_000, 1_000);
     for (const sortTarget of [SortTarget.value, SortTarget.create]) {
@@ -217,23 +220,23 @@ function compareAll(target: keyof typeof CompareTarget, operand: Compare["operan
   return { compare, success: [], failure: [] };
 }
 
-test("a comparison ends at the first key that fails, and may look at so many keys", () =>
+test("a comparison stops at the first failing key and is limited to COMPARED_KEYS_MAX keys", () =>
   withStore((store) => {
     fill(store, COMPARED_KEYS_MAX);
     const run = (request: TxnRequest) => applyAll(store, encodeCommand("txn", request))[0];
     const holds = { kind: "txn", revision: store.revision, succeeded: true, results: [] };
     assert.deepEqual(run(compareAll("version", 0)), holds);
     put(store, "z", "one more");
-    const refused = run(compareAll("version", 0));
-    assert.equal(refused.kind === "failure" && refused.reason, "too-many-compared");
+    const rejected = run(compareAll("version", 0));
+    assert.equal(rejected.kind === "failure" && rejected.reason, "too-many-compared");
     const failed = run(compareAll("version", 1));
     assert.equal(failed.kind === "txn" && failed.succeeded, false);
-    // Where nothing is written there is no such limit, as others are served meanwhile.
+    // Read-only transactions have no comparison limit, because they yield between chunks.
     const read = store.as(MEMBER).readTransaction(compareAll("version", 0), 1_000);
     assert.equal(readWith(read, () => {}).succeeded, true);
   }));
 
-test("a comparison reads values only when it is about them", () =>
+test("a comparison loads values only when its target is the value", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory, commitRows: 1 });
     put(store, "a", "1");

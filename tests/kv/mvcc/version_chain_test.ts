@@ -12,7 +12,7 @@ interface Row extends ChainLink, ChainNode {
   readonly jump: number;
 }
 
-/** A chain of versions as the store builds it, `stride` rows apart. */
+/** Builds a version chain as the store does, with sequence numbers `stride` apart. */
 function buildChain(length: number, stride = 1): Map<number, Row> {
   const rows = new Map<number, Row>();
   let head: Row | undefined;
@@ -33,24 +33,24 @@ function buildChain(length: number, stride = 1): Map<number, Row> {
   return rows;
 }
 
-/** Finds a version; every row that is asked for must be there, but what is before the first. */
-function find(rows: Map<number, Row>, from: number, last: number, asked = () => {}): number {
+/** Looks up a version and asserts that every row visited exists. */
+function find(rows: Map<number, Row>, from: number, last: number, onRead = () => {}): number {
   const found = versionAt(rows.get(from)!, last, (sequence) => {
-    asked();
-    assert.ok(sequence === 0 || rows.has(sequence), `row ${sequence} is there`);
+    onRead();
+    assert.ok(sequence === 0 || rows.has(sequence), `row ${sequence} exists`);
     return rows.get(sequence);
   });
   return found?.sequence ?? 0;
 }
 
-test("every version is found, between rows too, and none before the first", () => {
+test("versionAt() finds the latest version at or before every row", () => {
   const rows = buildChain(300, 3);
   for (let last = 0; last <= 900; last++) {
     assert.equal(find(rows, 900, last), Math.floor(last / 3) * 3);
   }
 });
 
-test("a version among a hundred thousand is found in under a hundred steps", () => {
+test("versionAt() takes fewer than 100 steps in a chain of 100,000 versions", () => {
   const rows = buildChain(100_000);
   for (let last = 1; last <= 100_000; last += 997) {
     let steps = 0;
@@ -59,7 +59,7 @@ test("a version among a hundred thousand is found in under a hundred steps", () 
   }
 });
 
-test("what may still be read is found after everything older was removed", () => {
+test("versionAt() finds retained versions after older ones are compacted", () => {
   for (const compacted of [1, 2, 77, 128, 255, 499]) {
     const rows = buildChain(500);
     for (let sequence = 1; sequence < compacted; sequence++) rows.delete(sequence);

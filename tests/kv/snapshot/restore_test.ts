@@ -1,4 +1,4 @@
-/** A restoration that is interrupted: by a crash, by the end of the store, or by others. */
+/** Snapshot restores that overlap with a crash, a close or an outgoing snapshot. */
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -18,7 +18,7 @@ function fill(store: KvStore, value: string): void {
   for (let i = 0; i < 400; i++) put(store, `key${i}`, value.repeat(1000));
 }
 
-/** All that a store holds, as text. */
+/** Serializes a store's applied index, revision and contents. */
 function contentOf(store: KvStore): string {
   const pairs = store.as(MEMBER).range(everything).pairs.map((
     { key, value },
@@ -30,7 +30,7 @@ async function snapshotOf(store: KvStore): Promise<Uint8Array> {
   return Buffer.concat(await collect(store.snapshot()));
 }
 
-test("a process that is killed while it restores leaves one state or the other, whole", () =>
+test("a process killed during a restore leaves either the old or the new state", () =>
   withDirectory((directory) =>
     withStore((a) =>
       withStore(async (b) => {
@@ -62,7 +62,7 @@ test("a process that is killed while it restores leaves one state or the other, 
     )
   ));
 
-test("what an interrupted restoration has left is removed at the next start", () =>
+test("opening the store removes the files of an interrupted restore", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     put(store, "a", "1");
@@ -77,7 +77,7 @@ test("what an interrupted restoration has left is removed at the next start", ()
     return Promise.resolve();
   }));
 
-test("a store that is closed while it is restored keeps the old state", () =>
+test("closing the store during a restore keeps the old state", () =>
   withDirectory((directory) =>
     withStore(async (source) => {
       fill(source, "new");
@@ -97,7 +97,7 @@ test("a store that is closed while it is restored keeps the old state", () =>
     })
   ));
 
-test("a snapshot that is still being read when its store is restored ends with an error", () =>
+test("a restore fails snapshot streams that are still open", () =>
   withStore((source) =>
     withStore(async (target) => {
       fill(source, "new");

@@ -28,12 +28,12 @@ function fill(store: KvStore, count: number): void {
   });
 }
 
-/** The chunks cut and joined anew, so that no record ends where a chunk does. */
-function recut(chunks: Uint8Array[], size: number): Uint8Array[] {
+/** Splits a stream into chunks of `size` bytes, so that records span chunk boundaries. */
+function rechunk(chunks: Uint8Array[], size: number): Uint8Array[] {
   const whole = Buffer.concat(chunks);
-  const pieces: Uint8Array[] = [];
-  for (let i = 0; i < whole.length; i += size) pieces.push(whole.subarray(i, i + size));
-  return pieces;
+  const result: Uint8Array[] = [];
+  for (let i = 0; i < whole.length; i += size) result.push(whole.subarray(i, i + size));
+  return result;
 }
 
 function expectSame(a: KvStore, b: KvStore): void {
@@ -49,7 +49,7 @@ function expectSame(a: KvStore, b: KvStore): void {
   assert.deepEqual(a.as(MEMBER).range(everything), b.as(MEMBER).range(everything));
 }
 
-test("a restored snapshot holds every revision, the node's state and lastApplied, durably", () =>
+test("a restore durably recovers all revisions, session records and lastApplied", () =>
   withStore((source) =>
     withDirectory(async (directory) => {
       fill(source, 500);
@@ -57,7 +57,7 @@ test("a restored snapshot holds every revision, the node's state and lastApplied
       put(target, "stale", "gone after the restore");
       const chunks = await collect(source.snapshot());
       assert.ok(chunks.length > 1);
-      await target.restore(streamOf(recut(chunks, 1000)), source.lastApplied());
+      await target.restore(streamOf(rechunk(chunks, 1000)), source.lastApplied());
       expectSame(target, source);
       assert.equal(target.durableIndex(), source.lastApplied());
       put(target, "key7", "back");
@@ -69,7 +69,7 @@ test("a restored snapshot holds every revision, the node's state and lastApplied
     })
   ));
 
-test("equal states make equal snapshots, byte by byte", () =>
+test("equal states produce byte-identical snapshots", () =>
   withStore((source) =>
     withStore(async (target) => {
       fill(source, 100);
@@ -79,7 +79,7 @@ test("equal states make equal snapshots, byte by byte", () =>
     })
   ));
 
-test("an empty store has a snapshot too", () =>
+test("a snapshot of an empty store can be restored", () =>
   withStore((source) =>
     withStore(async (target) => {
       await target.restore(streamOf(await collect(source.snapshot())), 0);
@@ -87,7 +87,7 @@ test("an empty store has a snapshot too", () =>
     })
   ));
 
-test("a snapshot shows the state as it was when it was asked for", () =>
+test("a snapshot captures the state at the time of the call", () =>
   withStore((source) =>
     withStore(async (target) => {
       put(source, "a", "before");
@@ -105,7 +105,7 @@ test("reads during a restore see the old state", () =>
     withStore(async (target) => {
       fill(source, 50);
       put(target, "old", "1");
-      const chunks = recut(await collect(source.snapshot()), 64);
+      const chunks = rechunk(await collect(source.snapshot()), 64);
       let seen = 0;
       async function* watched() {
         for (const chunk of chunks) {
@@ -122,7 +122,7 @@ test("reads during a restore see the old state", () =>
   ));
 
 fullTest(
-  "a damaged or cut snapshot is refused wherever the damage is, and the old state remains",
+  "a snapshot corrupted or truncated at any offset is rejected, and the old state is kept",
   () =>
     withStore((source) =>
       withStore(async (target) => {
@@ -131,10 +131,10 @@ fullTest(
         const whole = Buffer.concat(await collect(source.snapshot()));
         const index = source.lastApplied();
         for (let i = 0; i < whole.length; i++) {
-          const damaged = Buffer.from(whole);
-          damaged[i] = damaged[i]! ^ 0x41;
+          const corrupted = Buffer.from(whole);
+          corrupted[i] = corrupted[i]! ^ 0x41;
           await assert.rejects(
-            target.restore(streamOf([damaged]), index),
+            target.restore(streamOf([corrupted]), index),
             { code: "KV_SNAPSHOT" },
             `byte ${i}`,
           );
@@ -153,7 +153,7 @@ fullTest(
     ),
 );
 
-test("a snapshot of another index than announced is refused", () =>
+test("a snapshot with an unexpected index is rejected", () =>
   withStore((source) =>
     withStore(async (target) => {
       put(source, "a", "1");
@@ -165,7 +165,7 @@ test("a snapshot of another index than announced is refused", () =>
     })
   ));
 
-test("a stream that fails leaves the old state, and says why", () =>
+test("a failing stream keeps the old state and reports the cause", () =>
   withStore(async (target) => {
     put(target, "old", "1");
     // deno-lint-ignore require-yield
@@ -181,7 +181,7 @@ test("a stream that fails leaves the old state, and says why", () =>
     assert.equal(target.as(MEMBER).range(everything).count, 2);
   }));
 
-test("a snapshot given up frees the write-ahead log: checkpoints complete again", () =>
+test("checkpoints complete again after a snapshot is cancelled", () =>
   withStore(async (store) => {
     fill(store, 300);
     for await (const _chunk of store.snapshot()) break;
@@ -190,7 +190,7 @@ test("a snapshot given up frees the write-ahead log: checkpoints complete again"
     assert.equal(store.durableIndex(), store.lastApplied());
   }));
 
-test("a snapshot being read holds the durable index back, as its checkpoint is incomplete", () =>
+test("an open snapshot stream keeps the durable index from advancing", () =>
   withStore(async (store) => {
     fill(store, 300);
     store.flush();
@@ -206,7 +206,7 @@ test("a snapshot being read holds the durable index back, as its checkpoint is i
   }));
 
 fullTest(
-  "the write-ahead log that a long snapshot leaves shrinks to 64 MiB with the next writes",
+  "the WAL shrinks to 64 MiB on the first write after a long-running snapshot",
   () =>
     withStore(async (store) => {
       const logBytes = (): number => statSync(`${store.path}-wal`).size;
@@ -239,7 +239,7 @@ test("closing the store ends a snapshot with an error", () =>
     }, { code: "KV_SNAPSHOT" });
   }));
 
-/** The same bytes in chunks of one memory each, overwritten as soon as it is given back. */
+/** Returns a stream that overwrites each chunk as soon as the consumer recycles it. */
 function reused(chunks: Uint8Array[]): SnapshotChunks & { recycled: number } {
   return {
     recycled: 0,
@@ -254,14 +254,14 @@ function reused(chunks: Uint8Array[]): SnapshotChunks & { recycled: number } {
 }
 
 fullTest(
-  "a restore needs no chunk any more that it has given back, wherever records are cut",
+  "a restore never reads a recycled chunk, at any chunk size",
   () =>
     withStore((source) =>
       withStore(async (target) => {
         fill(source, 40);
         const whole = await collect(source.snapshot());
         for (let size = 1; size < 40; size++) {
-          const chunks = recut(whole, size).map((chunk) => new Uint8Array(chunk));
+          const chunks = rechunk(whole, size).map((chunk) => new Uint8Array(chunk));
           const stream = reused(chunks);
           await target.restore(stream, source.lastApplied());
           assert.equal(stream.recycled, chunks.length);
@@ -271,18 +271,18 @@ fullTest(
     ),
 );
 
-test("a snapshot whose chunks are given back is the same, and fills them again", () =>
+test("a snapshot reuses recycled chunks without changing its output", () =>
   withStore(async (source) => {
     fill(source, 3000);
     const whole = Buffer.concat(await collect(source.snapshot()));
     const again = source.snapshot();
-    const memories = new Set<ArrayBufferLike>();
+    const buffers = new Set<ArrayBufferLike>();
     const parts: Uint8Array[] = [];
     for await (const chunk of again) {
       parts.push(new Uint8Array(chunk));
-      memories.add(chunk.buffer);
+      buffers.add(chunk.buffer);
       again.recycle!(chunk.fill(0xff));
     }
     assert.ok(Buffer.concat(parts).equals(whole));
-    assert.ok(parts.length > 6 && memories.size < 4, `${memories.size} of ${parts.length}`);
+    assert.ok(parts.length > 6 && buffers.size < 4, `${buffers.size} of ${parts.length}`);
   }));

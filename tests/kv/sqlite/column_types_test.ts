@@ -1,4 +1,4 @@
-/** Damage that turns what a column holds into something of another type: every column, without a seed. */
+/** Exhaustive test of corruption that changes the stored type of a column. */
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -16,23 +16,23 @@ import { applyAll, bytes, put, remove, withDirectory } from "../support.ts";
 const PAGE_BYTES = 4096;
 const [TABLE_LEAF, INDEX_LEAF] = [13, 10];
 
-/** Types of a column in a record: NULL, integers, a float, an empty value, bytes and text. */
+/** SQLite serial types: NULL, integers, a float, and empty and non-empty BLOB and TEXT. */
 const SERIAL_TYPES = [0, 1, 6, 7, 8, 12, 13, 14, 15];
 
 /**
- * Where in a database the type of each column of each row is (https://sqlite.org/fileformat2.html). All
- * lengths are below 128, and take one byte.
+ * Returns the file offset of each column's serial type (https://sqlite.org/fileformat2.html).
+ * Assumes that all lengths are below 128 and so take one byte.
  */
 function columnTypes(file: Uint8Array): number[] {
   const view = new DataView(file.buffer, file.byteOffset);
   const found: number[] = [];
-  // The first page has the definitions, which are checked as texts.
+  // Skip page 1, which holds the schema and is checked separately.
   for (let page = PAGE_BYTES; page < file.length; page += PAGE_BYTES) {
     const kind = file[page];
     if (kind !== TABLE_LEAF && kind !== INDEX_LEAF) continue;
     for (let cell = 0; cell < view.getUint16(page + 3); cell++) {
       const start = page + view.getUint16(page + 8 + 2 * cell);
-      // Before the record are its length and, in a table, the number of the row.
+      // A record is preceded by its length and, in a table leaf, by its rowid.
       const header = start + (kind === TABLE_LEAF ? 2 : 1);
       for (let at = 1; at < file[header]; at++) found.push(header + at);
     }
@@ -41,7 +41,7 @@ function columnTypes(file: Uint8Array): number[] {
 }
 
 fullTest(
-  "whatever type a column is turned into, opening and verification say that it is damaged",
+  "open and verify detect any change to a column's type",
   () =>
     withDirectory((directory) => {
       const store = KvStore.open({ directory });
@@ -68,14 +68,14 @@ fullTest(
       assert.ok(columns.length > 60, `${columns.length} columns`);
       for (const at of columns) {
         for (const type of SERIAL_TYPES.filter((type) => type !== whole[at])) {
-          const damaged = Uint8Array.from(whole);
-          damaged[at] = type;
-          writeFileSync(path, damaged);
+          const corrupted = Uint8Array.from(whole);
+          corrupted[at] = type;
+          writeFileSync(path, corrupted);
           const problems: string[] = [];
           verifyStore(path, (problem) => problems.push(problem));
           const where = `byte ${at}, ${whole[at]} as ${type}`;
           if (problems.length === 0) {
-            // The same integer, as it may also be written.
+            // The new serial type is another valid encoding of the same integer.
             KvStore.open({ directory }).close();
           } else {
             assert.throws(() => KvStore.open({ directory }), { code: "KV_CORRUPT" }, where);

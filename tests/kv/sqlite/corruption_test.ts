@@ -1,4 +1,4 @@
-/** Corrupted rows of the store: found at every read, when it is opened, and by verification. */
+/** Detection of corrupt store rows by reads, on open and by verification. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -22,7 +22,7 @@ import { applyAll, bytes, put, text, withDirectory } from "../support.ts";
 
 const everything = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
-/** A store with some keys of several versions, committed, so that other connections see it all. */
+/** Writes several versions of a few keys and commits, so that other connections see them. */
 function fill(store: KvStore): void {
   applyAll(store, encodeCommand("lease-grant", { id: 2n ** 60n, ttl: 60 }));
   for (let round = 1; round <= 3; round++) {
@@ -37,7 +37,7 @@ function fill(store: KvStore): void {
     lastApplied: store.lastApplied() + 1,
     sessionChanges: () => [["session", bytes("state")]],
   });
-  // Of no known type, so that nothing is refused.
+  // Use an unknown alarm type, which blocks no commands.
   applyAll(
     store,
     encodeCommand("alarm", { action: AlarmAction.activate, memberId: 7n, type: 9 }),
@@ -45,7 +45,7 @@ function fill(store: KvStore): void {
   store.flush();
 }
 
-/** Runs a statement on the store's file through a connection of its own. */
+/** Runs a statement on the store's file over a separate connection. */
 function change(directory: string, sql: string): void {
   const database = new DatabaseSync(join(directory, "kv.db"));
   try {
@@ -63,8 +63,8 @@ function problemsOf(directory: string): string[] {
 
 const corrupt = { code: "KV_CORRUPT" };
 
-/** Damage to what is stored of key `b` in each column, and the reads that must find it. */
-const DAMAGE: readonly (readonly [sql: string, reads: readonly string[]])[] = [
+/** SQL that corrupts each column of a stored key, and the reads that must detect it. */
+const CORRUPTIONS: readonly (readonly [sql: string, reads: readonly string[]])[] = [
   ["UPDATE history SET value = x'00' WHERE sequence = 10", ["newest", "range"]],
   ["UPDATE history SET value = zeroblob(0) WHERE sequence = 10", ["newest", "range"]],
   ["UPDATE history SET key = x'62ff' WHERE sequence = 10", ["newest", "range", "keys", "past"]],
@@ -93,20 +93,20 @@ const READS: Readonly<Record<string, (store: KvStore) => unknown>> = {
   keys: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, keysOnly: true })),
   count: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, countOnly: true })),
   past: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, revision: 4 })),
-  put: (store) => put(store, "b", "anew"),
+  put: (store) => put(store, "b", "updated"),
 };
 
-for (const [sql, reads] of DAMAGE) {
-  test(`a read finds ${sql.replaceAll(/x'(\w*)'/g, "$1")}`, () =>
+for (const [sql, reads] of CORRUPTIONS) {
+  test(`a read detects ${sql.replaceAll(/x'(\w*)'/g, "$1")}`, () =>
     withDirectory(async (directory) => {
       for (const read of reads) {
         const data = join(directory, read);
-        // So small that no version stays in memory.
+        // A 1-byte cache forces every read to go to the database.
         const store = KvStore.open({ directory: data, cacheBytes: 1 });
         fill(store);
         change(data, sql);
         assert.throws(() => READS[read](store), corrupt, `${read} after ${sql}`);
-        // It is of no use from then on, and whoever runs it is told why.
+        // The store fails permanently and reports the cause through `failed`.
         assert.throws(() => store.as(MEMBER).range(rangeRequest(everything)), {
           code: "KV_CLOSED",
         });
@@ -120,26 +120,26 @@ for (const [sql, reads] of DAMAGE) {
     }));
 }
 
-test("opening and verification find damage that no read would meet", () =>
+test("open and verify detect corruption that reads would not encounter", () =>
   withDirectory((directory) => {
-    const damage: readonly (readonly [sql: string, problem: RegExp])[] = [
+    const corruptions: readonly (readonly [sql: string, problem: RegExp])[] = [
       ["UPDATE meta SET revision = revision + 1", /row of meta is missing or fails/],
       ["DELETE FROM meta", /row of meta is missing/],
       ["UPDATE node_state SET value = x'01'", /row "session" of node_state fails its checksum/],
       ["UPDATE lease SET ttl = 61", /row of lease 1152921504606846976 fails its checksum/],
       ["UPDATE alarm SET type = 1", /row of an alarm of 7 fails its checksum/],
       ["UPDATE current SET lease = 1152921504606846976 WHERE key = x'62'", /fails its checksum/],
-      ["DELETE FROM current WHERE key = x'61'", /do not lead to the newest rows/],
+      ["DELETE FROM current WHERE key = x'61'", /does not reference the latest rows/],
       ["DELETE FROM history WHERE sequence = 13", /ends at row 12 .* written up to row 13/],
       ["DELETE FROM history WHERE sequence = 3", /row 4 of history follows row 2/],
-      // A whole older row, as a page that was not written leaves it.
+      // A stale row with a valid checksum, as left by a lost page write.
       [
         "UPDATE current SET (sequence, version, sum) = (6, 2, 1 + 6 * 31 + 2 * 37) " +
         "WHERE key = x'62'",
-        /do not lead to the newest rows/,
+        /does not reference the latest rows/,
       ],
     ];
-    for (const [number, [sql, problem]] of damage.entries()) {
+    for (const [number, [sql, problem]] of corruptions.entries()) {
       const data = join(directory, String(number));
       const store = KvStore.open({ directory: data });
       fill(store);
@@ -151,18 +151,18 @@ test("opening and verification find damage that no read would meet", () =>
     }
   }));
 
-test("opening finds a changed table", () =>
+test("open detects a modified schema", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     store.close();
     const database = new DatabaseSync(join(directory, "kv.db"));
     database.exec("CREATE INDEX more ON history (revision)");
     database.close();
-    assert.deepEqual(problemsOf(directory), ["the definition of more is damaged"]);
+    assert.deepEqual(problemsOf(directory), ["the definition of more is corrupt"]);
     assert.throws(() => KvStore.open({ directory }), corrupt);
   }));
 
-test("verification and opening find a column whose name is damaged, which no query finds then", () =>
+test("open and verify detect a corrupt column name", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     fill(store);
@@ -172,15 +172,15 @@ test("verification and opening find a column whose name is damaged, which no que
     for (const column of ["revision", "create_revision", "checksum", "sequence"]) {
       const at = whole.indexOf(`${column} `);
       assert.ok(at > 0 && at < 4096, `${column} is in the definitions`);
-      const damaged = Buffer.from(whole);
-      damaged[at] ^= 2;
-      writeFileSync(path, damaged);
-      assert.match(problemsOf(directory).join(), /the definition of \w+ is damaged/, column);
+      const corrupted = Buffer.from(whole);
+      corrupted[at] ^= 2;
+      writeFileSync(path, corrupted);
+      assert.match(problemsOf(directory).join(), /the definition of \w+ is corrupt/, column);
       assert.throws(() => KvStore.open({ directory }), corrupt, column);
     }
   }));
 
-test("a comparison, a previous value and a kept value are never taken from a damaged row", () =>
+test("comparisons, prevKv and ignoreValue never use a corrupt row", () =>
   withDirectory((directory) => {
     const target = CompareTarget.value;
     const compare = [{
@@ -209,26 +209,26 @@ test("a comparison, a previous value and a kept value are never taken from a dam
     }
   }));
 
-test("a snapshot ends with an error at a damaged row, and the store with it", () =>
+test("a corrupt row fails both the snapshot stream and the store", () =>
   withDirectory(async (directory) => {
     const store = KvStore.open({ directory });
     fill(store);
     change(directory, "UPDATE history SET value = x'00' WHERE sequence = 7");
     await assert.rejects(async () => {
-      for await (const _ of store.snapshot()) { /* Only whether it ends well counts. */ }
+      for await (const _ of store.snapshot()) { /* Drain the stream. */ }
     }, { code: "KV_SNAPSHOT", message: /row 7 of history fails its checksum/ });
     assert.equal((await store.failed).code, "KV_CORRUPT");
     store.close();
   }));
 
-test("a write-ahead log that is damaged ends there, and the log of the node goes on", () =>
+test("a store with a corrupt WAL recovers to the last commit before the corruption", () =>
   withDirectory((directory) => {
     const live = join(directory, "live");
     const store = KvStore.open({ directory: live, commitRows: 1 });
     for (let round = 1; round <= 5; round++) put(store, "a", `round ${round}`);
     const [database, log] = ["kv.db", "kv.db-wal"].map((name) => readFileSync(join(live, name)));
     store.close();
-    // The page of the third commit, after the header and two frames or more a commit.
+    // Corrupt the page in the third frame from the end of the WAL.
     log[log.length - 3 * (24 + 4096) + 500] ^= 1;
     const image = join(directory, "image");
     const opened = KvStore.open({ directory: image });
@@ -244,7 +244,7 @@ test("a write-ahead log that is damaged ends there, and the log of the node goes
     again.close();
   }));
 
-test("a store of another layout is refused", () =>
+test("a store with another schema version is rejected", () =>
   withDirectory((directory) => {
     KvStore.open({ directory }).close();
     const database = new DatabaseSync(join(directory, "kv.db"));

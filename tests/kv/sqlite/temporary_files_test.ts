@@ -9,19 +9,20 @@ import { withDirectory } from "../support.ts";
 
 const PROGRAM = fileURLToPath(new URL("../store/writer_process.ts", import.meta.url));
 
-test("a store needs no temporary files, as containers may have no place for them", () =>
+test("the store creates no temporary files, which containers may not allow", () =>
   withDirectory((directory) => {
     const [data, temporary] = [join(directory, "data"), join(directory, "temporary")];
-    for (const folder of [data, temporary]) mkdirSync(folder);
+    for (const path of [data, temporary]) mkdirSync(path);
     utimesSync(temporary, 0, 0);
     const runs = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
-    // SQLite reads the variable once a process.
+    // Use a child process, because SQLite reads SQLITE_TMPDIR only once.
     const env = { ...process.env, SQLITE_TMPDIR: temporary };
     const { status } = spawnSync(process.execPath, [...runs, PROGRAM, data], {
       env,
       stdio: "inherit",
     });
     assert.equal(status, 0);
-    // A file that was there for a moment has changed its folder. Only on Deno do such files have names.
+    // Even a short-lived file updates the directory's mtime. Only on Deno does SQLite name such
+    // files.
     assert.equal(statSync(temporary).mtimeMs, 0);
   }));

@@ -1,4 +1,4 @@
-/** Commands that change many keys: others have the processor in between, and see all of it or nothing. */
+/** Large batches yield to the event loop while being applied, but remain atomic to readers. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -31,17 +31,17 @@ const KEYS = 2_000;
 const LEASE = 7n;
 const ALL = { key: bytes("key"), rangeEnd: bytes("kez") };
 
-/** Short pages of the history. */
+/** Watch limits with small history pages. */
 const LIMITS = {
-  revisionsAtOnce: 1_000,
-  bytesAtOnce: 1_000_000,
+  batchRevisionsMax: 1_000,
+  batchBytes: 1_000_000,
   pageRows: 100,
   linksMax: 1_000,
   farRows: 20_000,
 };
 
-/** What waits goes on when the test says so, and time only when somebody looks at the clock. */
-class Steps implements Clock {
+/** A fake clock. Timers fire on `next()`, and time advances on each `now()` call. */
+class ManualClock implements Clock {
   #now = 0;
   #due = new Set<() => void>();
 
@@ -66,7 +66,7 @@ class Steps implements Clock {
   }
 }
 
-/** Fills a store with keys that a lease holds. */
+/** Fills a store with keys attached to one lease. */
 function fill(store: KvStore): void {
   const puts = Array.from({ length: KEYS }, (_, number) => {
     const key = bytes(`key-${String(number).padStart(4, "0")}`);
@@ -75,13 +75,13 @@ function fill(store: KvStore): void {
   applyAll(store, encodeCommand("lease-grant", { id: LEASE, ttl: 60 }), ...puts);
 }
 
-/** Applies commands as one batch, and runs `meanwhile` between the pieces. Returns how many there were. */
-async function inPieces(
+/** Applies commands as one batch, calling `meanwhile` between time slices. */
+async function applyInSlices(
   store: KvStore,
-  clock: Steps,
+  clock: ManualClock,
   commands: readonly Uint8Array[],
-  meanwhile: (piece: number) => void | Promise<void>,
-): Promise<{ outcomes: KvOutcome[]; pieces: number }> {
+  meanwhile: (slice: number) => void | Promise<void>,
+): Promise<{ outcomes: KvOutcome[]; slices: number }> {
   const first = store.lastApplied() + 1;
   const results = store.apply({
     commands: commands.map((command, at) => ({ index: first + at, term: 1, bytes: command })),
@@ -89,16 +89,16 @@ async function inPieces(
   });
   let outcomes: KvOutcome[] | undefined;
   void Promise.resolve(results).then((all) => outcomes = all);
-  let pieces = 0;
-  for (await setImmediate(); outcomes === undefined; pieces++) {
-    await meanwhile(pieces);
+  let slices = 0;
+  for (await setImmediate(); outcomes === undefined; slices++) {
+    await meanwhile(slices);
     await clock.next();
   }
-  return { outcomes, pieces };
+  return { outcomes, slices };
 }
 
 const deletion = encodeCommand("delete-range", deleteRangeRequest(ALL));
-const WAYS = {
+const LARGE_COMMANDS = {
   "a range is deleted": deletion,
   "a transaction deletes": encodeCommand("txn", {
     compare: [],
@@ -109,23 +109,23 @@ const WAYS = {
   "a lease expires": encodeCommand("lease-expire", { id: LEASE, term: 1, index: 10_000 }),
 };
 
-for (const [what, command] of Object.entries(WAYS)) {
-  test(`while ${what}, readers see all keys or none`, () => {
-    const clock = new Steps();
+for (const [description, command] of Object.entries(LARGE_COMMANDS)) {
+  test(`while ${description}, readers see all keys or none`, () => {
+    const clock = new ManualClock();
     return withStore(async (store) => {
       fill(store);
       const { revision } = store;
       const index = store.lastApplied();
       const request = rangeRequest(ALL);
-      const { pieces } = await inPieces(store, clock, [command], (piece) => {
-        if (piece % 3 > 0) return;
+      const { slices } = await applyInSlices(store, clock, [command], (slice) => {
+        if (slice % 3 > 0) return;
         assert.deepEqual([store.revision, store.lastApplied()], [revision, index]);
         const { pairs, count } = store.as(MEMBER).range(request);
         assert.deepEqual([pairs.length, count], [KEYS, KEYS]);
         assert.equal(store.as(MEMBER).range({ ...request, countOnly: true }).count, KEYS);
         assert.equal(readAll(store.as(MEMBER).keysOfLease(LEASE)).length, KEYS);
       });
-      assert.ok(pieces > 5, `${pieces} pieces`);
+      assert.ok(slices > 5, `${slices} slices`);
       assert.deepEqual([store.revision, store.lastApplied()], [revision + 1, index + 1]);
       assert.equal(store.as(MEMBER).range(request).count, 0);
       assert.deepEqual(readAll(store.as(MEMBER).keysOfLease(LEASE)), []);
@@ -133,66 +133,66 @@ for (const [what, command] of Object.entries(WAYS)) {
   });
 }
 
-test("watchers are told of a revision that is written in pieces as a whole, whenever they begin", () => {
-  const clock = new Steps();
+test("watchers receive an incrementally applied revision whole, even if they start mid-batch", () => {
+  const clock = new ManualClock();
   return withStore(async (store) => {
     fill(store);
-    const told: string[][][] = [];
+    const received: string[][][] = [];
     const watch = (startRevision: number) => {
-      const mine: string[][] = [];
-      told.push(mine);
+      const batches: string[][] = [];
+      received.push(batches);
       const flags = { prevKv: true, noPut: false, noDelete: false };
       store.as(MEMBER).watch({ ...ALL, startRevision, ...flags }, {
         isFull: false,
         take: (events: readonly KvEvent[]) => {
-          mine.push(events.map(({ pair, previous }) => text(pair.key) + text(previous!.value)));
+          batches.push(events.map(({ pair, previous }) => text(pair.key) + text(previous!.value)));
         },
         compacted: () => assert.fail(),
       });
     };
     watch(0);
     const last = encodeCommand("put", putRequest({ key: bytes("other"), value: bytes("1") }));
-    await inPieces(store, clock, [deletion, last], (piece) => {
-      if (piece === 2) watch(0);
-      if (piece === 4) watch(store.revision + 1);
-      assert.deepEqual(told.flat(), []);
+    await applyInSlices(store, clock, [deletion, last], (slice) => {
+      if (slice === 2) watch(0);
+      if (slice === 4) watch(store.revision + 1);
+      assert.deepEqual(received.flat(), []);
     });
     for (let count = 0; count < 20; count++) await clock.next();
-    assert.equal(told.length, 3);
-    for (const mine of told) {
-      assert.deepEqual(mine.map((keys) => [keys.length, keys[0]]), [[KEYS, "key-00001"]]);
+    assert.equal(received.length, 3);
+    for (const batches of received) {
+      assert.deepEqual(batches.map((keys) => [keys.length, keys[0]]), [[KEYS, "key-00001"]]);
     }
   }, { clock });
 });
 
-test("a watcher that reads a long revision from the history does so a page at a time", () => {
-  const clock = new Steps();
+test("a watcher reads a large revision from history one page at a time", () => {
+  const clock = new ManualClock();
   return withStore(async (store) => {
     fill(store);
-    await inPieces(store, clock, [deletion], () => {});
-    const told: number[] = [];
+    await applyInSlices(store, clock, [deletion], () => {});
+    const received: number[] = [];
     const flags = { prevKv: false, noPut: false, noDelete: false };
     store.as(MEMBER).watch({ ...ALL, startRevision: store.revision, ...flags }, {
       isFull: false,
-      take: (events) => told.push(events.length),
+      take: (events) => received.push(events.length),
       compacted: () => assert.fail(),
     });
     let ticks = 0;
-    for (; told.length === 0 && ticks < KEYS; ticks++) await clock.next();
+    for (; received.length === 0 && ticks < KEYS; ticks++) await clock.next();
     assert.ok(ticks >= KEYS / 100, `${ticks} ticks`);
-    assert.deepEqual(told, [KEYS]);
+    assert.deepEqual(received, [KEYS]);
   }, { clock, watchLimits: LIMITS });
 });
 
-test("a snapshot that begins between two pieces is the state before, and compaction and flushes wait", () => {
-  const clock = new Steps();
+test("a snapshot started mid-batch captures the previous state, even after a flush", () => {
+  const clock = new ManualClock();
   return withStore(async (store) => {
     fill(store);
     const index = store.lastApplied();
     let snapshot: Uint8Array[] = [];
-    await inPieces(store, clock, [deletion], async (piece) => {
+    await applyInSlices(store, clock, [deletion], async (slice) => {
       store.flush();
-      if (piece === 3) snapshot = await collect(store.snapshot());
+      if (slice === 3) snapshot = await collect(store.snapshot());
       assert.throws(() => put(store, "a", "1"), /as a batch is being applied/);
     });
     await withStore(async (other) => {
@@ -203,8 +203,8 @@ test("a snapshot that begins between two pieces is the state before, and compact
   }, { clock });
 });
 
-test("a hash that is asked for between two pieces is that of a store which has compacted since", () => {
-  const clock = new Steps();
+test("a hash requested mid-batch waits for the batch and its compaction", () => {
+  const clock = new ManualClock();
   return withStore(async (store) => {
     fill(store);
     put(store, "key-0000", "2");
@@ -213,8 +213,8 @@ test("a hash that is asked for between two pieces is that of a store which has c
       deletion,
     ];
     let hash: KvHash | undefined;
-    await inPieces(store, clock, commands, (piece) => {
-      if (piece === 0) void store.as(MEMBER).hashKv().then((found) => hash = found);
+    await applyInSlices(store, clock, commands, (slice) => {
+      if (slice === 0) void store.as(MEMBER).hashKv().then((found) => hash = found);
     });
     while (hash === undefined) await clock.next();
     await withStore(async (other) => {
@@ -231,20 +231,20 @@ test("a hash that is asked for between two pieces is that of a store which has c
   }, { clock });
 });
 
-test("a store that is closed between two pieces has the state before, and applies the batch again", () =>
+test("closing the store mid-batch rolls the batch back, and it can be reapplied", () =>
   withDirectory(async (directory) => {
-    const clock = new Steps();
+    const clock = new ManualClock();
     const store = KvStore.open({ directory, clock });
     fill(store);
     const { revision } = store;
     const index = store.lastApplied();
     const batch = { commands: [{ index: index + 1, term: 1, bytes: deletion }] };
     const applied = store.apply({ ...batch, lastApplied: index + 1 });
-    const refused = assert.rejects(Promise.resolve(applied), /as the store is closed/);
+    const rejected = assert.rejects(Promise.resolve(applied), /as the store is closed/);
     for (let count = 0; count < 5; count++) await clock.next();
     store.close();
     await clock.next();
-    await refused;
+    await rejected;
     const again = KvStore.open({ directory });
     try {
       assert.deepEqual([again.revision, again.lastApplied()], [revision, index]);

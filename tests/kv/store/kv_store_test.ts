@@ -45,7 +45,7 @@ test("an empty store is at revision 1 and has applied nothing", () =>
     });
   }));
 
-test("each put raises the revision and the key's version; a deletion starts them anew", () =>
+test("each write increments the revision, and a deletion resets the key's version", () =>
   withStore((store) => {
     put(store, "a", "1");
     put(store, "a", "2");
@@ -62,7 +62,7 @@ test("each put raises the revision and the key's version; a deletion starts them
     }]);
   }));
 
-test("a past revision reads as it was", () =>
+test("a historical read returns the value at that revision", () =>
   withStore((store) => {
     put(store, "a", "1");
     put(store, "a", "2");
@@ -77,7 +77,7 @@ test("a past revision reads as it was", () =>
     ]);
   }));
 
-test("a key written ten thousand times reads at every revision", () =>
+test("a key with 10,000 versions is readable throughout its history", () =>
   withStore((store) => {
     for (let batch = 0; batch < 100; batch++) {
       applyAll(
@@ -94,7 +94,7 @@ test("a key written ten thousand times reads at every revision", () =>
     assert.equal(get(store, "hot", 1), undefined);
   }));
 
-test("a future revision is refused with the store's revision", () =>
+test("a read at a future revision is rejected", () =>
   withStore((store) => {
     put(store, "a", "1");
     assert.throws(
@@ -103,7 +103,7 @@ test("a future revision is refused with the store's revision", () =>
     );
   }));
 
-test("a range without bound, with bound, by prefix and reversed holds the right keys", () =>
+test("unbounded, bounded, prefix and inverted ranges return the correct keys", () =>
   withStore((store) => {
     for (const key of ["a", "ab", "ac", "b", "c"]) put(store, key, key);
     const range = (key: string, rangeEnd: Uint8Array) =>
@@ -115,7 +115,7 @@ test("a range without bound, with bound, by prefix and reversed holds the right 
     assert.deepEqual(range("b", bytes("a")), []);
   }));
 
-test("the end of a prefix of 0xff bytes has no bound", () => {
+test("prefixRangeEnd() handles 0xff bytes and does not modify its input", () => {
   assert.deepEqual(prefixRangeEnd(Uint8Array.of(0xff, 0xff)), Uint8Array.of(0));
   assert.deepEqual(prefixRangeEnd(Uint8Array.of(0x61, 0xff)), Uint8Array.of(0x62));
   assert.deepEqual(prefixRangeEnd(bytes("")), Uint8Array.of(0));
@@ -124,7 +124,7 @@ test("the end of a prefix of 0xff bytes has no bound", () => {
   assert.equal(prefix.toString(), "a/");
 });
 
-test("a limit cuts the pairs and says so; the count is of the whole range", () =>
+test("a limit truncates the pairs and sets more, but does not affect count", () =>
   withStore((store) => {
     for (const key of ["a", "b", "c"]) put(store, key, key);
     const all = { key: bytes("\0"), rangeEnd: bytes("\0") };
@@ -134,7 +134,7 @@ test("a limit cuts the pairs and says so; the count is of the whole range", () =
     assert.deepEqual([keysOf(three), three.more, three.count], [["a", "b", "c"], false, 3]);
   }));
 
-test("a range sorts by value in descending order and keeps the values out when asked", () =>
+test("a keysOnly range can be sorted by value in descending order", () =>
   withStore((store) => {
     put(store, "a", "2");
     put(store, "b", "3");
@@ -150,7 +150,7 @@ test("a range sorts by value in descending order and keeps the values out when a
     assert.ok(result.pairs.every((pair) => pair.value.length === 0));
   }));
 
-test("deleting what is not there leaves the revision alone", () =>
+test("deleting a missing key does not change the revision", () =>
   withStore((store) => {
     put(store, "a", "1");
     assert.deepEqual(remove(store, "b"), {
@@ -162,7 +162,7 @@ test("deleting what is not there leaves the revision alone", () =>
     assert.equal(store.revision, 2);
   }));
 
-test("a deleted range is one revision and returns what it held when asked", () =>
+test("a range deletion uses one revision and returns the deleted pairs with prevKv", () =>
   withStore((store) => {
     put(store, "a", "1");
     put(store, "b", "2");
@@ -174,7 +174,7 @@ test("a deleted range is one revision and returns what it held when asked", () =
     assert.deepEqual(deletion.previous.map((pair) => text(pair.value)), ["1", "2"]);
   }));
 
-test("a put returns the pair before it only when asked", () =>
+test("a put returns the previous pair only with prevKv", () =>
   withStore((store) => {
     put(store, "a", "1");
     assert.equal(expectPut(put(store, "a", "2")).previous, undefined);
@@ -182,10 +182,10 @@ test("a put returns the pair before it only when asked", () =>
     assert.equal(expectPut(put(store, "b", "1", { prevKv: true })).previous, undefined);
   }));
 
-test("a put that keeps the value needs the key, and keeps it", () =>
+test("a put with ignoreValue requires an existing key and keeps its value", () =>
   withStore((store) => {
-    const refused = put(store, "a", "", { ignoreValue: true });
-    assert.deepEqual([refused.kind, (refused as { reason?: string }).reason], [
+    const rejected = put(store, "a", "", { ignoreValue: true });
+    assert.deepEqual([rejected.kind, (rejected as { reason?: string }).reason], [
       "failure",
       "key-not-found",
     ]);
@@ -196,13 +196,13 @@ test("a put that keeps the value needs the key, and keeps it", () =>
     assert.equal(store.revision, 3);
   }));
 
-test("a put with a lease is refused as no lease exists", () =>
+test("a put with an unknown lease is rejected", () =>
   withStore((store) => {
-    const refused = put(store, "a", "1", { lease: 0x7fff_ffff_ffff_fff1n });
-    assert.equal((refused as { reason?: string }).reason, "lease-not-found");
+    const rejected = put(store, "a", "1", { lease: 0x7fff_ffff_ffff_fff1n });
+    assert.equal((rejected as { reason?: string }).reason, "lease-not-found");
   }));
 
-test("commands that cannot be understood are refused as results and change nothing", () =>
+test("malformed and unknown commands yield failures and change nothing", () =>
   withStore((store) => {
     const command = encodeCommand("put", putRequest({ key: bytes("a") }));
     const newer = command.slice();
@@ -228,7 +228,7 @@ test("commands that cannot be understood are refused as results and change nothi
     assert.equal(store.lastApplied(), 6);
   }));
 
-test("a batch that was applied already is refused and changes nothing", () =>
+test("an already applied batch is rejected and changes nothing", () =>
   withStore((store) => {
     const command = encodeCommand("put", putRequest({ key: bytes("a") }));
     const batch = { commands: [{ index: 3, term: 1, bytes: command }] };
@@ -242,7 +242,7 @@ test("a batch that was applied already is refused and changes nothing", () =>
     assert.equal(store.revision, 2);
   }));
 
-test("state, lastApplied and the node's state survive a reopening together", () =>
+test("keys, lastApplied and session records survive reopening", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     put(store, "a", "1");
@@ -261,11 +261,11 @@ test("state, lastApplied and the node's state survive a reopening together", () 
     again.close();
   }));
 
-test("what a crash loses is lost whole: state, lastApplied and revision agree", () =>
+test("keys, lastApplied and revision are consistent after a crash", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory, commitRows: 4, checkpointRows: 1_000_000 });
     for (let i = 1; i <= 10; i++) put(store, `key${i}`, String(i));
-    // What a killed process leaves behind: the files as they are now, without a clean close.
+    // Simulate a crash by copying the files before the store is closed.
     const files = ["kv.db", "kv.db-wal"].map((name) => [name, readFileSync(join(directory, name))]);
     store.close();
     return withDirectory((crashed) => {
@@ -283,7 +283,7 @@ test("what a crash loses is lost whole: state, lastApplied and revision agree", 
     });
   }));
 
-test("the durable index moves only with a checkpoint", () =>
+test("the durable index advances only at a checkpoint", () =>
   withStore((store) => {
     for (let i = 0; i < 7; i++) put(store, "a", String(i));
     assert.equal(store.durableIndex(), 0);
@@ -295,13 +295,13 @@ test("the durable index moves only with a checkpoint", () =>
     assert.equal(store.durableIndex(), 9);
   }, { commitRows: 2, checkpointRows: 8 }));
 
-test("a file that is no database is refused as damaged", () =>
+test("a file that is not a database is rejected as corrupt", () =>
   withDirectory((directory) => {
     writeFileSync(join(directory, "kv.db"), "this is not a database, but long enough to be one\n");
     assert.throws(() => KvStore.open({ directory }), { code: "KV_CORRUPT" });
   }));
 
-test("a closed store refuses every call, and closes again without complaint", () =>
+test("a closed store rejects reads and writes, and close() is idempotent", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     store.close();
@@ -310,12 +310,12 @@ test("a closed store refuses every call, and closes again without complaint", ()
     assert.throws(() => get(store, "a"), { code: "KV_CLOSED" });
   }));
 
-test("a limit that is no positive integer is refused", () =>
+test("a limit that is not a positive integer is rejected", () =>
   withDirectory((directory) => {
     assert.throws(() => KvStore.open({ directory, commitRows: 0 }), { code: "INVALID_CONFIG" });
   }));
 
-test("reads are expected for a minute after one that did not ask the leader", () => {
+test("isWatched() is true for one minute after a serializable read", () => {
   let now = 0;
   return withStore((store) => {
     assert.equal(store.isWatched(), false);

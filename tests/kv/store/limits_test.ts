@@ -1,7 +1,4 @@
-/**
- * Limits of the store: on a record of a snapshot, at its edge, told by the record's length before its
- * bytes; and on its file.
- */
+/** Limits on snapshot record size and database size, and disk errors on open. */
 import assert from "node:assert/strict";
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,26 +8,26 @@ import { databaseError } from "../../../src/kv/sqlite/database.ts";
 import { SNAPSHOT_RECORD_BYTES_MAX } from "../../../src/kv/snapshot/codec.ts";
 import { bytes, collect, streamOf, withDirectory, withStore } from "../support.ts";
 
-/** The magic word of a snapshot, which the length of the first record follows. */
+/** Length of the snapshot magic string, which precedes the first record's length. */
 const MAGIC_BYTES = 8;
 
-test("a record of a snapshot may say that it has 512 MiB, and not that it has a byte more", () =>
+test("a snapshot record may declare a length of at most 512 MiB", () =>
   withStore(async (store) => {
     const [start] = await collect(store.snapshot());
-    /** Restores a snapshot that ends within its first record, of which it has a part. */
+    /** Restores a truncated snapshot whose first record declares `length` bytes. */
     const restore = (length: number): Promise<void> => {
       const cut = start!.slice(0, MAGIC_BYTES + 4 + 1);
       new DataView(cut.buffer).setUint32(MAGIC_BYTES, length);
       return store.restore(streamOf([cut]), 1);
     };
-    await assert.rejects(restore(SNAPSHOT_RECORD_BYTES_MAX), /the snapshot is cut short/);
+    await assert.rejects(restore(SNAPSHOT_RECORD_BYTES_MAX), /the snapshot is truncated/);
     await assert.rejects(
       restore(SNAPSHOT_RECORD_BYTES_MAX + 1),
       /a record must have at most 536870912 bytes, found 536870913/,
     );
   }));
 
-test("a file that is full fails the store for good, and what was committed opens with more space", () =>
+test("a full database fails the store permanently, and reopens with its committed data", () =>
   withDirectory((directory) => {
     const databaseBytesMax = 32 * 4096;
     const limits = { directory, commitRows: 1, databaseBytesMax };
@@ -48,12 +45,12 @@ test("a file that is full fails the store for good, and what was committed opens
     };
     assert.throws(() => {
       for (let i = 0; i < 100; i++) put();
-    }, { code: "KV_STORAGE", message: /full; check the disk, and how much of it is free$/ });
+    }, { code: "KV_STORAGE", message: /full; check the disk and its free space$/ });
     assert.throws(put, { code: "KV_CLOSED" });
     const log = join(directory, "kv.db-wal");
     const left = statSync(log).size;
     store.close();
-    // A store that failed is not checkpointed any more.
+    // Closing a failed store does not checkpoint the WAL.
     assert.equal(statSync(log).size, left);
     assert.ok(applied > 10);
     const again = KvStore.open({ directory });
@@ -62,7 +59,7 @@ test("a file that is full fails the store for good, and what was committed opens
     again.close();
   }));
 
-test("a folder that cannot be made refuses the store with an error of ours", () =>
+test("open throws KvStorageError if the directory cannot be created", () =>
   withDirectory((directory) => {
     const file = join(directory, "file");
     writeFileSync(file, "");
@@ -70,8 +67,11 @@ test("a folder that cannot be made refuses the store with an error of ours", () 
     assert.throws(open, (error) => error instanceof KvStorageError && error.code === "KV_STORAGE");
   }));
 
-test("an I/O error of the database, which a full disk can be when it opens, says so", () => {
+test("an I/O error message advises checking free disk space", () => {
   const error = databaseError("open it", "/data/kv.db", new Error("disk I/O error"));
   assert.ok(error instanceof KvStorageError);
-  assert.match(error.message, /^Cannot open it in .*disk I\/O error; check the disk, and how much/);
+  assert.match(
+    error.message,
+    /^Cannot open it in .*disk I\/O error; check the disk and its free space/,
+  );
 });

@@ -78,7 +78,10 @@ function writeAll(store: KvStore, model: Model, writes: readonly Write[]): void 
   const state: [string, Uint8Array] = ["writes", bytes(String(lastApplied))];
   const batch = { commands, lastApplied, sessionChanges: () => [state] };
   const outcomes = store.apply(batch) as KvOutcome[];
-  assert.deepEqual(outcomes.map((one) => withoutMessage(store.as(MEMBER).resultOf(one))), expected);
+  assert.deepEqual(
+    outcomes.map((outcome) => withoutMessage(store.as(MEMBER).resultOf(outcome))),
+    expected,
+  );
 }
 
 function readBoth(store: KvStore, model: Model, read: Read): void {
@@ -92,7 +95,7 @@ function readBoth(store: KvStore, model: Model, read: Read): void {
   assert.deepEqual(store.as(MEMBER).range(request), model.range(request));
 }
 
-/** Another store, restored from a snapshot of `store`, which goes on being written meanwhile. */
+/** Restores a snapshot of `store` into a new store, and closes the original. */
 async function moveTo(directory: string, store: KvStore): Promise<KvStore> {
   const index = store.lastApplied();
   const snapshot = store.snapshot();
@@ -103,7 +106,7 @@ async function moveTo(directory: string, store: KvStore): Promise<KvStore> {
 }
 
 fullTest(
-  "the store agrees with a plain model under random writes, reads, reopenings and moves",
+  "the store matches the reference model under random writes, reads, reopens and restores",
   () =>
     fc.assert(
       fc.property(

@@ -1,4 +1,4 @@
-/** Commands of compaction, leases, alarms and hashes are what `proto/etcd/command.proto` says. */
+/** Checks compaction, lease, alarm, hash and auth commands against `proto/etcd/command.proto`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import {
 } from "../../../src/kv/mod.ts";
 import { reflect } from "../model/reflection.ts";
 
-/** An id that no number holds exactly, and one that is negative. */
+/** A lease ID beyond the safe integer range, and a negative ID. */
 const [LARGE, NEGATIVE] = [2n ** 63n - 1n, -5n];
 const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
 const hash = { hash: 2 ** 32 - 1, revision: 2 ** 53 - 1, compactedRevision: -1 };
@@ -59,14 +59,14 @@ const toProto = (bytes: Uint8Array) =>
   type.toObject(type.decode(bytes), { longs: String, enums: String });
 
 for (const [command, proto] of CASES) {
-  test(`${Object.keys(proto)[0]} is encoded as the .proto says, and read back`, () => {
+  test(`${Object.keys(proto)[0]} round-trips and matches the .proto schema`, () => {
     const bytes = encodeCommand(command.kind, command.request);
     assert.deepEqual(decodeCommand(bytes), command);
     assert.deepEqual(toProto(bytes), { version: 1, ...proto });
   });
 }
 
-test("a command says on whose behalf it is to be applied", () => {
+test("withCaller() encodes the caller in the command", () => {
   const bytes = withCaller(encodeCommand("compact", { revision: 7 }), MEMBER);
   const command = { kind: "compact", request: { revision: 7 }, caller: MEMBER };
   assert.deepEqual(decodeCommand(bytes), command);

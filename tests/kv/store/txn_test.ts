@@ -43,15 +43,15 @@ function compare(
   };
 }
 
-function putting(key: string, value: string): TxnOperation {
+function putOp(key: string, value: string): TxnOperation {
   return { kind: "put", request: putRequest({ key: bytes(key), value: bytes(value) }) };
 }
 
-function reading(key: string, revision = 0): TxnOperation {
+function rangeOp(key: string, revision = 0): TxnOperation {
   return { kind: "range", request: rangeRequest({ key: bytes(key), revision }) };
 }
 
-function deleting(key: string, rangeEnd = ""): TxnOperation {
+function deleteOp(key: string, rangeEnd = ""): TxnOperation {
   const request = deleteRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) });
   return { kind: "delete-range", request };
 }
@@ -61,7 +61,7 @@ function valueOf(store: KvStore, key: string): string | undefined {
   return pair && text(pair.value);
 }
 
-test("every comparison holds exactly where it should", () =>
+test("every combination of compare target and operator evaluates correctly", () =>
   withStore((store) => {
     put(store, "other", "x");
     put(store, "key", "b");
@@ -98,7 +98,7 @@ test("an absent key has version 0 and no value to compare with", () =>
     assert.equal(holds(compare("value", "notEqual", "none", bytes("x"))), false);
   }));
 
-test("a comparison of a range must hold for every key of it", () =>
+test("a range comparison must hold for every key in the range", () =>
   withStore((store) => {
     put(store, "a1", "same");
     put(store, "a2", "same");
@@ -108,11 +108,11 @@ test("a comparison of a range must hold for every key of it", () =>
     assert.equal(expectTxn(run(store, { compare: same })).succeeded, false);
   }));
 
-test("all writes of a transaction are one revision; reads in it see those before them", () =>
+test("a transaction's writes share one revision and are visible to its later reads", () =>
   withStore((store) => {
     put(store, "a", "old");
     const result = expectTxn(run(store, {
-      success: [reading("a"), putting("a", "new"), reading("a"), putting("b", "1"), deleting("a")],
+      success: [rangeOp("a"), putOp("a", "new"), rangeOp("a"), putOp("b", "1"), deleteOp("a")],
     }));
     assert.equal(result.revision, 3);
     assert.equal(store.revision, 3);
@@ -126,26 +126,26 @@ test("all writes of a transaction are one revision; reads in it see those before
     assert.equal(text(past.pairs[0]!.value), "old");
   }));
 
-test("a transaction whose comparison fails runs the other branch", () =>
+test("a failed comparison runs the failure branch", () =>
   withStore((store) => {
     const result = expectTxn(run(store, {
       compare: [compare("version", "greater", "lock", 0)],
-      success: [putting("lock", "taken twice")],
-      failure: [putting("lock", "taken")],
+      success: [putOp("lock", "taken twice")],
+      failure: [putOp("lock", "taken")],
     }));
     assert.equal(result.succeeded, false);
     assert.equal(valueOf(store, "lock"), "taken");
   }));
 
-test("a transaction that changes nothing leaves the revision alone", () =>
+test("a transaction that modifies no keys does not change the revision", () =>
   withStore((store) => {
     put(store, "a", "1");
-    const result = expectTxn(run(store, { success: [reading("a"), deleting("none")] }));
+    const result = expectTxn(run(store, { success: [rangeOp("a"), deleteOp("none")] }));
     assert.equal(result.revision, 2);
     assert.equal(store.revision, 2);
   }));
 
-test("nothing of a transaction happens when one of its operations cannot", () =>
+test("a transaction has no effect if any of its operations is invalid", () =>
   withStore((store) => {
     const impossible: [TxnOperation, string][] = [
       [
@@ -153,16 +153,16 @@ test("nothing of a transaction happens when one of its operations cannot", () =>
         "key-not-found",
       ],
       [{ kind: "put", request: putRequest({ key: bytes("b"), lease: 7n }) }, "lease-not-found"],
-      [reading("a", 99), "future-revision"],
-      [deleting(""), "key-not-provided"],
+      [rangeOp("a", 99), "future-revision"],
+      [deleteOp(""), "key-not-provided"],
     ];
     for (const [operation, reason] of impossible) {
       const nested: TxnOperation = {
         kind: "txn",
-        request: { compare: [], success: [putting("c", "1"), operation], failure: [] },
+        request: { compare: [], success: [putOp("c", "1"), operation], failure: [] },
       };
       for (const last of [operation, nested]) {
-        const result = run(store, { success: [putting("a", "1"), last] });
+        const result = run(store, { success: [putOp("a", "1"), last] });
         assert.deepEqual([result.kind, (result as { reason?: string }).reason], [
           "failure",
           reason,
@@ -173,28 +173,28 @@ test("nothing of a transaction happens when one of its operations cannot", () =>
     assert.equal(valueOf(store, "a"), undefined);
   }));
 
-test("a nested transaction compares with the state before the outer one", () =>
+test("nested comparisons see the state before the outer transaction", () =>
   withStore((store) => {
     const nested: TxnOperation = {
       kind: "txn",
       request: {
         compare: [compare("version", "equal", "a", 0)],
-        success: [putting("b", "a was absent")],
-        failure: [putting("b", "a was there")],
+        success: [putOp("b", "a was absent")],
+        failure: [putOp("b", "a was there")],
       },
     };
-    const result = expectTxn(run(store, { success: [putting("a", "1"), nested, reading("b")] }));
+    const result = expectTxn(run(store, { success: [putOp("a", "1"), nested, rangeOp("b")] }));
     const [, inner, read] = result.results;
     assert.ok(inner?.kind === "txn" && inner.succeeded);
     assert.ok(read?.kind === "range" && text(read.pairs[0]!.value) === "a was absent");
     assert.equal(store.revision, 2);
   }));
 
-test("keeping the value of a key that the same transaction deletes writes an empty one", () =>
+test("ignoreValue writes an empty value if the same transaction deleted the key", () =>
   withStore((store) => {
     put(store, "a", "1");
     const keeping = putRequest({ key: bytes("a"), ignoreValue: true, ignoreLease: true });
-    run(store, { success: [deleting("a"), { kind: "put", request: keeping }] });
+    run(store, { success: [deleteOp("a"), { kind: "put", request: keeping }] });
     assert.equal(valueOf(store, "a"), "");
     remove(store, "a");
     assert.equal(store.revision, 4);

@@ -1,4 +1,4 @@
-/** Writes keys at random to a store in the directory that is named, as many clients do together. */
+/** Child process that writes keys in scattered order to the store in the given directory. */
 
 import process from "node:process";
 import { KvStore } from "../../../src/kv/mod.ts";

@@ -1,4 +1,4 @@
-/** Watchers of the store: every event of theirs, in order, once, whatever happens meanwhile. */
+/** Watch delivery: ordering, exactly-once delivery, backpressure, compaction and restores. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -35,13 +35,13 @@ function watchRequest(key: string, options: Partial<WatchRequest> & { end?: stri
   return { key: bytes(key), rangeEnd: bytes(end), startRevision: 0, ...flags, ...more };
 }
 
-/** Keeps what it is told, as text. */
+/** A watch sink that records its events as strings. */
 class Sink implements WatchSink {
   isFull = false;
-  readonly told: string[][] = [];
+  readonly received: string[][] = [];
   compactedAt: number | undefined;
-  /** Becomes full after so many calls. */
-  room = Infinity;
+  /** Number of batches accepted before the sink becomes full. */
+  capacity = Infinity;
   readonly #prevKv: boolean;
 
   constructor(prevKv = false) {
@@ -51,8 +51,8 @@ class Sink implements WatchSink {
   take(events: readonly KvEvent[], revision: number): void {
     assert.ok(events.length > 0 && !this.isFull && this.compactedAt === undefined);
     assert.ok(events.at(-1)!.pair.modRevision <= revision);
-    this.told.push(events.map((event) => describe(event, this.#prevKv)));
-    if (--this.room <= 0) this.isFull = true;
+    this.received.push(events.map((event) => describe(event, this.#prevKv)));
+    if (--this.capacity <= 0) this.isFull = true;
   }
 
   compacted(revision: number): void {
@@ -60,16 +60,16 @@ class Sink implements WatchSink {
   }
 
   get all(): string[] {
-    return this.told.flat();
+    return this.received.flat();
   }
 }
 
 function describe({ pair, previous }: KvEvent, prevKv: boolean): string {
-  const what = pair.version > 0 ? `=${text(pair.value)}` : " gone";
+  const change = pair.version > 0 ? `=${text(pair.value)}` : " gone";
   const before = previous === undefined || !prevKv
     ? ""
     : ` was ${text(previous.value)}@${previous.modRevision}`;
-  return `${pair.modRevision} ${text(pair.key)}${what}${before}`;
+  return `${pair.modRevision} ${text(pair.key)}${change}${before}`;
 }
 
 async function settle(watches: readonly { watch: Watch; sink: Sink }[]): Promise<void> {
@@ -86,7 +86,7 @@ async function settle(watches: readonly { watch: Watch; sink: Sink }[]): Promise
   }
 }
 
-test("a watcher is told of what follows, and of the history from a revision on", () =>
+test("watchers receive new events, and past events from their start revision", () =>
   withStore(async (store) => {
     for (const value of ["1", "2", "3"]) put(store, "a", value);
     put(store, "x", "1");
@@ -102,7 +102,7 @@ test("a watcher is told of what follows, and of the history from a revision on",
     await settle(watches);
     remove(store, "a");
     await settle(watches);
-    assert.deepEqual(now.told, [["6 a=4"], ["7 a gone"]]);
+    assert.deepEqual(now.received, [["6 a=4"], ["7 a gone"]]);
     assert.deepEqual(then.all, [
       "3 a=2 was 1@2",
       "4 a=3 was 2@3",
@@ -112,10 +112,10 @@ test("a watcher is told of what follows, and of the history from a revision on",
     watches[0].watch.end();
     put(store, "a", "5");
     await settle(watches.slice(1));
-    assert.equal(now.told.length, 2);
+    assert.equal(now.received.length, 2);
   }));
 
-test("events of one revision come in the order of the operations, and what was before is before it", () =>
+test("events in a revision follow operation order, and prevKv comes from before the revision", () =>
   withStore(async (store) => {
     put(store, "m", "0");
     const sink = new Sink(true);
@@ -133,21 +133,27 @@ test("events of one revision come in the order of the operations, and what was b
     const success = [putOf("z"), putOf("a"), nested(putOf("m")), nested(deletion), putOf("k")];
     applyAll(store, encodeCommand("txn", { compare: [], success, failure: [] }));
     await settle([{ watch, sink }]);
-    assert.deepEqual(sink.told, [["3 z=1", "3 a=1", "3 m=1 was 0@2", "3 m gone was 0@2", "3 k=1"]]);
+    assert.deepEqual(sink.received, [[
+      "3 z=1",
+      "3 a=1",
+      "3 m=1 was 0@2",
+      "3 m gone was 0@2",
+      "3 k=1",
+    ]]);
   }));
 
-test("a thousand revisions of the history are told at once", () =>
+test("past events are delivered in batches of 1,000 revisions", () =>
   withStore(async (store) => {
     for (let i = 0; i < 1200; i++) put(store, "a", "1");
     for (const end of ["", "b"]) {
       const sink = new Sink();
       const watch = store.as(MEMBER).watch(watchRequest("a", { end, startRevision: 2 }), sink);
       await settle([{ watch, sink }]);
-      assert.deepEqual(sink.told.map((events) => events.length), [1000, 200]);
+      assert.deepEqual(sink.received.map((events) => events.length), [1000, 200]);
     }
   }));
 
-test("a watcher of compacted revisions ends, and one from the compacted revision on does not", () =>
+test("a watch is cancelled if it starts before the compacted revision, but not at it", () =>
   withStore(async (store) => {
     for (let i = 0; i < 5; i++) put(store, "a", `${i}`);
     applyAll(store, encodeCommand("compact", { revision: 5 }));
@@ -162,10 +168,10 @@ test("a watcher of compacted revisions ends, and one from the compacted revision
     assert.deepEqual(inTime.all, ["5 a=3", "6 a=4 was 3@5"]);
   }));
 
-test("a watcher of compacted revisions is not told of what others far behind read", () => {
+test("a compacted watcher receives no events from a shared history scan", () => {
   const watchLimits = {
-    revisionsAtOnce: 2,
-    bytesAtOnce: 100,
+    batchRevisionsMax: 2,
+    batchBytes: 100,
     pageRows: 4,
     linksMax: 4,
     farRows: 1,
@@ -180,16 +186,16 @@ test("a watcher of compacted revisions is not told of what others far behind rea
       return { watch, sink };
     });
     await settle(watches);
-    const [sound, old] = watches.map(({ sink }) => sink);
-    assert.deepEqual(sound.all, ["8 a=8", "9 a=9", "10 a=10", "11 a=11", "12 a=12"]);
+    const [retained, old] = watches.map(({ sink }) => sink);
+    assert.deepEqual(retained.all, ["8 a=8", "9 a=9", "10 a=10", "11 a=11", "12 a=12"]);
     assert.deepEqual([old.compactedAt, old.all], [8, []]);
   }, { watchLimits });
 });
 
-test("nothing is kept for a watcher without room, and others do not wait for it", () =>
+test("a watcher under backpressure does not block others and catches up later", () =>
   withStore(async (store) => {
     const [slow, quick] = [new Sink(), new Sink()];
-    slow.room = 1;
+    slow.capacity = 1;
     const watches = [slow, quick].map((sink) => {
       return { watch: store.as(MEMBER).watch(watchRequest("a", { end: "b" }), sink), sink };
     });
@@ -198,9 +204,9 @@ test("nothing is kept for a watcher without room, and others do not wait for it"
       if (i % 10 === 0) await setImmediate();
     }
     await settle(watches.slice(1));
-    assert.equal(slow.told.length, 1);
+    assert.equal(slow.received.length, 1);
     assert.equal(quick.all.length, 300);
-    slow.room = Infinity;
+    slow.capacity = Infinity;
     await settle(watches);
     assert.deepEqual(slow.all, quick.all);
   }));
@@ -216,7 +222,7 @@ const steps = fc.oneof(
       watch: keys,
       end: fc.constantFrom("", "", "c", "e", "\0"),
       age: fc.integer({ min: -3, max: 20 }),
-      room: fc.integer({ min: 1, max: 5 }),
+      capacity: fc.integer({ min: 1, max: 5 }),
       prevKv: fc.boolean(),
       noPut: fc.boolean(),
       noDelete: fc.boolean(),
@@ -227,17 +233,17 @@ const steps = fc.oneof(
 );
 
 const small = (max: number) => fc.integer({ min: 1, max });
-/** So small that most of what is read takes several pages, a single revision too. */
+/** Limits small enough that most reads, and even single revisions, span several pages. */
 const limits = fc.record({
-  revisionsAtOnce: small(3),
-  bytesAtOnce: small(50),
+  batchRevisionsMax: small(3),
+  batchBytes: small(50),
   pageRows: small(6),
   linksMax: small(4),
   farRows: small(8),
 });
 
 fullTest(
-  "whatever happens, each watcher is told of the history from its start, as it was written",
+  "each watcher receives its exact history under random writes, compactions and restores",
   () =>
     fc.assert(
       fc.property(
@@ -255,7 +261,7 @@ fullTest(
               const revision = store.revision + 1;
               if (step === "tick") await setImmediate();
               else if (step === "move") {
-                // As a leader's snapshot arrives: the same store is ahead all at once.
+                // Simulate a snapshot from the leader, which moves the store's revision forward.
                 const other = KvStore.open({ directory: `${root}/${number + 1}` });
                 await other.restore(streamOf(await collect(store.snapshot())), store.lastApplied());
                 put(other, "a", `moved ${number}`);
@@ -281,8 +287,8 @@ fullTest(
                   store,
                   encodeCommand("delete-range", deleteRangeRequest({ key, rangeEnd })),
                 );
-                for (const one of [...state.keys()].sort()) {
-                  if (inRange(one, step.remove, step.end)) write(one, undefined, revision);
+                for (const stored of [...state.keys()].sort()) {
+                  if (inRange(stored, step.remove, step.end)) write(stored, undefined, revision);
                 }
               } else if ("compact" in step) {
                 applyAll(
@@ -292,11 +298,11 @@ fullTest(
                   }),
                 );
               } else {
-                const { watch: key, end, age, room, prevKv, noPut, noDelete } = step;
+                const { watch: key, end, age, capacity, prevKv, noPut, noDelete } = step;
                 const startRevision = Math.max(1, revision - age);
                 const request = watchRequest(key, { end, startRevision, prevKv, noPut, noDelete });
                 const sink = new Sink(prevKv);
-                sink.room = room;
+                sink.capacity = capacity;
                 watches.push({ watch: store.as(MEMBER).watch(request, sink), sink, request });
               }
             }
@@ -314,9 +320,9 @@ fullTest(
               if (value === undefined) state.delete(key);
               else state.set(key, `${value}@${revision}`);
             }
-            for (const { sink } of watches) sink.room = Infinity;
+            for (const { sink } of watches) sink.capacity = Infinity;
             for (let i = 0; i < 4; i++) {
-              // Every start has come then.
+              // Advance the store past every watcher's start revision.
               put(store, "z", `${i}`);
               write("z", `${i}`, store.revision);
             }
@@ -328,21 +334,21 @@ fullTest(
                 !(text.endsWith("gone") ? request.noDelete : request.noPut)
               );
               if (sink.compactedAt !== undefined) {
-                // Up to somewhere it was told of everything, and then that it cannot go on.
+                // A watcher cancelled by compaction must have received a prefix of its events.
                 expected.length = sink.all.length;
                 assert.ok(request.startRevision < sink.compactedAt);
               }
-              const told = sink.all.map((text) => text.replace(/ was .*/, ""));
-              assert.deepEqual(told, expected.map(({ text }) => text));
-              for (const [at, events] of sink.told.slice(1).entries()) {
-                const [before, next] = [sink.told[at].at(-1)!, events[0]].map((text) =>
+              const received = sink.all.map((text) => text.replace(/ was .*/, ""));
+              assert.deepEqual(received, expected.map(({ text }) => text));
+              for (const [at, events] of sink.received.slice(1).entries()) {
+                const [before, next] = [sink.received[at].at(-1)!, events[0]].map((text) =>
                   parseInt(text)
                 );
                 assert.ok(before < next, `revision ${next} comes in two parts`);
               }
               if (!request.prevKv) continue;
               for (const [at, text] of sink.all.entries()) {
-                // What was before the compacted revision itself may be gone.
+                // prevKv may be missing for events at or before the compacted revision.
                 const before = expected[at]?.before ?? "";
                 if (text.includes(" was ")) assert.ok(text.endsWith(before) && before !== "", text);
                 else {assert.ok(
@@ -362,7 +368,7 @@ function decode(value: Uint8Array): string {
   return text(value);
 }
 
-test("a watcher among ten thousand others costs a write nothing", () =>
+test("a write notifies only its own watchers among 10,000", () =>
   withStore(async (store) => {
     const sinks: Sink[] = [];
     for (let i = 0; i < 10_000; i++) {
@@ -374,6 +380,6 @@ test("a watcher among ten thousand others costs a write nothing", () =>
     put(store, "key 5001", "1");
     await setImmediate();
     await setImmediate();
-    const told = sinks.flatMap((sink, i) => sink.told.length > 0 ? [i] : []);
-    assert.deepEqual(told, [5000, 5001]);
+    const received = sinks.flatMap((sink, i) => sink.received.length > 0 ? [i] : []);
+    assert.deepEqual(received, [5000, 5001]);
   }));
