@@ -1,35 +1,37 @@
 /**
- * A map for what comes and goes fast, such as the calls under way.
+ * A map for short-lived entries, such as in-flight calls.
  *
- * V8 gives a `Map` another table whenever deletions have filled it, and the old table refers to the next.
- * Up to Node 26, once one of them has survived a full garbage collection, every later one survives the quick
- * ones, with all that was in it. V8 14.9, which Deno 2.9.3 has, does so no more.
+ * V8 reallocates a `Map`'s hash table when it fills with deleted entries, and links the old table
+ * to its successor. Up to Node 26, once one table survives a major GC, all its successors and their
+ * entries survive minor GCs. Replacing the `Map` periodically breaks that chain. V8 14.9 (Deno
+ * 2.9.3) is not affected.
  *
- * With 16 puts under way on one connection, the pauses of a leader on Node were five times as long. With 64
- * on six connections this map alone gains nothing: Node keeps its streams in a `Map` of its own.
+ * With a plain `Map` and 16 concurrent puts on one connection, a leader's GC pauses on Node were
+ * five times as long. With 64 puts on six connections this class alone does not help, because Node
+ * tracks its streams in a plain `Map`.
  *
  * @module
  */
 
-/** After so many additions, and as many as there are entries, another `Map` takes over. */
+/** The backing `Map` is replaced when insertions exceed its size by this number. */
 const ADDITIONS_MAX = 256;
 
-/** Keys and their values in the order of their addition. */
+/** An insertion-ordered map that periodically replaces its backing `Map`. */
 export class ChurnMap<Key, Value> {
   #map = new Map<Key, Value>();
   #additions = 0;
 
-  /** How many entries there are. */
+  /** Number of entries. */
   get size(): number {
     return this.#map.size;
   }
 
-  /** The value of a key; undefined when there is none. */
+  /** Returns the value for `key`, if present. */
   get(key: Key): Value | undefined {
     return this.#map.get(key);
   }
 
-  /** Adds an entry, or replaces its value. Whoever reads the values meanwhile may miss it. */
+  /** Adds or replaces an entry. An iteration in progress may not see the change. */
   set(key: Key, value: Value): void {
     if (++this.#additions > ADDITIONS_MAX + this.#map.size) {
       this.#map = new Map(this.#map);
@@ -38,7 +40,7 @@ export class ChurnMap<Key, Value> {
     this.#map.set(key, value);
   }
 
-  /** Removes an entry; false when there is none. */
+  /** Removes an entry and returns whether it existed. */
   delete(key: Key): boolean {
     return this.#map.delete(key);
   }
@@ -48,7 +50,7 @@ export class ChurnMap<Key, Value> {
     this.#map.clear();
   }
 
-  /** All values. Entries may be removed while they are read. */
+  /** Iterates over the values. Entries may be deleted during iteration. */
   values(): IterableIterator<Value> {
     return this.#map.values();
   }

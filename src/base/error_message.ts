@@ -1,10 +1,10 @@
 /**
- * The text of whatever was thrown.
+ * Formatting of thrown values.
  *
  * @module
  */
 
-/** The message of an error, or the text of anything else. */
+/** Returns an `Error`'s message, or any other value converted to a string. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,6 +1,5 @@
 /**
- * Files and folders for every room that keeps data: what it takes that they are on the disk and not in
- * the system's memory alone, and that they are their owner's alone.
+ * File system helpers for durability and owner-only permissions.
  *
  * @module
  */
@@ -12,10 +11,9 @@ import process from "node:process";
 const CHUNK_BYTES = 1024 * 1024;
 
 /**
- * Makes the names in a directory durable, where the system can (not on Windows): without it a power cut
- * may take the name of a file whose content is on the disk.
+ * Syncs a directory, so that its entries survive a power failure. Does nothing on Windows.
  *
- * @throws whatever the system says: the directory cannot be opened or synced.
+ * @throws The system error if the directory cannot be opened or synced.
  */
 export function syncDirectory(directory: string): void {
   if (process.platform === "win32") return;
@@ -28,12 +26,14 @@ export function syncDirectory(directory: string): void {
 }
 
 /**
- * Writes a file once more, as it is read, to where it is, and syncs it. Where the last sync of a process
- * failed, the system may go on showing as written what never reached the disk: it tries no page twice,
- * and no later sync tells of it. After this all of it is there. Every sector gets the bytes that it has
- * or should have had, so that a crash meanwhile changes nothing. Nobody may write to the file meanwhile.
+ * Rewrites a file in place with its own content and syncs it.
  *
- * @throws whatever the system says: the file is absent, or cannot be read, written or synced.
+ * After a failed fsync, the page cache may hold data that never reached the disk. The kernel
+ * neither retries those pages nor reports the error again, so only a rewrite makes them durable.
+ * The content does not change, so a crash during the rewrite is harmless. The file must have no
+ * concurrent writer.
+ *
+ * @throws The system error if the file cannot be opened, read, written or synced.
  */
 export function rewriteFile(path: string): void {
   const file = openSync(path, "r+");
@@ -53,29 +53,32 @@ export function rewriteFile(path: string): void {
   }
 }
 
-/** The owner may read and write the file, and nobody else. */
 const PRIVATE_FILE_MODE = 0o600;
 
-/** What others may do who are neither the owner nor of its group. */
+/** Permission bits for users other than the owner and group. */
 const MODE_OF_OTHERS = 0o007;
 
-/** Makes a folder, and those above it, unless they exist. @throws whatever the system says */
+/**
+ * Creates a directory and any missing parents with mode 0700.
+ *
+ * @throws The system error on failure.
+ */
 export function makePrivateDirectory(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
 }
 
 /**
- * Creates a file and opens it for writing. What is at its place is removed first: it may be of somebody
- * else, or lead elsewhere.
+ * Creates a file with mode 0600 and opens it for writing. An existing file is removed first,
+ * because it could be a symlink or belong to another user.
  *
- * @throws whatever the system says
+ * @throws The system error on failure.
  */
 export async function createPrivateFile(path: string): Promise<FileHandle> {
   await rm(path, { force: true });
   return await open(path, "wx", PRIVATE_FILE_MODE);
 }
 
-/** Whether every user of the machine may use a file or folder. False where the system cannot tell. */
+/** Whether a path is world-accessible. False on Windows and for a missing path. */
 export function isOpenToOthers(path: string): boolean {
   if (process.platform === "win32") return false;
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0;
@@ -83,12 +86,12 @@ export function isOpenToOthers(path: string): boolean {
 }
 
 /**
- * Creates an empty file where a database will be, unless there is one: SQLite would let everybody read a
- * file that it creates. What it puts beside a database gets the permissions of that. A file that exists is
- * not opened: on POSIX systems, closing it again would release every lock that this process has on it.
+ * Creates an empty database file with mode 0600 if none exists, because SQLite would make it
+ * world-readable. SQLite's auxiliary files inherit this mode. An existing file is never opened:
+ * closing it would release all of this process's POSIX locks on it.
  *
- * @param location a path, or another name of SQLite's, for which nothing is done.
- * @throws whatever the system says
+ * @param location Database path. URLs and `:memory:` are ignored.
+ * @throws The system error on failure.
  */
 export function createPrivateDatabase(location: string | URL): void {
   if (typeof location !== "string" || location === ":memory:") return;

@@ -1,23 +1,22 @@
 /**
- * Giving memory back at once. The garbage collector learns late how much memory lies outside of its
- * heap: while a snapshot of gigabytes passes in buffers that live for a moment, a hundred MiB of dead
- * ones pile up before it comes by, and it works hard when it does.
+ * Eager release of buffers. The garbage collector reacts slowly to off-heap memory, so streaming a
+ * large snapshot would otherwise accumulate about 100 MiB of garbage between expensive collections.
  *
  * @module
  */
 
-/** Below this many bytes it is not worth the trouble. */
+/** Minimum size of a buffer that is worth freeing eagerly. */
 const FREED_BYTES_MIN = 4 * 1024;
 
-/** Most bytes that a buffer may have beside them: what a frame and gRPC put around a chunk. */
-const BESIDE_BYTES_MAX = 128;
+/** Maximum bytes of a backing buffer outside the view. Allows for protobuf and gRPC framing. */
+const OVERHEAD_BYTES_MAX = 128;
 
 /**
- * Frees the memory of bytes that nobody looks at any more, and leaves them empty. Does nothing where
- * they are few, or share their memory with others.
+ * Frees the backing buffer of `bytes` by detaching it, which leaves the array empty. Skips small
+ * arrays and views into a larger, possibly shared buffer.
  */
 export function freeBytes(bytes: Uint8Array): void {
   const { buffer } = bytes;
   if (!(buffer instanceof ArrayBuffer) || bytes.length < FREED_BYTES_MIN) return;
-  if (buffer.byteLength - bytes.length <= BESIDE_BYTES_MAX) buffer.transfer(0);
+  if (buffer.byteLength - bytes.length <= OVERHEAD_BYTES_MAX) buffer.transfer(0);
 }

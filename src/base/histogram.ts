@@ -1,53 +1,52 @@
 /**
- * How long something took, counted in ranges: enough to tell the median from the slowest hundredth, in the
- * memory of a few numbers.
+ * A latency histogram with fixed buckets, for p50 and p99.
  *
  * @module
  */
 
-/** The upper ends of the ranges, in seconds: from a millisecond on, each twice the one before, as in etcd. */
+/** Default bucket bounds in seconds: doubling from 1 ms, as in etcd. */
 const BOUNDS: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** i / 1000);
 
-/** How many of the latest durations tell how long it takes now. */
-const LATEST = 100;
+/** Number of recent samples used for `latestMedian`. */
+const RECENT_SAMPLES = 100;
 
-/** Counts durations. */
+/** A histogram of durations. */
 export class Histogram {
-  /** The upper ends of the ranges, in seconds; the last range has none. */
+  /** Upper bounds of the buckets, in seconds. One additional bucket is unbounded. */
   readonly bounds: readonly number[];
-  /** How many durations were in each range. */
+  /** Number of samples in each bucket. */
   readonly counts: readonly number[];
   readonly #counts: number[];
   readonly #latest: number[] = [];
   #next = 0;
   #sum = 0;
 
-  /** Has counted nothing. */
+  /** Creates an empty histogram. */
   constructor(bounds: readonly number[] = BOUNDS) {
     this.bounds = bounds;
     this.counts = this.#counts = new Array(bounds.length + 1).fill(0);
   }
 
-  /** All durations together, in seconds. */
+  /** Sum of all samples, in seconds. */
   get sum(): number {
     return this.#sum;
   }
 
   /**
-   * The median of the latest 100 durations, in seconds; undefined before there were so many. An average of
-   * all would hide for weeks that something has become slow, and one long pause would spoil it.
+   * Median of the last 100 samples in seconds; undefined until there are 100. Unlike the overall
+   * mean, it reveals a slowdown quickly and ignores outliers.
    */
   get latestMedian(): number | undefined {
-    if (this.#latest.length < LATEST) return undefined;
-    return this.#latest.toSorted((one, other) => one - other)[LATEST / 2];
+    if (this.#latest.length < RECENT_SAMPLES) return undefined;
+    return this.#latest.toSorted((a, b) => a - b)[RECENT_SAMPLES / 2];
   }
 
-  /** Counts a duration, in seconds. */
+  /** Records a duration in seconds. */
   observe(seconds: number): void {
     this.#latest[this.#next] = seconds;
-    this.#next = (this.#next + 1) % LATEST;
-    const range = this.bounds.findIndex((bound) => seconds <= bound);
-    this.#counts[range < 0 ? this.bounds.length : range]!++;
+    this.#next = (this.#next + 1) % RECENT_SAMPLES;
+    const bucket = this.bounds.findIndex((bound) => seconds <= bound);
+    this.#counts[bucket < 0 ? this.bounds.length : bucket]!++;
     this.#sum += seconds;
   }
 }

@@ -1,11 +1,10 @@
 /**
- * Bytes that came in parts, as one array with a buffer of its own: `Buffer.concat` may take a part of one
- * that others use as well.
+ * Byte concatenation into an unshared buffer. `Buffer.concat` may allocate from a shared pool.
  *
  * @module
  */
 
-/** The parts, one after the other, as a copy. */
+/** Concatenates byte arrays into a new array. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   const joined = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0));
   let at = 0;

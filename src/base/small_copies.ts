@@ -1,21 +1,21 @@
 /**
- * Copies of small byte arrays that share buffers. On Node a buffer for each costs several microseconds,
- * mostly in the garbage collector.
+ * Slab allocation for copies of small byte arrays. On Node, a separate buffer per copy costs
+ * several microseconds, mostly in garbage collection.
  *
  * @module
  */
 
-/** A copy of more bytes has a buffer of its own. */
+/** Maximum size of a slab-allocated copy. Larger copies get their own buffer. */
 const SMALL_BYTES_MAX = 1024;
 /**
- * So much a copy may keep in memory: the log of a quiet region holds its entries when those of a busy one
- * beside it are long gone. Larger buffers save next to nothing more.
+ * Slab size. Kept small because one long-lived copy, such as a log entry of an idle Raft group,
+ * retains its whole slab. Larger slabs are barely faster.
  */
 const BUFFER_BYTES = 2 * 1024;
 
 /**
- * Returns a function that copies bytes. The copies should live about equally long: the last one of a buffer
- * keeps all of it in memory.
+ * Returns a function that copies bytes into shared slabs. The copies should have similar lifetimes,
+ * because any live copy retains its whole slab.
  */
 export function smallCopies(): (bytes: Uint8Array) => Uint8Array {
   let buffer = new Uint8Array(BUFFER_BYTES);

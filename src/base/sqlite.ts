@@ -1,6 +1,6 @@
 /**
- * The one driver of SQLite (`node:sqlite`, which Node, Deno and Bun share): opening, settings, statements,
- * and what its errors mean. A thread that writes has the driver's module to itself, see
+ * Wrapper around `node:sqlite` for Node, Deno and Bun: connections, pragmas, statements and error
+ * classification. The log writer thread loads the driver separately; see
  * `src/storage/sqlite/writer/log_writer_thread.ts`.
  *
  * @module
@@ -9,53 +9,74 @@
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { createPrivateDatabase } from "./files.ts";
 
-/** A value as it is read from a row. Integers are at most 2^53-1. */
+/** A column value. Integers are at most 2^53-1. */
 export type SqlValue = number | string | Uint8Array | null;
 
-/** A value as it is bound to a statement; a bigint has at most 64 bits. */
+/** A statement parameter. A bigint must fit in 64 bits. */
 export type SqlParameter = SqlValue | bigint;
 
 /**
- * A prepared statement. Rows are arrays of the selected columns in order. Both throw the driver's errors,
- * see {@linkcode failureOf}.
+ * A prepared statement that returns rows as arrays of column values. Methods throw driver errors,
+ * which {@linkcode failureOf} classifies.
  */
 export interface Statement {
-  /** Runs to the end. */
+  /** Executes the statement and discards any rows. */
   run(...parameters: SqlParameter[]): void;
-  /** Runs to the end. @throws MissingRowError unless exactly one row changes, `row` */
+  /**
+   * Executes a statement that must change exactly one row.
+   *
+   * @param row Description of the row for the error message.
+   * @throws MissingRowError if any other number of rows changes.
+   */
   runOne(row: string, ...parameters: SqlParameter[]): void;
-  /** The first row, or undefined. */
+  /** Returns the first row, if any. */
   first(...parameters: SqlParameter[]): SqlValue[] | undefined;
-  /** All rows. */
+  /** Returns all rows. */
   all(...parameters: SqlParameter[]): SqlValue[][];
-  /** Rows one at a time. On Deno (2.9.3) that ends silently where a read fails. */
+  /** Iterates over the rows. On Deno 2.9.3, a read error silently ends the iteration. */
   iterate(...parameters: SqlParameter[]): IterableIterator<SqlValue[]>;
 }
 
-/** A connection. Not shared between threads. */
+/** A SQLite connection. Must not be shared between threads. */
 export interface Connection {
-  /** Prepares a statement for many runs. @throws the driver's error */
+  /**
+   * Prepares a reusable statement.
+   *
+   * @throws The driver's error on failure.
+   */
   prepare(sql: string): Statement;
-  /** Prepares and runs one statement; the errors of statements carry codes on all runtimes. */
+  /** Executes one statement. Unlike the driver's `exec`, reports error codes on all runtimes. */
   run(sql: string): void;
   /**
-   * Has the write-ahead log left as it is when the connection is closed. Where a sync of the log failed,
-   * that of another checkpoint would say nothing, and frames that are in memory alone would be copied.
+   * Prevents the WAL checkpoint on close. After a failed WAL sync, the next sync would falsely
+   * succeed, and a checkpoint would copy frames that exist only in the page cache.
    */
   keepLog(): void;
-  /** The last one to be closed checkpoints. Idempotent. */
+  /** Closes the connection. Closing the last connection checkpoints the WAL. Idempotent. */
   close(): void;
 }
 
-/** How to open a database. */
+/** Options for opening a database. */
 export interface ConnectionOptions {
-  /** Reject to write, and create nothing. Default false. */
+  /**
+   * Opens an existing database without write access.
+   *
+   * @default false
+   */
   readonly readOnly?: boolean;
-  /** How long to wait for a lock of another connection, in milliseconds. Default 0: fail at once. */
+  /**
+   * Maximum wait for another connection's lock, in milliseconds. 0 fails immediately.
+   *
+   * @default 0
+   */
   readonly busyTimeoutMs?: number;
 }
 
-/** Opens the database at `path`, which is created unless `readOnly`. @throws the driver's error */
+/**
+ * Opens a database, creating it if needed unless `readOnly` is set.
+ *
+ * @throws The driver's error on failure.
+ */
 export function connect(path: string | URL, options: ConnectionOptions = {}): Connection {
   const { readOnly = false, busyTimeoutMs: timeout = 0 } = options;
   if (!readOnly) createPrivateDatabase(path);
@@ -77,7 +98,7 @@ export function connect(path: string | URL, options: ConnectionOptions = {}): Co
   };
 }
 
-/** Opens a database for as long as `use` needs it. */
+/** Opens a database, calls `use` and closes the database. */
 export function whileConnected<T>(
   location: string | URL,
   options: ConnectionOptions,
@@ -94,7 +115,7 @@ export function whileConnected<T>(
 const DEFINITIONS_SQL = "SELECT name, type || ' ' || tbl_name || ' ' || ifnull(sql, '') " +
   "FROM sqlite_schema ORDER BY name";
 
-/** The names of tables, indices and views of `database` that are not what these statements create. */
+/** Returns the names of schema objects that differ from those defined by the `created` SQL. */
 export function changedTables(database: Connection, created: readonly string[]): string[] {
   const definitions = (from: Connection) =>
     new Map(from.prepare(DEFINITIONS_SQL).all() as [SqlValue, SqlValue][]);
@@ -110,8 +131,8 @@ export function changedTables(database: Connection, created: readonly string[]):
 const abandoned: DatabaseSync[] = [];
 
 /**
- * Closes a connection, but not as the last one: a reader outlasts it, as no reader checkpoints. Where none
- * can be opened, the connection stays until the process ends.
+ * Closes a connection without a checkpoint, by letting a read-only connection close last. If that
+ * fails, the connection stays open until the process exits.
  */
 function closeBeforeReader(connection: DatabaseSync, path: string | URL): void {
   let reader: DatabaseSync | undefined;
@@ -120,62 +141,62 @@ function closeBeforeReader(connection: DatabaseSync, path: string | URL): void {
     reader.prepare("SELECT count(*) FROM sqlite_schema").all();
     connection.close();
   } catch {
-    // Else it would be closed with the object that holds it.
+    // Keep a reference, or garbage collection would close the connection.
     abandoned.push(connection);
   } finally {
     reader?.close();
   }
 }
 
-/** Rows that are written by one statement; measured, more gains nothing. */
-const ROWS_AT_ONCE = 16;
+/** Rows per INSERT statement. Larger batches measured no faster. */
+const BATCH_ROWS = 16;
 
-/** Rows with more bytes together do not wait: the size of the database must tell of them. */
-const WAITING_BYTES_MAX = 64 * 1024;
+/** Buffered blob bytes that force a flush, so that the reported database size stays accurate. */
+const BUFFERED_BYTES_MAX = 64 * 1024;
 
-/** Inserts rows, many to a statement, which takes a quarter less time. */
+/** Batches rows into multi-row INSERT statements, which takes about 25% less time. */
 export class RowWriter<Value extends SqlParameter = SqlParameter> {
-  readonly #one: RowStatement<Value>;
-  readonly #many: RowStatement<Value>;
+  readonly #insertOne: RowStatement<Value>;
+  readonly #insertBatch: RowStatement<Value>;
   readonly #columns: number;
   #values: Value[] = [];
   #bytes = 0;
 
   /**
-   * @param insert the statement up to the first row, like `INSERT INTO t VALUES`.
-   * @param row one row, like `(?, ?)`.
+   * @param insert Statement prefix, such as `INSERT INTO t VALUES`.
+   * @param row Placeholders for one row, such as `(?, ?)`.
    */
   constructor(
     target: { prepare(sql: string): RowStatement<Value> },
     insert: string,
     row: string,
   ) {
-    this.#one = target.prepare(`${insert} ${row}`);
-    this.#many = target.prepare(`${insert} ${Array(ROWS_AT_ONCE).fill(row).join(", ")}`);
+    this.#insertOne = target.prepare(`${insert} ${row}`);
+    this.#insertBatch = target.prepare(`${insert} ${Array(BATCH_ROWS).fill(row).join(", ")}`);
     this.#columns = row.split("?").length - 1;
   }
 
-  /** Adds the values of a row, which may be written only by {@linkcode RowWriter.flush}. */
+  /** Adds a row, which may stay buffered until {@linkcode RowWriter.flush}. */
   add(...values: Value[]): void {
     for (let i = 0; i < values.length; i++) {
       const value: SqlParameter = values[i];
       this.#values.push(values[i]);
       if (typeof value === "object" && value !== null) this.#bytes += value.length;
     }
-    if (this.#values.length === ROWS_AT_ONCE * this.#columns) this.#many.run(...this.#take());
-    else if (this.#bytes > WAITING_BYTES_MAX) this.flush();
+    if (this.#values.length === BATCH_ROWS * this.#columns) this.#insertBatch.run(...this.#take());
+    else if (this.#bytes > BUFFERED_BYTES_MAX) this.flush();
   }
 
-  /** Writes the rows that wait. */
+  /** Writes the buffered rows. */
   flush(): void {
     if (this.#values.length === 0) return;
     const rows = this.#take();
     for (let at = 0; at < rows.length; at += this.#columns) {
-      this.#one.run(...rows.slice(at, at + this.#columns));
+      this.#insertOne.run(...rows.slice(at, at + this.#columns));
     }
   }
 
-  /** Forgets the rows that wait. */
+  /** Discards the buffered rows. */
   discard(): void {
     this.#take();
   }
@@ -188,17 +209,17 @@ export class RowWriter<Value extends SqlParameter = SqlParameter> {
   }
 }
 
-/** What a {@linkcode RowWriter} runs. */
+/** The statement interface that {@linkcode RowWriter} requires. */
 interface RowStatement<Value> {
   run(...parameters: Value[]): unknown;
 }
 
-/** How many rows the last statement that writes has changed. */
+/** Query for the number of rows changed by the last write. */
 const CHANGES_SQL = "SELECT changes() AS changes";
 
 /**
- * Writes go through `all`. The driver's `run` also returns the key of the last row, and where that is
- * 2^53 or more, as keys of the log are, it throws on Node 26 after it has written.
+ * Prepares a statement. Writes use the driver's `all` instead of `run`: on Node 26, `run` throws
+ * after writing if the last rowid is 2^53 or more, as Raft log rowids are.
  */
 function prepare(connection: DatabaseSync, sql: string): Statement {
   const statement = connection.prepare(sql);
@@ -221,7 +242,7 @@ function prepare(connection: DatabaseSync, sql: string): Statement {
   };
 }
 
-/** Empty, of a buffer that is not: Node 22 binds an empty view of an empty buffer as NULL. */
+/** An empty view of a non-empty buffer. Node 22 binds a view of an empty buffer as NULL. */
 const EMPTY_BLOB = new Uint8Array(1).subarray(0, 0);
 
 function bindable(parameters: SqlParameter[]): SqlParameter[] {
@@ -232,76 +253,81 @@ function bindable(parameters: SqlParameter[]): SqlParameter[] {
   return parameters;
 }
 
-/** A row that should be there to be changed is not. */
+/** Thrown when a row to be updated or deleted does not exist. */
 export class MissingRowError extends Error {
-  /** @param row its name, like `The row of …` */
+  /** @param row Description of the missing row, used as the subject of the message. */
   constructor(row: string) {
-    super(`${row} is gone`);
+    super(`${row} is missing`);
   }
 }
 
-/** Bytes of a page; a limit of the size is a number of pages. */
+/** SQLite page size in bytes. */
 export const PAGE_BYTES = 4096;
 
 /**
- * What the file of a write-ahead log keeps for reuse. A snapshot that is read for long makes it grow
- * far beyond, and so much would never be used again.
+ * Size to which the WAL file is truncated on reset. A long snapshot read can grow the WAL far
+ * beyond its normal size.
  */
 const LOG_BYTES_KEPT = 64 * 1024 * 1024;
 
-/** How a connection that writes is set up. */
+/** Settings for a writable connection. */
 export interface WriteSettings {
-  /** `full`: each transaction is synced. `normal`: checkpoints are. `off`: nobody syncs here. */
+  /** Sync mode: `full` syncs every transaction, `normal` only checkpoints, `off` never. */
   readonly synchronous: "full" | "normal" | "off";
-  /** Memory of the page cache, in bytes. */
+  /** Page cache size in bytes. */
   readonly cacheBytes: number;
-  /** Beyond so many bytes writes fail, as on a full disk. Rounded down to pages. Default: no limit. */
+  /**
+   * Maximum database size in bytes, rounded down to whole pages. Writes beyond it fail as on a full
+   * disk.
+   *
+   * @default unlimited
+   */
   readonly bytesMax?: number;
 }
 
-/** The statements that set up a connection that writes. */
+/** Returns the pragmas that configure a writable connection. */
 export function writeSettings({ synchronous, cacheBytes, bytesMax }: WriteSettings): string[] {
   return [
     `PRAGMA synchronous = ${synchronous}`,
-    // Only on macOS are these more than what a sync does anyway.
+    // Use F_FULLFSYNC on macOS. These two pragmas have no effect elsewhere.
     "PRAGMA fullfsync = 1",
     "PRAGMA checkpoint_fullfsync = 1",
-    // We run checkpoints ourselves, as SQLite ignores the failure of an automatic one.
+    // Checkpoint explicitly, because SQLite ignores errors in automatic checkpoints.
     "PRAGMA wal_autocheckpoint = 0",
     `PRAGMA journal_size_limit = ${LOG_BYTES_KEPT}`,
-    // SQLite copies each page before a statement of many rows changes it. Such copies in a temporary file
-    // cost a sixth of a put's processor time, and failed where there is no folder for such files.
+    // Keep statement journals in memory. As temporary files they took a sixth of a put's CPU time,
+    // and failed on systems without a temporary directory.
     "PRAGMA temp_store = memory",
     `PRAGMA cache_size = -${Math.ceil(cacheBytes / 1024)}`,
     ...(bytesMax === undefined ? [] : [sizeLimit(bytesMax)]),
   ];
 }
 
-/** The statement that has writes fail beyond so many bytes. */
+/** Returns the pragma that limits the database size. */
 export function sizeLimit(bytesMax: number): string {
   return `PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / PAGE_BYTES))}`;
 }
 
-/** The statement that sends changes to a write-ahead log first, or keeps in memory what was there before. */
+/** Returns the pragma that selects a WAL or an in-memory rollback journal. */
 export function journalSql(mode: "wal" | "memory"): string {
   return `PRAGMA journal_mode = ${mode}`;
 }
 
 /**
- * Checks what {@linkcode journalSql} has answered: where SQLite cannot do so it says nothing and uses another
- * mode, in which less would be durable than we think.
+ * Verifies the result of {@linkcode journalSql}. SQLite silently falls back from an unsupported
+ * journal mode, which would weaken durability.
  */
 export function checkJournal(rows: readonly (readonly unknown[])[], mode: "wal" | "memory"): void {
   const found = rows[0]?.[0];
-  // A database in memory has no write-ahead log.
+  // An in-memory database has no WAL.
   if (found === mode || found === "memory") return;
   throw new Error(
-    `SQLite uses journal mode ${found} instead of ${mode}: the file system of the directory lacks ` +
-      "shared memory or locks, use a local one",
+    `SQLite uses journal mode ${found} instead of ${mode}: the file system lacks ` +
+      "shared memory or locking; use a local file system",
   );
 }
 
-/** What kind of failure an error of the driver, or of the file system, stands for. */
+/** Category of a SQLite or file system error. */
 export type Failure = "corrupt" | "full" | "locked" | "read-only" | "io";
 
 /** Primary result codes of SQLite, https://sqlite.org/rescode.html. */
@@ -316,7 +342,10 @@ const RESULT_CODES: Readonly<Record<number, Failure>> = {
   26: "corrupt", // NOTADB
 };
 
-/** Codes of the runtimes; out of range is a stored integer beyond 2^53-1, which nothing of ours writes. */
+/**
+ * Runtime error codes. `ERR_OUT_OF_RANGE` means that a stored integer exceeds 2^53-1, which only
+ * corruption can cause.
+ */
 const ERROR_CODES: Readonly<Record<string, Failure>> = {
   ERR_OUT_OF_RANGE: "corrupt",
   EACCES: "read-only",
@@ -326,15 +355,15 @@ const ERROR_CODES: Readonly<Record<string, Failure>> = {
   EDQUOT: "full",
 };
 
-/** Deno's errors of opening carry no code, only a text of SQLite or of its own permissions. */
-const TEXTS: readonly (readonly [text: RegExp, failure: Failure])[] = [
+/** Message patterns for Deno, whose errors have no code when opening a database fails. */
+const MESSAGE_PATTERNS: readonly (readonly [text: RegExp, failure: Failure])[] = [
   [/readonly|Requires (read|write) access/, "read-only"],
   [/database is locked/, "locked"],
   [/disk is full/, "full"],
   [/not a database|malformed|too large to be represented/, "corrupt"],
 ];
 
-/** Reads what an error means. */
+/** Classifies a SQLite or file system error. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof MissingRowError) return "corrupt";
   const { code = "", errcode, message = "" } = error as {
@@ -343,5 +372,5 @@ export function failureOf(error: unknown): Failure {
     message?: string;
   };
   if (errcode !== undefined) return RESULT_CODES[errcode & 0xff] ?? "io";
-  return ERROR_CODES[code] ?? TEXTS.find(([text]) => text.test(message))?.[1] ?? "io";
+  return ERROR_CODES[code] ?? MESSAGE_PATTERNS.find(([text]) => text.test(message))?.[1] ?? "io";
 }

@@ -1,5 +1,5 @@
 /**
- * The headers of gRPC: the time a client allows, and texts of statuses.
+ * Encoding of the `grpc-timeout` and `grpc-message` headers.
  *
  * @module
  */
@@ -14,8 +14,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Reads `grpc-timeout`, such as `"5S"` or `"200m"`: milliseconds; `Infinity` without one, and
- * undefined when it is malformed.
+ * Parses a `grpc-timeout` such as `"5S"` or `"200m"` into milliseconds. Returns `Infinity` if the
+ * header is absent and undefined if it is malformed.
  */
 export function readTimeoutMs(text: string | undefined): number | undefined {
   if (text === undefined) return Infinity;
@@ -24,7 +24,7 @@ export function readTimeoutMs(text: string | undefined): number | undefined {
   return parseInt(text, 10) * unit;
 }
 
-/** Writes a time as `grpc-timeout`, which has at most eight digits. */
+/** Formats milliseconds as a `grpc-timeout`, which allows at most eight digits. */
 export function writeTimeoutMs(ms: number): string {
   const whole = Math.max(1, Math.ceil(ms));
   return whole < 1e8 ? `${whole}m` : `${Math.min(99_999_999, Math.ceil(whole / 1000))}S`;
@@ -32,7 +32,7 @@ export function writeTimeoutMs(ms: number): string {
 
 const encoder = new TextEncoder();
 
-/** Writes a text as `grpc-message`: what is not printable ASCII, and `%`, becomes `%XX`. */
+/** Percent-encodes a `grpc-message`: escapes `%` and all bytes outside printable ASCII. */
 export function encodeStatusMessage(text: string): string {
   if (/^[ -$&-~]*$/.test(text)) return text;
   let encoded = "";

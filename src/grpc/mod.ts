@@ -1,7 +1,6 @@
 /**
- * A server of gRPC over the HTTP/2 of each runtime, for many clients that nobody vouches for: it limits
- * what each may take, and answers other requests of HTTP on the same port.
- * The client has its own entry point, `client/mod.ts`.
+ * A gRPC server on `node:http2` for untrusted clients. It enforces per-client resource limits and
+ * serves plain HTTP on the same port. The client's entry point is `client/mod.ts`.
  *
  * @module
  */

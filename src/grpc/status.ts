@@ -1,10 +1,10 @@
 /**
- * The statuses of gRPC: their numbers and names, and what a call that failed is answered with.
+ * gRPC status codes and errors.
  *
  * @module
  */
 
-/** The names of the statuses; the place of each is its number. */
+/** gRPC status names, indexed by code. */
 export const GRPC_STATUS_NAMES = [
   "OK",
   "CANCELLED",
@@ -28,30 +28,30 @@ export const GRPC_STATUS_NAMES = [
 /** The name of a gRPC status. */
 export type GrpcStatusName = (typeof GRPC_STATUS_NAMES)[number];
 
-/** The number of each status. */
+/** gRPC status codes by name. */
 export const GrpcStatus = Object.freeze(
   Object.fromEntries(GRPC_STATUS_NAMES.map((name, code) => [name, code])),
 ) as Readonly<Record<GrpcStatusName, number>>;
 
-/** The name of a status number; `"UNKNOWN"` for one that gRPC does not define. */
+/** Returns the name of a status code, or `"UNKNOWN"` if gRPC does not define the code. */
 export function grpcStatusName(code: number): GrpcStatusName {
   return GRPC_STATUS_NAMES[code] ?? "UNKNOWN";
 }
 
 /** A gRPC status that is not OK. */
 export interface StatusError {
-  /** The number of the gRPC status. */
+  /** gRPC status code. */
   readonly code: number;
-  /** The text for people. */
+  /** Human-readable error message. */
   readonly details: string;
 }
 
 /** Thrown by a handler to end its call with a status that is not OK. */
 export class CallRejection extends Error {
-  /** What the client is told. */
+  /** Status sent to the client. */
   readonly status: StatusError;
 
-  /** Ends the call with this status. */
+  /** Creates an error that carries `status`. */
   constructor(status: StatusError) {
     super(`${grpcStatusName(status.code)}: ${status.details}`);
     this.name = "CallRejection";

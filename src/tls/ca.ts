@@ -1,7 +1,6 @@
 /**
- * A small certificate authority, for tests and for clusters without one of their own: it makes
- * authorities and signs certificates of nodes, servers and clients. A face of its own, so that only
- * who makes certificates loads the library for it.
+ * A minimal certificate authority (CA) for tests and for clusters without their own PKI. It is a
+ * separate entry point, so that the X.509 library loads only when certificates are issued.
  *
  * @module
  */
@@ -34,23 +33,39 @@ export interface KeyPair {
   readonly privateKey: string;
 }
 
-/** What an authority signs. */
+/** Subject and validity period of a certificate to issue. */
 export interface CertificateRequest {
-  /** The common name, for people; 1 to 64 characters. */
+  /** Subject common name: 1 to 64 characters. */
   readonly commonName: string;
-  /** DNS names that the certificate stands for. */
+  /**
+   * DNS subject alternative names.
+   *
+   * @default []
+   */
   readonly dnsNames?: readonly string[];
-  /** IPv4 and IPv6 addresses that the certificate stands for. */
+  /**
+   * IPv4 and IPv6 subject alternative names.
+   *
+   * @default []
+   */
   readonly ipAddresses?: readonly string[];
-  /** Whether it is for clients alone, and never taken for a server's. Default false: for both. */
+  /**
+   * Restricts the certificate to client authentication. Otherwise servers can use it too.
+   *
+   * @default false
+   */
   readonly clientOnly?: boolean;
-  /** When it begins to hold. Default: five minutes ago, for clocks that differ. */
+  /**
+   * Start of the validity period.
+   *
+   * @default five minutes ago, to allow for clock skew
+   */
   readonly notBefore?: Date;
-  /** When it ends to hold. */
+  /** End of the validity period. */
   readonly notAfter: Date;
 }
 
-/** A key as the library types it: the same objects, by another name. */
+/** The `CryptoKey` type as PKI.js declares it. */
 type LibraryKey = Parameters<Certificate["sign"]>[0];
 
 interface Keys {
@@ -75,7 +90,7 @@ const OID = {
   clientAuth: "1.3.6.1.5.5.7.3.2",
 } as const;
 
-/** The bits of a key usage as a DER bit string: to sign; to sign certificates and their revocation. */
+/** DER-encoded key usages: digitalSignature, and keyCertSign with cRLSign. */
 const DIGITAL_SIGNATURE = Uint8Array.of(0x03, 0x02, 0x07, 0x80);
 const SIGN_CERTIFICATES = Uint8Array.of(0x03, 0x02, 0x01, 0x06);
 
@@ -84,9 +99,9 @@ const engine = new CryptoEngine({
   crypto: webcrypto as unknown as ConstructorParameters<typeof CryptoEngine>[0]["crypto"],
 });
 
-/** An authority that signs certificates. */
+/** A CA that issues node, server and client certificates. */
 export class CertificateAuthority {
-  /** Its own certificate and key. */
+  /** The CA's certificate and private key. */
   readonly keyPair: KeyPair;
   private readonly own: Certificate;
   private readonly signingKey: LibraryKey;
@@ -97,20 +112,28 @@ export class CertificateAuthority {
     this.signingKey = signingKey;
   }
 
-  /** Makes a new authority. @throws ConfigError when a part of the request does not fit */
+  /**
+   * Creates a self-signed CA.
+   *
+   * @throws ConfigError if the request is invalid.
+   */
   static async create(request: CertificateRequest): Promise<CertificateAuthority> {
     const keys = await generateKeys();
-    const made = newCertificate(request);
-    made.issuer = distinguishedName(request.commonName);
-    await made.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
-    addExtension(made, OID.basicConstraints, true, new BasicConstraints({ cA: true }));
-    addRawExtension(made, OID.keyUsage, true, SIGN_CERTIFICATES);
-    addKeyIdentifiers(made, made);
-    await made.sign(keys.privateKey, "SHA-256", engine);
-    return new CertificateAuthority(await toPem(made, keys), made, keys.privateKey);
+    const cert = newCertificate(request);
+    cert.issuer = distinguishedName(request.commonName);
+    await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
+    addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: true }));
+    addRawExtension(cert, OID.keyUsage, true, SIGN_CERTIFICATES);
+    addKeyIdentifiers(cert, cert);
+    await cert.sign(keys.privateKey, "SHA-256", engine);
+    return new CertificateAuthority(await toPem(cert, keys), cert, keys.privateKey);
   }
 
-  /** Goes on with an authority that was made before. @throws CertificateError when it is none */
+  /**
+   * Loads an existing CA.
+   *
+   * @throws CertificateError if the certificate or key is invalid.
+   */
   static async open(keyPair: KeyPair): Promise<CertificateAuthority> {
     try {
       const der = createPrivateKey(keyPair.privateKey).export({ type: "pkcs8", format: "der" });
@@ -124,32 +147,32 @@ export class CertificateAuthority {
       );
     } catch (cause) {
       throw new CertificateError(
-        `The authority must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
+        `The CA must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
         { cause },
       );
     }
   }
 
   /**
-   * Signs a new certificate with a new key.
+   * Generates a key and issues a certificate for it.
    *
-   * @throws ConfigError when a part of the request does not fit.
+   * @throws ConfigError if the request is invalid.
    */
   async issue(request: CertificateRequest): Promise<KeyPair> {
     const keys = await generateKeys();
-    const made = newCertificate(request);
-    made.issuer = this.own.subject;
-    await made.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
-    addExtension(made, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
-    addRawExtension(made, OID.keyUsage, true, DIGITAL_SIGNATURE);
+    const cert = newCertificate(request);
+    cert.issuer = this.own.subject;
+    await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
+    addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
+    addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
     const keyPurposes = request.clientOnly === true
       ? [OID.clientAuth]
       : [OID.serverAuth, OID.clientAuth];
-    addExtension(made, OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }));
-    addNames(made, request);
-    addKeyIdentifiers(made, this.own);
-    await made.sign(this.signingKey, "SHA-256", engine);
-    return await toPem(made, keys);
+    addExtension(cert, OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }));
+    addNames(cert, request);
+    addKeyIdentifiers(cert, this.own);
+    await cert.sign(this.signingKey, "SHA-256", engine);
+    return await toPem(cert, keys);
   }
 }
 
@@ -166,11 +189,11 @@ function newCertificate({ commonName, notBefore, notAfter }: CertificateRequest)
   const begin = notBefore ?? new Date(Date.now() - CLOCK_SKEW_MS);
   if (!(notAfter.getTime() > begin.getTime())) {
     throw new ConfigError(
-      `A certificate must end after it begins: ${notAfter.toJSON()} is not after ${begin.toJSON()}`,
+      `notAfter must be later than notBefore: ${notAfter.toJSON()} is not after ${begin.toJSON()}`,
     );
   }
   const serial = randomBytes(SERIAL_BYTES);
-  // A positive number of just this many bytes.
+  // Make the serial number positive and exactly `SERIAL_BYTES` long.
   serial[0] = (serial[0] & 0x7f) | 0x40;
   return new Certificate({
     version: 2,
@@ -193,7 +216,7 @@ function distinguishedName(commonName: string): RelativeDistinguishedNames {
   });
 }
 
-function addNames(made: Certificate, { dnsNames = [], ipAddresses = [] }: CertificateRequest) {
+function addNames(cert: Certificate, { dnsNames = [], ipAddresses = [] }: CertificateRequest) {
   const names = [
     ...dnsNames.map((value) => new GeneralName({ type: 2, value: checkDnsName(value) })),
     ...ipAddresses.map((address) => {
@@ -201,7 +224,7 @@ function addNames(made: Certificate, { dnsNames = [], ipAddresses = [] }: Certif
       return new GeneralName({ type: 7, value: new OctetString({ valueHex }) });
     }),
   ];
-  if (names.length > 0) addExtension(made, OID.subjectAltName, false, new GeneralNames({ names }));
+  if (names.length > 0) addExtension(cert, OID.subjectAltName, false, new GeneralNames({ names }));
 }
 
 function checkDnsName(name: string): string {
@@ -211,12 +234,12 @@ function checkDnsName(name: string): string {
   throw new ConfigError(`A name in a certificate must be a DNS name: current value is "${name}"`);
 }
 
-function addKeyIdentifiers(made: Certificate, issuer: Certificate): void {
-  const own = new OctetString({ valueHex: keyIdentifier(made) });
-  addRawExtension(made, OID.subjectKeyIdentifier, false, new Uint8Array(own.toBER()));
+function addKeyIdentifiers(cert: Certificate, issuer: Certificate): void {
+  const own = new OctetString({ valueHex: keyIdentifier(cert) });
+  addRawExtension(cert, OID.subjectKeyIdentifier, false, new Uint8Array(own.toBER()));
   const issuers = new OctetString({ valueHex: keyIdentifier(issuer) });
   const identifier = new AuthorityKeyIdentifier({ keyIdentifier: issuers });
-  addExtension(made, OID.authorityKeyIdentifier, false, identifier);
+  addExtension(cert, OID.authorityKeyIdentifier, false, identifier);
 }
 
 /** The identifier of a certificate's key (RFC 5280 §4.2.1.2). */
@@ -226,28 +249,28 @@ function keyIdentifier(certificate: Certificate): ArrayBuffer {
 }
 
 function addExtension(
-  made: Certificate,
+  cert: Certificate,
   extnID: string,
   critical: boolean,
   value: { toSchema(): { toBER(): ArrayBuffer } },
 ): void {
-  addRawExtension(made, extnID, critical, new Uint8Array(value.toSchema().toBER()));
+  addRawExtension(cert, extnID, critical, new Uint8Array(value.toSchema().toBER()));
 }
 
 function addRawExtension(
-  made: Certificate,
+  cert: Certificate,
   extnID: string,
   critical: boolean,
   der: Uint8Array,
 ): void {
-  made.extensions ??= [];
-  made.extensions.push(new Extension({ extnID, critical, extnValue: arrayBuffer(der) }));
+  cert.extensions ??= [];
+  cert.extensions.push(new Extension({ extnID, critical, extnValue: arrayBuffer(der) }));
 }
 
-async function toPem(made: Certificate, keys: Keys): Promise<KeyPair> {
+async function toPem(cert: Certificate, keys: Keys): Promise<KeyPair> {
   const key = keys.privateKey as unknown as webcrypto.CryptoKey;
   return {
-    certificate: pem("CERTIFICATE", made.toSchema(true).toBER()),
+    certificate: pem("CERTIFICATE", cert.toSchema(true).toBER()),
     privateKey: pem("PRIVATE KEY", await webcrypto.subtle.exportKey("pkcs8", key)),
   };
 }
@@ -259,7 +282,7 @@ function pem(label: string, der: ArrayBuffer): string {
 
 function readCertificate(text: string): Certificate {
   const match = /-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/.exec(text);
-  if (match === null) throw new CertificateError("There is no certificate in it");
+  if (match === null) throw new CertificateError("No PEM certificate found");
   return Certificate.fromBER(arrayBuffer(Buffer.from(match[1], "base64")));
 }
 

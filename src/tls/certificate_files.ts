@@ -1,6 +1,5 @@
 /**
- * Certificates in files, which are read again when they change, so that a node needs no restart when
- * its certificates are renewed.
+ * Hot reloading of certificate files, so that certificates can be rotated without a restart.
  *
  * @module
  */
@@ -13,36 +12,49 @@ import { ConfigError } from "../raft/errors.ts";
 import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { CertificateError } from "./errors.ts";
-import { endOfCertificates, ExpiryWatch } from "./expiry.ts";
+import { certificateExpiryMs, ExpiryMonitor } from "./expiry.ts";
 import { errorMessage } from "../base/error_message.ts";
 
-/** Where certificates are, and how often they are looked at. */
+/** Options for `CertificateFiles`. */
 export interface CertificateFilesOptions {
-  /** The file of the authorities, when the other side must show a certificate. */
+  /** Path of the CA bundle. Required to verify the remote side's certificate. */
   readonly ca?: string;
-  /** The file of the certificate, with those between it and the authority. */
+  /** Path of the certificate, followed by any intermediate certificates. */
   readonly certificate: string;
-  /** The file of the private key. */
+  /** Path of the private key. */
   readonly privateKey: string;
-  /** How often the files are read, in milliseconds: from 10. Default 2,000. */
+  /**
+   * Polling interval in milliseconds. At least 10.
+   *
+   * @default 2000
+   */
   readonly pollMs?: number;
-  /** Where to log. Default: nowhere. */
+  /**
+   * Receives reload messages and expiry warnings.
+   *
+   * @default no logging
+   */
   readonly logger?: Logger;
-  /** A clock, in milliseconds since 1970, to warn before certificates end. Default `Date.now`. */
+  /**
+   * Clock for expiry warnings, in Unix milliseconds.
+   *
+   * @default Date.now
+   */
   readonly nowMs?: () => number;
 }
 
-/** A file that holds more bytes than this, 1 MiB, is refused. */
+/** Maximum size of a certificate or key file: 1 MiB. */
 export const CERTIFICATE_FILE_BYTES_MAX = 1024 * 1024;
 
 type Contents = readonly (Buffer | undefined)[];
 
 /**
- * Certificates from files. All files are read every `pollMs`; what changed is used once two reads in
- * a row found the same and it fits together, so at the latest after about twice that time. While
- * it does not, because a file is half written or missing or the key is another's, the old
- * certificates stay in use and one line is logged. Connections that are open keep what they have. From
- * 30 days before the end of what is in use a warning is logged every day.
+ * A certificate source that polls PEM files.
+ *
+ * A change takes effect once two consecutive polls read the same valid content, so within about
+ * twice `pollMs`. If a file is missing or incomplete, or the key does not match, the old
+ * certificates stay in use and one warning is logged. Open connections are unaffected. Logs a daily
+ * warning from 30 days before expiry.
  */
 export class CertificateFiles implements CertificateSource {
   private readonly options: CertificateFilesOptions;
@@ -50,23 +62,26 @@ export class CertificateFiles implements CertificateSource {
   private readonly paths: readonly (string | undefined)[];
   private readonly listeners = new Set<() => void>();
   private certificates: Certificates;
-  /** What is in use, and what the last read found. */
+  /** File contents in use. `found` holds the contents from the latest poll. */
   private used: Contents;
   private found: Contents;
-  private readonly expiry: ExpiryWatch;
-  private lastTrouble = "";
+  private readonly expiry: ExpiryMonitor;
+  private lastFailure = "";
   private reading = false;
   private readonly timer: ReturnType<typeof setInterval>;
 
   /**
-   * Reads the files and begins to watch them.
+   * Loads the files and starts polling them.
    *
-   * @throws CertificateError naming the file that is missing or wrong. ConfigError for `pollMs`.
+   * @throws CertificateError if a file is missing or invalid.
+   * @throws ConfigError if `pollMs` is out of range.
    */
   constructor(options: CertificateFilesOptions) {
     const { pollMs = 2_000 } = options;
     if (!Number.isSafeInteger(pollMs) || pollMs < 10 || pollMs >= 2 ** 31) {
-      throw new ConfigError(`pollMs must be an integer from 10 to 2147483647: it is ${pollMs}`);
+      throw new ConfigError(
+        `pollMs must be an integer from 10 to 2147483647: current value is ${pollMs}`,
+      );
     }
     this.options = options;
     this.logger = options.logger ?? SILENT_LOGGER;
@@ -76,13 +91,13 @@ export class CertificateFiles implements CertificateSource {
     );
     this.found = this.used;
     this.certificates = this.checked(this.used);
-    this.expiry = new ExpiryWatch(
+    this.expiry = new ExpiryMonitor(
       options.certificate,
-      endOfCertificates(this.certificates),
+      certificateExpiryMs(this.certificates),
       this.logger,
       options.nowMs ?? Date.now,
     );
-    this.expiry.look();
+    this.expiry.check();
     this.timer = setInterval(() => void this.poll(), pollMs);
     this.timer.unref();
   }
@@ -92,12 +107,12 @@ export class CertificateFiles implements CertificateSource {
     return this.certificates;
   }
 
-  /** Whole days until what is in use ends; 0 after that. */
+  /** Whole days until the current certificates expire; 0 once they have expired. */
   get daysLeft(): number {
     return this.expiry.daysLeft;
   }
 
-  /** Calls `listener` after each change. The result ends that. */
+  /** Calls `listener` after each reload. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void {
     this.listeners.add(listener);
     return () => void this.listeners.delete(listener);
@@ -109,17 +124,17 @@ export class CertificateFiles implements CertificateSource {
     this.listeners.clear();
   }
 
-  /** Reads the files; uses them once two readings are equal, so that none is taken half written. */
+  /** Reloads changed files once two consecutive reads agree, to avoid loading a partial write. */
   private async poll(): Promise<void> {
-    this.expiry.look();
+    this.expiry.check();
     if (this.reading) return;
     this.reading = true;
     try {
       const before = this.found;
       this.found = await Promise.all(
-        this.paths.map((path) => path === undefined ? undefined : readLater(path)),
+        this.paths.map((path) => path === undefined ? undefined : readAsync(path)),
       );
-      if (same(this.found, this.used)) this.lastTrouble = "";
+      if (same(this.found, this.used)) this.lastFailure = "";
       else if (same(this.found, before)) this.use(this.found);
     } catch (error) {
       this.keepOld(errorMessage(error));
@@ -128,17 +143,25 @@ export class CertificateFiles implements CertificateSource {
     }
   }
 
-  /** Takes new contents into use and tells the listeners. @throws CertificateError */
+  /**
+   * Activates new file contents and notifies listeners.
+   *
+   * @throws CertificateError if the contents are invalid.
+   */
   private use(contents: Contents): void {
     this.certificates = this.checked(contents);
     this.used = contents;
-    this.expiry.renew(endOfCertificates(this.certificates));
-    this.lastTrouble = "";
-    this.logger.info(`Using the new certificates of ${this.options.certificate}`);
+    this.expiry.renew(certificateExpiryMs(this.certificates));
+    this.lastFailure = "";
+    this.logger.info(`Reloaded certificates from ${this.options.certificate}`);
     for (const listener of this.listeners) listener();
   }
 
-  /** The certificates in the files, if they fit each other. @throws CertificateError */
+  /**
+   * Validates file contents and returns them as certificates.
+   *
+   * @throws CertificateError if the contents are invalid.
+   */
   private checked([ca, certificate, privateKey]: Contents): Certificates {
     const certificates: Certificates = {
       ...(ca && { ca }),
@@ -154,15 +177,19 @@ export class CertificateFiles implements CertificateSource {
     return certificates;
   }
 
-  /** Says once why new files are not used. */
-  private keepOld(trouble: string): void {
-    if (trouble === this.lastTrouble) return;
-    this.lastTrouble = trouble;
-    this.logger.warn(`Keeping the old certificates: ${trouble}`);
+  /** Logs a reload failure, unless it repeats the previous failure. */
+  private keepOld(reason: string): void {
+    if (reason === this.lastFailure) return;
+    this.lastFailure = reason;
+    this.logger.warn(`Keeping the old certificates: ${reason}`);
   }
 }
 
-/** Reads a file at once. @throws CertificateError when it cannot be read or is too large. */
+/**
+ * Reads a certificate or key file synchronously.
+ *
+ * @throws CertificateError if the file is unreadable or too large.
+ */
 export function readCertificateFile(path: string): Buffer {
   try {
     return checkSize(path, readFileSync(path));
@@ -171,7 +198,7 @@ export function readCertificateFile(path: string): Buffer {
   }
 }
 
-async function readLater(path: string): Promise<Buffer> {
+async function readAsync(path: string): Promise<Buffer> {
   try {
     return checkSize(path, await readFile(path));
   } catch (error) {
@@ -187,13 +214,13 @@ function unreadable(path: string, cause: unknown): CertificateError {
 function checkSize(path: string, bytes: Buffer): Buffer {
   if (bytes.length <= CERTIFICATE_FILE_BYTES_MAX) return bytes;
   throw new CertificateError(
-    `A file of certificates must have at most ${CERTIFICATE_FILE_BYTES_MAX} bytes: ` +
+    `A certificate file must have at most ${CERTIFICATE_FILE_BYTES_MAX} bytes: ` +
       `${path} has ${bytes.length}`,
   );
 }
 
-function same(one: Contents, other: Contents): boolean {
-  return one.every((bytes, index) => {
+function same(contents: Contents, other: Contents): boolean {
+  return contents.every((bytes, index) => {
     const others = other[index];
     return bytes === undefined || others === undefined ? bytes === others : bytes.equals(others);
   });

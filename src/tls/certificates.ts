@@ -1,6 +1,5 @@
 /**
- * Certificates as the transports and the etcd API use them: in PEM, given once or by a source that
- * may replace them while they are in use, and checked before they are.
+ * PEM certificates for peer and client connections: types, validation and server TLS context.
  *
  * @module
  */
@@ -12,47 +11,47 @@ import type { SecureContextOptions } from "node:tls";
 import { errorMessage } from "../base/error_message.ts";
 import { CertificateError } from "./errors.ts";
 
-/** Whether a server asks those who connect for a certificate. */
+/** Whether a server requires client certificates. */
 export type ClientCertificates = "required" | "none";
 
-/** What one side of a TLS connection shows and trusts, in PEM: text, or its bytes. */
+/** TLS credentials and trusted CAs in PEM, as strings or bytes. */
 export interface Certificates {
-  /** The authorities that the other side's certificate must come from: one or more certificates. */
+  /** One or more CA certificates used to verify the remote side. */
   readonly ca?: string | Uint8Array;
-  /** Its own certificate, followed by those between it and the authority, if any. */
+  /** The local certificate, followed by any intermediate certificates. */
   readonly certificate: string | Uint8Array;
   /** The private key of the certificate, without a passphrase. */
   readonly privateKey: string | Uint8Array;
 }
 
-/** Certificates that may change while they are used. New connections use the newest. */
+/** A provider of certificates that can be rotated. New connections use the current certificates. */
 export interface CertificateSource {
   /** The certificates to use for the next connection. */
   current(): Certificates;
-  /** Calls `listener` after each change. The result ends that. */
+  /** Calls `listener` after each rotation. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
 }
 
-/** The source of certificates that never change. */
+/** Wraps static certificates in a `CertificateSource`. Returns a source unchanged. */
 export function certificateSource(given: Certificates | CertificateSource): CertificateSource {
   if ("current" in given) return given;
   return { current: () => given, subscribe: () => () => {} };
 }
 
-/** PEM as gRPC takes it. */
+/** Converts PEM text or bytes to a `Buffer`. */
 export function pemBytes(pem: string | Uint8Array): Buffer {
   return typeof pem === "string" ? Buffer.from(pem) : Buffer.from(pem);
 }
 
 /**
- * Checks that all certificates can be read and that the private key is the certificate's. Not every
- * runtime does so when it starts to serve. Dates are not checked: an authority may be replaced before
- * it is valid, and what has expired is refused by the other side.
+ * Checks that all certificates parse and that the private key matches, which not every runtime does
+ * at startup. Validity periods are left to the TLS handshake, so that a CA can be installed before
+ * it becomes valid.
  *
- * @throws CertificateError saying which one is wrong.
+ * @throws CertificateError naming the invalid certificate or key.
  */
 export function checkCertificates({ ca, certificate, privateKey }: Certificates): void {
-  if (ca !== undefined) readCertificates("the authority's certificate", ca);
+  if (ca !== undefined) readCertificates("the CA certificate", ca);
   const [own] = readCertificates("the certificate", certificate);
   let key: ReturnType<typeof createPrivateKey>;
   try {
@@ -61,27 +60,27 @@ export function checkCertificates({ ca, certificate, privateKey }: Certificates)
     throw new CertificateError(`The private key cannot be read: ${errorMessage(cause)}`, { cause });
   }
   if (!own.checkPrivateKey(key)) {
-    throw new CertificateError("The private key must be that of the certificate: it is another's");
+    throw new CertificateError("The private key does not match the certificate");
   }
 }
 
 /**
- * What a server of TLS is set up with.
+ * Returns the secure context options for a TLS server.
  *
- * @throws CertificateError when the certificates do not fit together, or clients must show one and
- *   there is no authority to check it against.
+ * @throws CertificateError if the certificates are invalid, or if client certificates are required
+ * without a CA.
  */
 export function serverContext(
   certificates: Certificates,
   clients: ClientCertificates,
 ): SecureContextOptions {
   if (clients === "required" && certificates.ca === undefined) {
-    throw new CertificateError("An authority must be given to ask clients for certificates");
+    throw new CertificateError("A CA certificate is required to verify client certificates");
   }
   checkCertificates(certificates);
   return {
-    // Deno serves no TLS without authorities; they matter only when clients must show certificates.
-    ca: authoritiesOfClients(certificates.ca ?? certificates.certificate),
+    // Deno's TLS server always needs `ca`, although it is only used to verify client certificates.
+    ca: clientTrustAnchors(certificates.ca ?? certificates.certificate),
     allowPartialTrustChain: true,
     cert: [pemBytes(certificates.certificate)],
     key: [pemBytes(certificates.privateKey)],
@@ -89,17 +88,18 @@ export function serverContext(
   };
 }
 
-/** What is attached to a certificate (`X509_CERT_AUX` of OpenSSL): it is trusted to sign those of clients. */
+/** OpenSSL trust settings (`X509_CERT_AUX`) that mark a CA as trusted for client authentication. */
 const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 
 /**
- * As in Go, an authority is trusted by itself, also where another one has signed it. Deno does so, and Bun does
- * with `allowPartialTrustChain`. Servers of Node (26.15) leave out that option, but heed what is attached.
+ * Returns the CA bundle in a form that makes intermediate CAs trust anchors, as in Go. Deno does
+ * this by default and Bun with `allowPartialTrustChain`. Node 26.15 servers ignore that option but
+ * honor OpenSSL trust settings.
  */
-function authoritiesOfClients(pem: string | Uint8Array): Buffer | string {
+function clientTrustAnchors(pem: string | Uint8Array): Buffer | string {
   const { deno, bun } = process.versions;
   if (deno !== undefined || bun !== undefined) return pemBytes(pem);
-  return readCertificates("the authority's certificate", pem).map(({ raw }) => {
+  return readCertificates("the CA certificate", pem).map(({ raw }) => {
     const text = Buffer.concat([raw, TRUSTED_FOR_CLIENTS]).toString("base64");
     const lines = text.match(/.{1,64}/g)!.join("\n");
     return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}\n-----END TRUSTED CERTIFICATE-----\n`;
@@ -108,15 +108,19 @@ function authoritiesOfClients(pem: string | Uint8Array): Buffer | string {
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** All certificates of a PEM file, at least one. @throws CertificateError */
+/**
+ * Parses all certificates in a PEM bundle.
+ *
+ * @throws CertificateError if the bundle is empty or malformed.
+ */
 export function readCertificates(what: string, pem: string | Uint8Array): X509Certificate[] {
   const text = pemBytes(pem).toString("latin1");
   const blocks = text.match(BLOCK) ?? [];
   const begun = text.split("-----BEGIN CERTIFICATE-----").length - 1;
   if (blocks.length === 0 || blocks.length !== begun) {
     throw new CertificateError(
-      `${what[0].toUpperCase()}${what.slice(1)} must be whole PEM blocks, at least one: ` +
-        `found ${begun} that begin and ${blocks.length} that end`,
+      `${what[0].toUpperCase()}${what.slice(1)} must be one or more complete PEM blocks: ` +
+        `found ${begun}, of which ${blocks.length} complete`,
     );
   }
   return blocks.map((block) => {

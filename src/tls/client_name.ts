@@ -1,6 +1,5 @@
 /**
- * The names that clients' certificates carry, by which a server knows those of its own cluster from
- * others of the same authority.
+ * Names in client certificates, which distinguish the clients of clusters that share a CA.
  *
  * @module
  */
@@ -17,11 +16,10 @@ const CLIENT = /^[a-z0-9_](?:[a-z0-9_-]{0,54}[a-z0-9_])?$/;
 const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
 
 /**
- * The name in the certificate of a client, a subject alternative name of type DNS:
- * `client-<name>.<cluster id>.flaredb`.
+ * Returns a client's DNS subject alternative name: `client-<name>.<cluster ID>.flaredb`.
  *
- * @param name from 1 to 56 lower-case letters, digits, `_` and `-`, no `-` at either end.
- * @throws ConfigError when the name or the cluster's id cannot be part of a DNS name.
+ * @param name 1 to 56 lowercase letters, digits, `_` or `-`. Must not start or end with `-`.
+ * @throws ConfigError if the name or cluster ID is not valid in a DNS name.
  */
 export function clientCertificateName(clusterId: string, name: string): string {
   if (!CLIENT.test(name)) {
@@ -33,23 +31,23 @@ export function clientCertificateName(clusterId: string, name: string): string {
   return nameInCluster(`client-${name}`, clusterId);
 }
 
-/** Says why a certificate is not that of a client to serve; undefined when it is. */
+/** Returns the reason to reject a client certificate, or undefined to accept it. */
 export type ClientCheck = (certificate: Uint8Array) => string | undefined;
 
 /**
- * The check of clients' certificates, whose authority and dates hold.
+ * Creates a name check for client certificates that TLS has already verified.
  *
- * @param allowed the names that count, for authorities that issue others than `flaredb cert client`:
- *   DNS names in lower case, where `*.` at the beginning stands for any one label. Default: all
- *   clients of the cluster.
- * @throws ConfigError when a name is none.
+ * @param allowed Accepted lowercase DNS names; a leading `*.` matches one label. Defaults to all
+ * names that `flaredb cert client` issues for this cluster.
+ * @throws ConfigError if a name is invalid.
  */
 export function clientCheck(clusterId: string, allowed?: readonly string[]): ClientCheck {
   const names = allowed ?? [nameInCluster("client-*", clusterId)];
   for (const name of allowed ?? []) {
     if (!ALLOWED.test(name)) {
       throw new ConfigError(
-        `A client's name must be a DNS name in lower case, or *. and one: current value is "${name}"`,
+        "An allowed client name must be a lowercase DNS name, optionally starting with *.: " +
+          `current value is "${name}"`,
       );
     }
   }
@@ -60,7 +58,7 @@ export function clientCheck(clusterId: string, allowed?: readonly string[]): Cli
     const isAllowed = (name: string): boolean => patterns.some((pattern) => pattern.test(name));
     const found = certificateDnsNames(certificate).filter(isAllowed);
     if (found.some((name) => certificateHasName(certificate, name))) return undefined;
-    return `the client's certificate must carry a name like ${names.join(" or ")}: it has ` +
+    return `the client certificate must have a name matching ${names.join(" or ")}: found ` +
       certificateNames(certificate);
   };
 }

@@ -1,14 +1,14 @@
 /**
- * The error of this room.
+ * TLS configuration errors.
  *
  * @module
  */
 
 import { RaftError } from "../raft/errors.ts";
 
-/** A certificate or key cannot be used; the message says which one, why, and what was expected. */
+/** Thrown when a certificate or private key is missing or invalid. */
 export class CertificateError extends RaftError {
-  /** Says which one, why, and what was expected. */
+  /** Creates an error with the code `CERTIFICATE`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("CERTIFICATE", message, options);
   }

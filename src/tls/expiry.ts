@@ -1,6 +1,6 @@
 /**
- * When certificates end. Open connections go on after that and new ones fail, so whoever renews late
- * learns of it at the next restart, often on all nodes at once: this says so beforehand.
+ * Certificate expiry warnings. Open connections survive expiry, so without a warning it may go
+ * unnoticed until the next restart.
  *
  * @module
  */
@@ -10,65 +10,65 @@ import { type Certificates, readCertificates } from "./certificates.ts";
 
 const DAY_MS = 86_400_000;
 
-/** How long before its end a certificate is warned of, in days: 30. */
+/** Number of days before certificate expiry at which warnings start. */
 export const EXPIRY_WARNING_DAYS = 30;
 
 /**
- * When what is shown and trusted stops to be of use, in milliseconds since 1970: with the first of the own
- * certificate and those between it and the authority, or with the last of the authorities.
+ * Returns the time in Unix milliseconds at which the certificates become unusable: when any
+ * certificate in the local chain, or every CA, has expired.
  */
-export function endOfCertificates({ certificate, ca }: Certificates): number {
+export function certificateExpiryMs({ certificate, ca }: Certificates): number {
   const ends = (pem: string | Uint8Array): number[] =>
     readCertificates("a certificate", pem).map(({ validTo }) => Date.parse(validTo));
   const own = Math.min(...ends(certificate));
   return ca === undefined ? own : Math.min(own, Math.max(...ends(ca)));
 }
 
-/** Warns of an end that is near, and once it has come, each day. */
-export class ExpiryWatch {
+/** Logs a daily warning while certificates are expired or about to expire. */
+export class ExpiryMonitor {
   readonly #logger: Logger;
   readonly #name: string;
   readonly #nowMs: () => number;
-  #endMs: number;
+  #expiryMs: number;
   #warnedMs = -Infinity;
-  #warnedOfEnd = false;
+  #warnedExpired = false;
 
   /**
-   * @param name what people know the certificates by.
-   * @param nowMs a clock, in milliseconds since 1970.
+   * @param name Name of the certificate in log messages.
+   * @param nowMs Clock in Unix milliseconds.
    */
-  constructor(name: string, endMs: number, logger: Logger, nowMs: () => number) {
+  constructor(name: string, expiryMs: number, logger: Logger, nowMs: () => number) {
     this.#name = name;
-    this.#endMs = endMs;
+    this.#expiryMs = expiryMs;
     this.#logger = logger;
     this.#nowMs = nowMs;
   }
 
-  /** Whole days that are left; 0 after the end. */
+  /** Whole days until expiry; 0 once expired. */
   get daysLeft(): number {
-    return Math.max(0, Math.floor((this.#endMs - this.#nowMs()) / DAY_MS));
+    return Math.max(0, Math.floor((this.#expiryMs - this.#nowMs()) / DAY_MS));
   }
 
-  /** There are new certificates. */
-  renew(endMs: number): void {
-    this.#endMs = endMs;
+  /** Sets the expiry time after a certificate rotation. */
+  renew(expiryMs: number): void {
+    this.#expiryMs = expiryMs;
     this.#warnedMs = -Infinity;
   }
 
-  /** Warns if it is time to. */
-  look(): void {
+  /** Logs an expiry warning if one is due. */
+  check(): void {
     const now = this.#nowMs();
     if (this.daysLeft >= EXPIRY_WARNING_DAYS) return;
-    const hasEnded = now >= this.#endMs;
-    if (now - this.#warnedMs < DAY_MS && hasEnded === this.#warnedOfEnd) return;
+    const isExpired = now >= this.#expiryMs;
+    if (now - this.#warnedMs < DAY_MS && isExpired === this.#warnedExpired) return;
     this.#warnedMs = now;
-    this.#warnedOfEnd = hasEnded;
-    const end = new Date(this.#endMs).toISOString();
-    const what = `The certificate or authority of ${this.#name}`;
+    this.#warnedExpired = isExpired;
+    const end = new Date(this.#expiryMs).toISOString();
+    const what = `The certificate ${this.#name} or its CA`;
     this.#logger.warn(
-      hasEnded
-        ? `${what} ended at ${end}: new connections fail until it is renewed`
-        : `${what} ends at ${end}: ${this.daysLeft} days are left`,
+      isExpired
+        ? `${what} expired at ${end}: new connections fail until it is renewed`
+        : `${what} expires at ${end}: ${this.daysLeft} days are left`,
     );
   }
 }

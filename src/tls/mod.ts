@@ -1,6 +1,6 @@
 /**
- * TLS: certificates that may change while they are used, and the names that they carry. Making them is
- * in `ca.ts`, a face of its own.
+ * TLS certificate loading, rotation and name checks. `ca.ts`, a separate entry point, issues
+ * certificates.
  *
  * @module
  */

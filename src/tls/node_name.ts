@@ -1,5 +1,5 @@
 /**
- * The name that a node's certificate carries, and how a certificate is checked for a name.
+ * Names in node certificates, and certificate name matching.
  *
  * @module
  */
@@ -14,28 +14,27 @@ const SAN_DNS = "DNS:";
 const NAME_LENGTH_MAX = 253;
 
 /**
- * The name in the certificate of a node, a subject alternative name of type DNS:
- * `node-<id>.<cluster id>.flaredb`.
+ * Returns a node's DNS subject alternative name: `node-<ID>.<cluster ID>.flaredb`.
  *
- * @throws ConfigError when the cluster's id cannot be part of a DNS name: then it needs another name,
- *   or the transport a `peerName` of its own.
+ * @throws ConfigError if the cluster ID is not valid in a DNS name. Choose another ID, or set the
+ * transport's `peerName` option.
  */
 export function nodeCertificateName(clusterId: string, nodeId: number): string {
   return nameInCluster(`node-${nodeId}`, clusterId);
 }
 
 /**
- * The name of a node or client in a cluster. Names have no capitals, so neither has the id: those of
- * two clusters would be the same.
+ * Returns `<label>.<cluster ID>.flaredb`. The cluster ID must be lowercase, because DNS names are
+ * case-insensitive and two clusters could otherwise collide.
  *
- * @throws ConfigError when the cluster's id cannot be part of it.
+ * @throws ConfigError if the cluster ID is not valid in a DNS name.
  */
 export function nameInCluster(label: string, clusterId: string): string {
   const name = `${label}.${clusterId}.flaredb`;
   if (name.length > NAME_LENGTH_MAX || !clusterId.split(".").every((part) => LABEL.test(part))) {
     throw new ConfigError(
-      "With TLS the cluster's id must be lower-case letters, digits, _, - and single dots, at most " +
-        "63 between two dots, as it is part of the names in certificates: current value is " +
+      "With TLS the cluster ID must be lower-case letters, digits, _, - and single dots, at most " +
+        "63 characters per label, because it is part of certificate names: current value is " +
         `"${clusterId}"`,
     );
   }
@@ -43,10 +42,10 @@ export function nameInCluster(label: string, clusterId: string): string {
 }
 
 /**
- * Whether a certificate carries exactly this DNS name, in lower case, as a subject alternative name. A
- * wildcard or a common name does not count.
+ * Whether a certificate has exactly this lowercase DNS subject alternative name. Wildcards and the
+ * common name never match.
  *
- * @param bytes the certificate in DER, as `getPeerCertificate().raw` has it, or in PEM.
+ * @param bytes The certificate in DER or PEM.
  */
 export function certificateHasName(bytes: string | Uint8Array, name: string): boolean {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
@@ -56,17 +55,14 @@ export function certificateHasName(bytes: string | Uint8Array, name: string): bo
   return dnsNames(certificate).includes(name);
 }
 
-/**
- * The common name of a certificate's subject, in DER; undefined when it has none, or does not say clearly
- * which.
- */
+/** Returns the common name of a DER certificate, or undefined if it is missing or ambiguous. */
 export function certificateCommonName(der: Uint8Array): string | undefined {
   const { subject = "" } = new X509Certificate(Buffer.from(der));
   const [name, ...more] = subject.split("\n").filter((line) => line.startsWith("CN="));
   return more.length > 0 || name === "CN=" || name?.includes("\\") ? undefined : name?.slice(3);
 }
 
-/** What a certificate's alternative names say of DNS; whether it has one tells `certificateHasName`. */
+/** Lists a certificate's DNS subject alternative names. Use `certificateHasName` to verify one. */
 export function certificateDnsNames(bytes: string | Uint8Array): string[] {
   return dnsNames(new X509Certificate(Buffer.from(bytes as Uint8Array)));
 }
@@ -77,8 +73,8 @@ function dnsNames({ subjectAltName = "" }: X509Certificate): string[] {
 }
 
 /**
- * Whether a certificate is for a host, a name or an IP address, by its alternative names. A wildcard
- * counts; a common name does not, for those of clients are chosen freely.
+ * Whether a certificate's subject alternative names match a host name or IP address. Wildcards
+ * match. The common name is ignored, because client certificates can have any common name.
  */
 export function certificateIsForHost(bytes: string | Uint8Array, host: string): boolean {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
@@ -88,7 +84,7 @@ export function certificateIsForHost(bytes: string | Uint8Array, host: string): 
     certificate.checkHost(host, { subject: "never" }) !== undefined;
 }
 
-/** The alternative names of a certificate, in DER or PEM, or else its subject: for people. */
+/** Formats a certificate's subject alternative names, or else its subject, for error messages. */
 export function certificateNames(bytes: string | Uint8Array): string {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
   return certificate.subjectAltName ?? certificate.subject.replaceAll("\n", ", ");

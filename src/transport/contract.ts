@@ -1,7 +1,6 @@
 /**
- * The transport contract: how nodes exchange the messages of their regions. A transport never
- * blocks the core: it may lose, delay, repeat or reorder messages, and says when it knows that a
- * node cannot be reached.
+ * The transport interface for Raft messages between nodes. A transport never blocks the Raft core.
+ * It may drop, delay, duplicate or reorder messages, and reports nodes that it finds unreachable.
  *
  * @module
  */
@@ -14,152 +13,149 @@ export type { RegionMessage } from "../wire/mod.ts";
 export { NoResponseError } from "./errors.ts";
 
 /**
- * What a node does with what arrives. Calls are synchronous and must not throw; one that does is
- * logged and counted. They never happen inside a call of the transport's own methods.
+ * Callbacks for incoming traffic and delivery failures. They are never called from within a
+ * `Transport` method. They must not throw; exceptions are logged and counted.
  */
 export interface TransportHandler {
   /**
-   * Names of what this node understands beyond the protocol's version, told to every node that it exchanges
-   * messages with: at most 64, of at most 128 bytes each. Default: none.
+   * Optional features to advertise in the handshake: at most 64 names of at most 128 bytes each.
+   *
+   * @default []
    */
   readonly features?: readonly string[];
-  /** Messages that arrived together from one node, in the order in which it sent them. */
+  /** Receives a batch of messages from one node, in send order. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void;
-  /** Messages for `nodeId` were dropped, or its connection broke. At most one call a break or a full queue. */
+  /** Reports a lost connection or a full send queue for `nodeId`, at most once per incident. */
   unreachable(nodeId: number): void;
   /**
-   * A `propose` message for `nodeId` never left this node: whoever waits for its outcome may know that it
-   * has none. At most once a message; not called where it is not certain.
+   * Reports that a `propose` message was certainly not sent, so the proposal had no effect. Called
+   * at most once per message.
    */
   proposalUnsent?(nodeId: number, item: RegionMessage): void;
   /**
-   * Another node wants to stream a snapshot (see `Transport.sendSnapshot`): where its state goes, or,
-   * as text, why it is refused. A handler without this method refuses all.
+   * Accepts an incoming snapshot by returning a sink, or rejects it by returning a reason. Without
+   * this method, all snapshots are rejected.
    */
   receiveSnapshot?(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string;
   /**
-   * Responds to a request of another node (see `Transport.request`). A rejection is told to it as text.
-   * A handler without this method answers nothing.
+   * Handles another node's `Transport.request`. If the promise rejects, the caller receives the
+   * error message. Without this method, all requests fail.
    */
   respond?(fromNodeId: number, request: Uint8Array): Promise<Uint8Array>;
 }
 
-/**
- * A state as a stream of chunks of any size. A chunk belongs to whoever has asked for it, until it
- * gives it back.
- */
+/** Snapshot data as chunks of any size. The consumer owns each chunk until it recycles it. */
 export interface SnapshotChunks extends AsyncIterable<Uint8Array> {
   /**
-   * Gives a chunk back: nobody looks at it any more, so its memory may serve for another one. Chunks
-   * that are never given back are left to the garbage collector, which is in no hurry: a stream of
-   * gigabytes may then hold a hundred MiB of them.
+   * Returns a consumed chunk so that its memory can be reused. Without recycling, a large snapshot
+   * can accumulate about 100 MiB of chunks between garbage collections.
    */
   recycle?(chunk: Uint8Array): void;
 }
 
 /** A snapshot that is streamed to another node. */
 export interface OutgoingSnapshot {
-  /** The region: an integer from 1. */
+  /** ID of the region (Raft group). At least 1. */
   readonly regionId: number;
-  /** The `snapshot` message that the receiver handles once the state has arrived; without data. */
+  /** The `snapshot` message, without data. The receiver processes it after the last chunk. */
   readonly message: Message;
   /**
-   * The state. It is read as fast as the receiver stores it, with other work of the event loop between,
-   * and closed (`return`) when the transfer ends before it does.
+   * Snapshot data, read only as fast as the receiver stores it. If the transfer ends early, the
+   * iterator's `return` is called.
    */
   readonly chunks: SnapshotChunks;
 }
 
 /** A snapshot that another node streams to this one. */
 export interface IncomingSnapshot {
-  /** The region it belongs to. */
+  /** ID of the region (Raft group). */
   readonly regionId: number;
-  /** What the snapshot stands for; without data. */
+  /** The `snapshot` message, with metadata but no data. */
   readonly message: Message;
 }
 
-/** Takes the state of one snapshot. Calls do not overlap, and none follows `finish` or `abort`. */
+/** Destination of an incoming snapshot. Calls never overlap, and `finish` or `abort` is last. */
 export interface SnapshotSink {
   /**
-   * Takes the next piece, which must be kept before this resolves: no more is asked for until then.
-   * Its memory is used for something else afterwards. It may be a view of a larger buffer. A rejection
-   * ends the transfer.
+   * Stores the next chunk. `bytes` may be a view of a larger buffer and is valid only until the
+   * promise resolves. A rejection fails the transfer.
    */
   write(bytes: Uint8Array): Promise<void>;
   /**
-   * All has arrived, and its checksum holds. Resolves once the snapshot has been handed on; a
-   * rejection fails the transfer.
+   * Called after all chunks are written and the checksum is verified. Resolves once the snapshot
+   * has been handed over for installation. A rejection fails the transfer.
    */
   finish(): Promise<void>;
-  /** The transfer was given up: nothing of it counts. */
+  /** Discards the partial snapshot after a failed or cancelled transfer. */
   abort(reason: string): void;
 }
 
-/** How the transfer of a snapshot ended. */
+/** Result of a snapshot transfer. */
 export type SnapshotOutcome =
-  /** The receiver has all of it and has handed it on; it may still be installing it. */
+  /** The receiver has the complete snapshot, but may still be installing it. */
   | { readonly ok: true; readonly bytes: number }
-  /** It was refused, given up, or could not be carried on. */
+  /** The transfer was rejected, was aborted or could not be resumed. */
   | { readonly ok: false; readonly reason: string };
 
-/** How far the transfer of a snapshot is. */
+/** Progress of a snapshot transfer. */
 export interface SnapshotProgress {
   /** Bytes the receiver is known to have stored. */
   readonly storedBytes: number;
-  /** How often a connection broke and the transfer went on over another. */
+  /** Number of times the transfer resumed after losing its connection. */
   readonly resumptions: number;
 }
 
-/** A transfer under way. */
+/** Handle of an outgoing snapshot transfer. */
 export interface SnapshotTransfer {
-  /** How it ended. Never rejects. */
+  /** Resolves with the transfer's result. Never rejects. */
   readonly done: Promise<SnapshotOutcome>;
-  /** How far it is. */
+  /** Returns the transfer's current progress. */
   progress(): SnapshotProgress;
-  /** Gives it up, here and at the receiver; `done` says `reason`. Nothing happens once it has ended. */
+  /** Aborts the transfer on both sides and resolves `done` with `reason`, unless it has ended. */
   abort(reason: string): void;
 }
 
-/** How messages leave a node. */
+/** Carries Raft messages, snapshots and requests between nodes. */
 export interface Transport {
   /** Starts listening and delivering to `handler`. Called once, before anything is sent. */
   start(handler: TransportHandler): Promise<void>;
   /**
-   * Names the cluster as it was founded, in every connection from now on: two nodes that name different
-   * ones, or of which only one names any, exchange no messages. Requests of a node that names none pass.
-   * May be called before `start`. From then on it connects to all nodes that are known, without waiting
-   * for something to send: a node that was started again is heard of by this.
+   * Sets the cluster identity from bootstrap for all future handshakes. Only nodes with equal
+   * identities exchange messages, but a node without an identity may still send requests. May be
+   * called before `start`.
+   *
+   * Once identified, the transport connects to all known nodes eagerly, so that peers notice a
+   * restarted node quickly.
    */
   identify(identity: string): void;
-  /** Makes a node known, or changes its address (`host:port`). */
+  /** Adds a node, or updates its `host:port` address. */
   addNode(nodeId: number, address: string): void;
-  /** Forgets a node: closes its connection and drops what waits for it. */
+  /** Removes a node, closes its connection and drops its queued messages. */
   removeNode(nodeId: number): void;
   /**
-   * Queues messages for a node and returns at once; never throws because of what it is given.
-   * Beyond the queue's limit the newest are dropped and the node is reported unreachable. Messages
-   * for an unknown node, of a local kind or beyond the size limit are dropped and counted.
+   * Queues messages for a node without blocking or throwing. If the queue is full, the newest
+   * messages are dropped and the node is reported unreachable. Local-only messages, oversized
+   * messages and messages for unknown nodes are dropped and counted.
    */
   send(nodeId: number, batch: readonly RegionMessage[]): void;
   /**
-   * Streams a snapshot of any size to a node, apart from its messages, with bounded memory. Where
-   * connections can break the transfer goes on over another one. Never throws because of what it is
-   * given; a transfer to an unknown node fails.
+   * Streams a snapshot of any size with bounded memory, independently of Raft messages. Resumes
+   * after a lost connection. Failures, such as an unknown node, are reported through `done` instead
+   * of thrown.
    */
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer;
   /**
-   * Sends a node a request, apart from the messages: for what is rare and small, at most 64 KiB each
-   * way. Its handler's `respond` is called at most once.
+   * Sends an infrequent non-Raft request. Request and response are limited to 64 KiB each. The
+   * receiver's `respond` is called at most once.
    *
-   * @param deadlineMs how long the response may take, in milliseconds.
-   * @throws NoResponseError by rejection, when there is no response; it says whether the request may
-   *   have arrived.
+   * @param deadlineMs Timeout for the response, in milliseconds.
+   * @throws NoResponseError on failure. Its `mayHaveArrived` is true if the outcome is unknown.
    */
   request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array>;
-  /** The features that a node has named when it was connected to last; undefined when it never was. */
+  /** Returns the features from a node's latest handshake; undefined if it never connected. */
   featuresOf(nodeId: number): readonly string[] | undefined;
-  /** What it has done so far: a copy, for metrics and tests. */
+  /** Returns a copy of the transport's counters. */
   counters(): TransportCounters;
-  /** Stops listening, closes every connection. Idempotent. What is sent afterwards is dropped. */
+  /** Stops listening and closes all connections. Later messages are dropped. Idempotent. */
   close(): Promise<void>;
 }

@@ -1,75 +1,75 @@
 /**
- * What a transport counts. Every message that is not delivered shows in exactly one `dropped…`
- * counter of its sender or one `refused…` counter of its receiver, or was on a connection that broke.
+ * Transport metrics. Unless it was lost with a connection, each undelivered message appears in
+ * exactly one `dropped…` counter of the sender or `rejected…` counter of the receiver.
  *
  * @module
  */
 
-/** Counts since a transport was created. Bytes are those of frames, without gRPC's own overhead. */
+/** Cumulative transport counters. Byte counts exclude gRPC overhead. */
 export class TransportCounters {
-  /** Frames handed to connections; `messagesSent / framesSent` is what batching achieves. */
+  /** Frames sent. `messagesSent / framesSent` is the mean batch size. */
   framesSent = 0;
-  /** Messages in those frames. */
+  /** Raft messages sent. */
   messagesSent = 0;
-  /** Bytes of those frames. */
+  /** Total size of the frames sent. */
   bytesSent = 0;
-  /** Frames that arrived, refused ones included. */
+  /** Frames received, including rejected frames. */
   framesReceived = 0;
-  /** Messages handed to the handler. */
+  /** Raft messages delivered to the handler. */
   messagesReceived = 0;
-  /** Bytes of the frames that arrived. */
+  /** Total size of the frames received. */
   bytesReceived = 0;
-  /** The node's queue was full. */
+  /** Messages dropped because the send queue was full. */
   droppedQueueFull = 0;
-  /** The node had not been added, or the transport was closed. */
+  /** Messages dropped because the destination was unknown or the transport was closed. */
   droppedUnknownNode = 0;
-  /** The node could not be reached, or its connection broke while they waited. */
+  /** Messages dropped because the destination was unreachable. */
   droppedUnreachable = 0;
-  /** Larger than this node or the receiver takes. */
+  /** Messages dropped for exceeding the sender's or receiver's size limit. */
   droppedOversized = 0;
-  /** Of a local kind, or holding what cannot be written. */
+  /** Messages dropped because they were local-only or could not be encoded. */
   droppedUnencodable = 0;
-  /** Streams refused for another cluster's id. */
+  /** Streams rejected for a mismatched cluster ID or identity. */
   rejectedCluster = 0;
-  /** Streams refused because they meant another node. */
+  /** Streams rejected because they were addressed to another node. */
   rejectedTarget = 0;
-  /** Streams refused because their node's certificate does not carry its name. */
+  /** Streams rejected because the certificate lacked the sending node's name. */
   rejectedCertificate = 0;
-  /** Streams refused for another protocol version, or without a readable opening. */
+  /** Streams rejected for an unsupported protocol version or an invalid handshake. */
   rejectedHandshake = 0;
-  /** Frames or messages that could not be read. */
+  /** Frames or messages that could not be decoded. */
   rejectedMalformed = 0;
-  /** Messages of a type that is unknown or never travels. */
+  /** Messages rejected for an unknown or local-only type. */
   rejectedUnknownType = 0;
-  /** Messages with an integer beyond 2^53-1. */
+  /** Messages rejected for an integer above 2^53-1. */
   rejectedIntegerRange = 0;
-  /** Frames or messages larger than the limit. */
+  /** Frames or messages rejected for exceeding the size limit. */
   rejectedOversized = 0;
-  /** Streams to other nodes that were accepted there. */
+  /** Outbound streams that completed the handshake. */
   connectionsOpened = 0;
-  /** Streams of other nodes that were accepted here. */
+  /** Inbound streams that completed the handshake. */
   connectionsAccepted = 0;
-  /** Streams to other nodes that broke after they had been accepted. */
+  /** Established outbound streams that were lost. */
   connectionsLost = 0;
-  /** Attempts to reach another node that failed or were refused there. */
+  /** Outbound connection attempts that failed or were rejected. */
   connectionsFailed = 0;
-  /** Snapshots streamed to other nodes, whole. */
+  /** Completed outgoing snapshot transfers. */
   snapshotsSent = 0;
-  /** Transfers of snapshots to other nodes that failed or were given up. */
+  /** Outgoing snapshot transfers that failed or were aborted. */
   snapshotsFailed = 0;
-  /** Snapshots streamed to this node, whole. */
+  /** Completed incoming snapshot transfers. */
   snapshotsReceived = 0;
-  /** Transfers of snapshots to this node that were refused, failed or were given up. */
+  /** Incoming snapshot transfers that were rejected, failed or were aborted. */
   snapshotsRejected = 0;
-  /** Transfers of snapshots to this node that went on after their connection had broken. */
+  /** Resumptions of incoming snapshot transfers after a lost connection. */
   snapshotsResumed = 0;
-  /** Bytes of snapshots sent, what was sent again included. */
+  /** Snapshot bytes sent, including retransmissions. */
   snapshotBytesSent = 0;
-  /** Bytes of snapshots stored. */
+  /** Snapshot bytes received and stored. */
   snapshotBytesReceived = 0;
   /** Calls of `handler.unreachable`. */
   unreachableReports = 0;
-  /** Calls of the handler that threw. */
+  /** Exceptions thrown by the transport handler. */
   handlerErrors = 0;
 }
 
@@ -80,7 +80,7 @@ const REJECTIONS: Readonly<Record<string, keyof TransportCounters>> = {
   WIRE_LIMIT: "rejectedOversized",
 };
 
-/** The counter of what the wire codec refused, by the code of its error. */
+/** Maps a `WireError` code to its rejection counter. */
 export function rejectionCounter(code: string): keyof TransportCounters {
   return REJECTIONS[code] ?? "rejectedMalformed";
 }

@@ -1,6 +1,6 @@
 /**
- * The errors of the transports. Only constructors, `start` and `request` fail; what else goes wrong is
- * reported to the handler, counted and logged.
+ * Transport errors, thrown by lifecycle methods and `request`. Message delivery failures are not
+ * thrown: they are reported to the handler, counted and logged.
  *
  * @module
  */
@@ -8,35 +8,35 @@
 import { RaftError } from "../raft/mod.ts";
 
 /**
- * Why a transport could not do as it was told:
+ * Transport error codes:
  *
- * - `LISTEN_FAILED`: the address cannot be listened on.
- * - `TRANSPORT_STATE`: it was started twice, or after it was closed.
- * - `NO_RESPONSE`: a request did not reach its node, or no response came back.
+ * - `LISTEN_FAILED`: the listen address could not be bound.
+ * - `TRANSPORT_STATE`: the transport is already started, not yet started, or closed.
+ * - `NO_RESPONSE`: a request or its response was not delivered.
  */
 export type TransportErrorCode = "LISTEN_FAILED" | "TRANSPORT_STATE" | "NO_RESPONSE";
 
-/** A transport could not do as it was told. */
+/** A failed transport operation. */
 export class TransportError extends RaftError {
-  /** Says what could not be done, and why. */
+  /** Creates an error with a code and an optional cause. */
   constructor(code: TransportErrorCode, message: string, options?: { cause?: unknown }) {
     super(code, message, options);
   }
 }
 
-/** A request was not answered. */
+/** A request to another node failed without a response. */
 export class NoResponseError extends TransportError {
-  /** Whether the request may have reached its node all the same. */
+  /** Whether the node may have received and executed the request. */
   readonly mayHaveArrived: boolean;
 
-  /** Names the node and says why. */
+  /** Creates the error for a failed request to `nodeId`. */
   constructor(
     nodeId: number,
     reason: string,
     mayHaveArrived: boolean,
     options?: { cause?: unknown },
   ) {
-    super("NO_RESPONSE", `Node ${nodeId} did not answer: ${reason}`, options);
+    super("NO_RESPONSE", `Request to node ${nodeId} failed: ${reason}`, options);
     this.mayHaveArrived = mayHaveArrived;
   }
 }

@@ -1,12 +1,12 @@
 /**
- * The transfer of a snapshot that ends before it begins.
+ * Result for a snapshot transfer that cannot start.
  *
  * @module
  */
 
 import type { OutgoingSnapshot, SnapshotTransfer } from "./contract.ts";
 
-/** A transfer that has failed; the snapshot's source is closed. */
+/** Closes the snapshot's source and returns a transfer that has already failed. */
 export function failedTransfer(snapshot: OutgoingSnapshot, reason: string): SnapshotTransfer {
   snapshot.chunks[Symbol.asyncIterator]().return?.()?.then(undefined, () => {});
   return {

@@ -1,8 +1,6 @@
 /**
- * A network in memory, for tests: every transport made by one `MemoryNetwork` reaches the others.
- * Messages pass the wire codec, so that what arrives is what gRPC would have delivered. Faults are
- * decided by a function; time is counted in rounds. Driven by hand it is deterministic: the same
- * calls deliver the same messages in the same order.
+ * An in-memory network with fault injection, for tests. Messages pass through the wire codec, as
+ * they do over gRPC. Time advances in delivery rounds. In manual mode, delivery is deterministic.
  *
  * @module
  */
@@ -16,15 +14,20 @@ import { type Delivery, type Envelope, MemoryNode } from "./memory_node.ts";
 /** The options of a `MemoryNetwork`. */
 export interface MemoryNetworkOptions {
   /**
-   * `auto`: a round runs by itself in a later event-loop tick. `manual`: only `deliver` runs
-   * one. Default `auto`.
+   * `"auto"` schedules delivery rounds on the event loop. `"manual"` requires calling `deliver`.
+   *
+   * @default "auto"
    */
   readonly mode?: "auto" | "manual";
-  /** Most messages on their way from one node to another; the newest beyond it are dropped. Default 16,384. */
+  /**
+   * Maximum in-flight messages from one node to another. Further messages are dropped.
+   *
+   * @default 16384
+   */
   readonly queueMessagesMax?: number;
 }
 
-/** A report to a node, or a message that arrives at one. */
+/** A scheduled callback or message delivery. */
 interface Event {
   readonly round: number;
   readonly report: (() => void) | undefined;
@@ -39,15 +42,15 @@ export class MemoryNetwork {
   private readonly queueMessagesMax: number;
   private readonly nodes = new Map<number, MemoryNode>();
   private readonly cuts = new Set<string>();
-  private fateOf: (envelope: Envelope) => readonly number[] = () => AT_ONCE;
+  private deliveryPolicy: (envelope: Envelope) => readonly number[] = () => NO_DELAY;
   private events: Event[] = [];
   private round = 0;
   private scheduled = false;
 
   /**
-   * Creates a network without nodes.
+   * Creates an empty network.
    *
-   * @throws ConfigError when the queue limit is no integer from 1.
+   * @throws ConfigError if `queueMessagesMax` is not a positive integer.
    */
   constructor(options: MemoryNetworkOptions = {}) {
     this.mode = options.mode ?? "auto";
@@ -55,26 +58,26 @@ export class MemoryNetwork {
     checkInteger("queueMessagesMax", this.queueMessagesMax, 1);
   }
 
-  /** Creates the transport of a node. A node that has closed its transport may get a new one. */
+  /** Creates a node's transport. A node ID can be reused after its transport is closed. */
   transport(nodeId: number): Transport {
     return new MemoryNode(nodeId, this, this.queueMessagesMax);
   }
 
   /**
-   * Decides what becomes of messages: the delays, in rounds from the next, of the copies that arrive.
-   * `[0]`, as for all at first, delivers one in the next round, `[]` loses it, `[0, 3]` repeats it three
-   * rounds later.
+   * Injects message faults. `policy` returns one delay, in rounds, for each copy to deliver: `[0]`
+   * (the default) delivers in the next round, `[]` drops the message, and `[0, 3]` also delivers a
+   * duplicate three rounds later.
    */
-  setFate(fate: (envelope: Envelope) => readonly number[]): void {
-    this.fateOf = fate;
+  setDeliveryPolicy(policy: (envelope: Envelope) => readonly number[]): void {
+    this.deliveryPolicy = policy;
   }
 
-  /** Loses all messages from one node to another from now on, without telling anyone. */
+  /** Silently drops all future messages from one node to another. */
   cut(fromNodeId: number, toNodeId: number): void {
     this.cuts.add(pair(fromNodeId, toNodeId));
   }
 
-  /** Splits the nodes into groups that lose all messages to each other, in both directions. */
+  /** Partitions the network: drops all messages between different groups. */
   partition(...groups: readonly (readonly number[])[]): void {
     for (const group of groups) {
       for (const other of groups) {
@@ -89,14 +92,14 @@ export class MemoryNetwork {
     this.cuts.clear();
   }
 
-  /** How many deliveries and reports are under way. */
+  /** Number of pending deliveries and callbacks. */
   get pending(): number {
     return this.events.length;
   }
 
   /**
-   * Runs one round: everything due in it, in the order in which it was sent. What is sent during the
-   * round belongs to later ones. Yields how many deliveries and reports it made.
+   * Runs the deliveries and callbacks of one round in send order, and returns their number.
+   * Messages sent during the round arrive in a later round.
    */
   deliver(): number {
     this.round++;
@@ -106,18 +109,18 @@ export class MemoryNetwork {
       const { report, delivery } = due[i]!;
       report?.();
       if (delivery === undefined) continue;
-      const together = [delivery];
-      while (isSamePath(due[i + 1]?.delivery, delivery)) together.push(due[++i]!.delivery!);
-      this.arrive(together);
+      const batch = [delivery];
+      while (isSamePath(due[i + 1]?.delivery, delivery)) batch.push(due[++i]!.delivery!);
+      this.arrive(batch);
     }
     this.schedule();
     return due.length;
   }
 
   /**
-   * Runs rounds until nothing is under way, at most `roundsMax`.
+   * Runs rounds until nothing is pending, up to `roundsMax`.
    *
-   * @returns whether it became quiet.
+   * @returns Whether the network is idle.
    */
   deliverAll(roundsMax = 10_000): boolean {
     for (let i = 0; i < roundsMax && this.events.length > 0; i++) this.deliver();
@@ -127,7 +130,7 @@ export class MemoryNetwork {
   /** @internal */
   attach(node: MemoryNode): void {
     if (this.nodes.has(node.nodeId)) {
-      throw new TransportError("LISTEN_FAILED", `Node ${node.nodeId} is on the network already`);
+      throw new TransportError("LISTEN_FAILED", `Node ${node.nodeId} is already on the network`);
     }
     this.nodes.set(node.nodeId, node);
   }
@@ -143,8 +146,10 @@ export class MemoryNetwork {
   }
 
   /** @internal */
-  fate(envelope: Envelope): readonly number[] {
-    return this.cuts.has(pair(envelope.fromNodeId, envelope.toNodeId)) ? [] : this.fateOf(envelope);
+  deliveryDelays(envelope: Envelope): readonly number[] {
+    return this.cuts.has(pair(envelope.fromNodeId, envelope.toNodeId))
+      ? []
+      : this.deliveryPolicy(envelope);
   }
 
   /** @internal */
@@ -159,19 +164,19 @@ export class MemoryNetwork {
   }
 
   /** @internal */
-  carry(delay: number, delivery: Delivery): void {
+  enqueue(delay: number, delivery: Delivery): void {
     this.events.push({ round: this.round + 1 + delay, report: undefined, delivery });
     this.schedule();
   }
 
-  /** Hands over what arrives together on one path. */
-  private arrive(together: readonly Delivery[]): void {
-    const { from, toNodeId } = together[0]!;
-    for (const { neighbour } of together) neighbour.inFlight--;
-    this.nodes.get(toNodeId)?.arrive(from.nodeId, together.map(({ bytes }) => bytes));
+  /** Delivers a batch of messages with the same sender and receiver. */
+  private arrive(batch: readonly Delivery[]): void {
+    const { from, toNodeId } = batch[0]!;
+    for (const { link } of batch) link.inFlight--;
+    this.nodes.get(toNodeId)?.arrive(from.nodeId, batch.map(({ bytes }) => bytes));
   }
 
-  /** Sees to it that another round comes, unless rounds are run by hand. */
+  /** Schedules the next round, except in manual mode. */
   private schedule(): void {
     if (this.mode === "manual" || this.scheduled || this.events.length === 0) return;
     this.scheduled = true;
@@ -187,7 +192,7 @@ function isSamePath(delivery: Delivery | undefined, other: Delivery): boolean {
     delivery.toNodeId === other.toNodeId;
 }
 
-const AT_ONCE: readonly number[] = Object.freeze([0]);
+const NO_DELAY: readonly number[] = Object.freeze([0]);
 
 function pair(fromNodeId: number, toNodeId: number): string {
   return `${fromNodeId}>${toNodeId}`;

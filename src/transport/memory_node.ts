@@ -1,5 +1,5 @@
 /**
- * A node's end of a network in memory.
+ * The `Transport` implementation of `MemoryNetwork`.
  *
  * @module
  */
@@ -21,58 +21,62 @@ import { checkBody, withinDeadline } from "./memory_request.ts";
 import { MemorySnapshotTransfer } from "./memory_snapshot.ts";
 import { errorMessage } from "../base/error_message.ts";
 
-/** A message on its way. */
+/** An in-flight message with its sender and destination. */
 export interface Envelope {
-  /** The node that sent it. */
+  /** ID of the sending node. */
   readonly fromNodeId: number;
-  /** The node it is for. */
+  /** ID of the destination node. */
   readonly toNodeId: number;
   /** The message and its region. */
   readonly item: RegionMessage;
 }
 
-/** Frames on their way from one node to another. */
+/** An encoded frame in flight between two nodes. */
 export interface Delivery {
   readonly from: MemoryNode;
-  /** What the sender knows of the receiver. */
-  readonly neighbour: Neighbour;
+  /** The sender's state for this destination. */
+  readonly link: Link;
   readonly toNodeId: number;
   readonly bytes: Uint8Array;
 }
 
-/** What a node asks of its network. */
+/** The network operations that a `MemoryNode` needs. */
 export interface MemoryPaths {
-  /** Makes a node reachable. @throws TransportError when another one has its id */
+  /**
+   * Makes a node reachable.
+   *
+   * @throws TransportError if its ID is already in use.
+   */
   attach(node: MemoryNode): void;
   /** Makes a node unreachable. */
   detach(node: MemoryNode): void;
-  /** The node, when it is on the network. */
+  /** Returns the attached node with this ID, if any. */
   find(nodeId: number): MemoryNode | undefined;
-  /** The delays of the copies of a message that arrive, in rounds. */
-  fate(envelope: Envelope): readonly number[];
-  /** Whether one node's messages to another get lost. */
+  /** Returns one delay, in rounds, for each copy of the message to deliver. */
+  deliveryDelays(envelope: Envelope): readonly number[];
+  /** Whether messages from one node to another are being dropped. */
   isCut(fromNodeId: number, toNodeId: number): boolean;
-  /** Makes a report in the next round. */
+  /** Schedules a callback for the next round. */
   report(report: () => void): void;
-  /** Delivers after `delay` more rounds than the next. */
-  carry(delay: number, delivery: Delivery): void;
+  /** Schedules a delivery for `delay` rounds after the next round. */
+  enqueue(delay: number, delivery: Delivery): void;
 }
 
-/** What one node knows of another. */
-export interface Neighbour {
-  /** Messages on their way to it. */
+/** A sender's state for one destination node. */
+export interface Link {
+  /** Number of in-flight messages. */
   inFlight: number;
-  /** Whether its trouble has been reported already. */
+  /** Whether the destination has already been reported unreachable. */
   reported: boolean;
 }
 
-/** A node on a network in memory. */
+/** One node's transport on an in-memory network. */
 export class MemoryNode implements Transport {
   readonly nodeId: number;
   private readonly network: MemoryPaths;
   private readonly queueMessagesMax: number;
   private readonly counts: TransportCounters = new TransportCounters();
-  private readonly neighbours = new Map<number, Neighbour>();
+  private readonly links = new Map<number, Link>();
   /** Last features of the nodes that closed while this one was running. */
   private readonly lastFeatures = new Map<number, readonly string[] | undefined>();
   private handler: TransportHandler | undefined;
@@ -88,7 +92,7 @@ export class MemoryNode implements Transport {
   // deno-lint-ignore require-await -- a failure rejects, as it does for every other transport
   async start(handler: TransportHandler): Promise<void> {
     if (this.closed || this.handler !== undefined) {
-      throw new TransportError("TRANSPORT_STATE", "A transport must be started once");
+      throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
     }
     this.network.attach(this);
     this.handler = handler;
@@ -99,23 +103,23 @@ export class MemoryNode implements Transport {
   }
 
   addNode(nodeId: number, _address: string): void {
-    this.neighbours.set(nodeId, { inFlight: 0, reported: false });
+    this.links.set(nodeId, { inFlight: 0, reported: false });
   }
 
   removeNode(nodeId: number): void {
-    this.neighbours.delete(nodeId);
+    this.links.delete(nodeId);
   }
 
   send(nodeId: number, batch: readonly RegionMessage[]): void {
-    const neighbour = this.neighbours.get(nodeId);
+    const link = this.links.get(nodeId);
     for (const item of batch) {
-      if (this.closed || neighbour === undefined) this.drop(nodeId, item, "droppedUnknownNode");
-      else this.sendOne(nodeId, neighbour, item);
+      if (this.closed || link === undefined) this.drop(nodeId, item, "droppedUnknownNode");
+      else this.sendOne(nodeId, link, item);
     }
   }
 
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer {
-    const trouble = (): string | undefined => this.trouble(nodeId) ?? this.mismatch(nodeId);
+    const linkError = (): string | undefined => this.linkError(nodeId) ?? this.mismatch(nodeId);
     let item: RegionMessage;
     try {
       item = decodeFrame(encodeFrame([snapshot])).messages[0]!;
@@ -126,9 +130,9 @@ export class MemoryNode implements Transport {
     }
     const transfer = new MemorySnapshotTransfer({
       later: (step) => this.network.report(step),
-      trouble,
-      offer: () => this.network.find(nodeId)!.offered(this.nodeId, item),
-      carried: (bytes) => {
+      linkError,
+      offer: () => this.network.find(nodeId)!.receiveSnapshot(this.nodeId, item),
+      onStored: (bytes) => {
         this.counts.snapshotBytesSent += bytes;
         const receiver = this.network.find(nodeId);
         if (receiver !== undefined) receiver.counts.snapshotBytesReceived += bytes;
@@ -142,8 +146,8 @@ export class MemoryNode implements Transport {
     return transfer;
   }
 
-  /** Takes the offer of a snapshot: where it goes, or why it is refused. */
-  offered(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
+  /** Offers an incoming snapshot to the handler. Returns a sink or a rejection reason. */
+  receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     const response = this.offerToHandler(fromNodeId, snapshot);
     if (typeof response === "string") this.counts.snapshotsRejected++;
     return response;
@@ -151,34 +155,35 @@ export class MemoryNode implements Transport {
 
   private offerToHandler(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     try {
-      return this.handler?.receiveSnapshot?.(fromNodeId, snapshot) ?? "it takes no snapshots";
+      return this.handler?.receiveSnapshot?.(fromNodeId, snapshot) ??
+        "the receiver does not accept snapshots";
     } catch {
       this.counts.handlerErrors++;
-      return "its handler failed";
+      return "the receiver's snapshot handler failed";
     }
   }
 
-  /** A cut loses the request, and one in the other direction the response. */
+  /** Sends a request. A one-way partition drops either the request or its response. */
   async request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
     checkBody("request", nodeId, request);
     await new Promise<void>((resolve) => this.network.report(resolve));
     const mismatch = this.identity === "" ? undefined : this.mismatch(nodeId);
-    const trouble = this.trouble(nodeId) ?? mismatch;
-    if (trouble !== undefined) throw new NoResponseError(nodeId, trouble, false);
-    const response = this.network.find(nodeId)!.asked(this.nodeId, request.slice());
+    const linkError = this.linkError(nodeId) ?? mismatch;
+    if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
+    const response = this.network.find(nodeId)!.handleRequest(this.nodeId, request.slice());
     const body = await withinDeadline(nodeId, response, deadlineMs);
     await new Promise<void>((resolve) => this.network.report(resolve));
     if (this.closed || this.network.isCut(nodeId, this.nodeId)) {
-      throw new NoResponseError(nodeId, "its response was lost", true);
+      throw new NoResponseError(nodeId, "the response was lost", true);
     }
     return body.slice();
   }
 
-  /** Takes a request. */
-  private async asked(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
+  /** Passes an incoming request to the handler. */
+  private async handleRequest(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
     const { handler, nodeId } = this;
     if (handler?.respond === undefined) {
-      throw new NoResponseError(nodeId, "it answers nothing", false);
+      throw new NoResponseError(nodeId, "the node has no request handler", false);
     }
     try {
       const body = await handler.respond(fromNodeId, request);
@@ -190,22 +195,24 @@ export class MemoryNode implements Transport {
     }
   }
 
-  private trouble(nodeId: number): string | undefined {
-    if (this.closed) return "the node stops";
-    if (!this.neighbours.has(nodeId)) return `the address of node ${nodeId} is not known`;
+  private linkError(nodeId: number): string | undefined {
+    if (this.closed) return "the node is shutting down";
+    if (!this.links.has(nodeId)) return `the address of node ${nodeId} is not known`;
     if (this.network.find(nodeId) === undefined) return `node ${nodeId} is not on the network`;
-    if (this.network.isCut(this.nodeId, nodeId)) return `the path to node ${nodeId} is cut`;
+    if (this.network.isCut(this.nodeId, nodeId)) {
+      return `node ${nodeId} is partitioned from this node`;
+    }
     return undefined;
   }
 
-  /** Says that the cluster of a node was founded as another one than this node's. */
+  /** Returns an error message if the other node's cluster identity differs. */
   private mismatch(nodeId: number): string | undefined {
     const isSame = this.network.find(nodeId)!.identity === this.identity;
-    return isSame ? undefined : `node ${nodeId} is of another cluster, or of none yet`;
+    return isSame ? undefined : `node ${nodeId} belongs to another cluster or has not joined yet`;
   }
 
   featuresOf(nodeId: number): readonly string[] | undefined {
-    if (!this.neighbours.has(nodeId)) return undefined;
+    if (!this.links.has(nodeId)) return undefined;
     const handler = this.network.find(nodeId)?.handler;
     return handler === undefined ? this.lastFeatures.get(nodeId) : handler.features ?? [];
   }
@@ -218,13 +225,13 @@ export class MemoryNode implements Transport {
   async close(): Promise<void> {
     this.closed = true;
     this.network.detach(this);
-    for (const nodeId of this.neighbours.keys()) {
+    for (const nodeId of this.links.keys()) {
       this.network.find(nodeId)?.lastFeatures.set(this.nodeId, this.handler?.features);
     }
-    this.neighbours.clear();
+    this.links.clear();
   }
 
-  private sendOne(nodeId: number, neighbour: Neighbour, item: RegionMessage): void {
+  private sendOne(nodeId: number, link: Link, item: RegionMessage): void {
     let bytes: Uint8Array;
     try {
       bytes = encodeFrame([item]);
@@ -235,25 +242,31 @@ export class MemoryNode implements Transport {
     }
     if (this.network.find(nodeId)?.identity !== this.identity) {
       this.drop(nodeId, item, "droppedUnreachable");
-      this.reportUnreachable(nodeId, neighbour);
+      this.reportUnreachable(nodeId, link);
       return;
     }
-    if (neighbour.inFlight >= this.queueMessagesMax) {
+    if (link.inFlight >= this.queueMessagesMax) {
       this.drop(nodeId, item, "droppedQueueFull");
-      this.reportUnreachable(nodeId, neighbour);
+      this.reportUnreachable(nodeId, link);
       return;
     }
-    if (neighbour.inFlight * 2 <= this.queueMessagesMax) neighbour.reported = false;
+    if (link.inFlight * 2 <= this.queueMessagesMax) link.reported = false;
     this.counts.framesSent++;
     this.counts.messagesSent++;
     this.counts.bytesSent += bytes.length;
-    for (const delay of this.network.fate({ fromNodeId: this.nodeId, toNodeId: nodeId, item })) {
-      neighbour.inFlight++;
-      this.network.carry(delay, { from: this, neighbour, toNodeId: nodeId, bytes });
+    for (
+      const delay of this.network.deliveryDelays({
+        fromNodeId: this.nodeId,
+        toNodeId: nodeId,
+        item,
+      })
+    ) {
+      link.inFlight++;
+      this.network.enqueue(delay, { from: this, link, toNodeId: nodeId, bytes });
     }
   }
 
-  /** Takes frames that arrived together; each is copied, as it may arrive more than once. */
+  /** Delivers frames to the handler. Each is copied, because duplicates share one buffer. */
   arrive(fromNodeId: number, frames: readonly Uint8Array[]): void {
     const messages: RegionMessage[] = [];
     for (const frame of frames) {
@@ -262,28 +275,30 @@ export class MemoryNode implements Transport {
       this.counts.bytesReceived += frame.length;
     }
     this.counts.messagesReceived += messages.length;
-    this.tell((handler) => handler.receive(fromNodeId, messages));
+    this.callHandler((handler) => handler.receive(fromNodeId, messages));
   }
 
   private drop(nodeId: number, item: RegionMessage, counter: keyof TransportCounters): void {
     this.counts[counter]++;
     if (item.message.type !== "propose") return;
-    this.network.report(() => this.tell((handler) => handler.proposalUnsent?.(nodeId, item)));
+    this.network.report(() =>
+      this.callHandler((handler) => handler.proposalUnsent?.(nodeId, item))
+    );
   }
 
-  private reportUnreachable(nodeId: number, neighbour: Neighbour): void {
-    if (neighbour.reported) return;
-    neighbour.reported = true;
+  private reportUnreachable(nodeId: number, link: Link): void {
+    if (link.reported) return;
+    link.reported = true;
     this.network.report(() => {
       this.counts.unreachableReports++;
-      this.tell((handler) => handler.unreachable(nodeId));
+      this.callHandler((handler) => handler.unreachable(nodeId));
     });
   }
 
-  private tell(what: (handler: TransportHandler) => void): void {
+  private callHandler(callback: (handler: TransportHandler) => void): void {
     if (this.handler === undefined || this.closed) return;
     try {
-      what(this.handler);
+      callback(this.handler);
     } catch {
       this.counts.handlerErrors++;
     }

@@ -1,5 +1,5 @@
 /**
- * What the network in memory needs to carry requests: their limits in size and in time.
+ * Size limit and timeout for requests on the in-memory network.
  *
  * @module
  */
@@ -8,28 +8,36 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { ASK_BYTES_MAX } from "../wire/mod.ts";
 import { NoResponseError } from "./errors.ts";
 
-/** Refuses what gRPC would not carry. @throws NoResponseError */
+/**
+ * Enforces the same body size limit as the gRPC transport.
+ *
+ * @throws NoResponseError if the body is too large.
+ */
 export function checkBody(what: string, nodeId: number, body: Uint8Array): void {
   if (body.length <= ASK_BYTES_MAX) return;
   const text = `the ${what} must have at most ${ASK_BYTES_MAX} bytes: it has ${body.length}`;
   throw new NoResponseError(nodeId, text, false);
 }
 
-/** What `response` resolves with in time. @throws NoResponseError by rejection */
+/**
+ * Awaits `response` with a timeout.
+ *
+ * @throws NoResponseError after `deadlineMs`.
+ */
 export async function withinDeadline<T>(
   nodeId: number,
   response: Promise<T>,
   deadlineMs: number,
 ): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new NoResponseError(nodeId, `nothing came within ${deadlineMs} ms`, true)),
+      () => reject(new NoResponseError(nodeId, `timed out after ${deadlineMs} ms`, true)),
       deadlineMs,
     );
   });
   try {
-    return await Promise.race([response, late]);
+    return await Promise.race([response, timeout]);
   } finally {
     clearTimeout(timer);
   }

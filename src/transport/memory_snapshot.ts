@@ -1,6 +1,6 @@
 /**
- * The transfer of a snapshot over a network in memory: one chunk a round, each stored before the next
- * is read. It fails when the path is cut or a node leaves; there is no connection to go on over.
+ * Snapshot transfer on the in-memory network, at one chunk per round. A partition or a closed node
+ * fails the transfer; it is never resumed.
  *
  * @module
  */
@@ -15,19 +15,19 @@ import type {
 } from "./contract.ts";
 import { errorMessage } from "../base/error_message.ts";
 
-/** What a transfer asks of its network. */
+/** The network operations that a snapshot transfer needs. */
 export interface MemoryPath {
   /** Runs `step` in the next round. */
   later(step: () => void): void;
-  /** Why nothing gets through now; undefined when it does. */
-  trouble(): string | undefined;
-  /** Offers the snapshot to the receiver: where it goes, or why it is refused. */
+  /** Returns the reason why the receiver is unreachable, if it is. */
+  linkError(): string | undefined;
+  /** Offers the snapshot to the receiver. Returns a sink or a rejection reason. */
   offer(): SnapshotSink | string;
-  /** Told of each chunk that was stored. */
-  carried(bytes: number): void;
+  /** Called after each chunk is stored. */
+  onStored(bytes: number): void;
 }
 
-/** One snapshot on its way. */
+/** A snapshot transfer on the in-memory network. */
 export class MemorySnapshotTransfer implements SnapshotTransfer {
   readonly done: Promise<SnapshotOutcome>;
   private readonly path: MemoryPath;
@@ -54,15 +54,15 @@ export class MemorySnapshotTransfer implements SnapshotTransfer {
 
   abort(reason: string): void {
     if (this.over) return;
-    // What is being stored is let finish: calls of a sink do not overlap.
+    // Let a pending write finish first, because sink calls must not overlap.
     if (this.busy) this.reason ??= reason;
     else this.fail(reason);
   }
 
   private begin(): void {
     if (this.over) return;
-    const trouble = this.path.trouble();
-    if (trouble !== undefined) return this.fail(trouble);
+    const linkError = this.path.linkError();
+    if (linkError !== undefined) return this.fail(linkError);
     const sink = this.path.offer();
     if (typeof sink === "string") return this.fail(sink);
     this.sink = sink;
@@ -71,9 +71,9 @@ export class MemorySnapshotTransfer implements SnapshotTransfer {
 
   private continue(sink: SnapshotSink): void {
     if (this.over) return;
-    const trouble = this.reason ?? this.path.trouble();
-    if (trouble !== undefined) return this.fail(trouble);
-    this.carry(sink).then((ended) => {
+    const linkError = this.reason ?? this.path.linkError();
+    if (linkError !== undefined) return this.fail(linkError);
+    this.sendNextChunk(sink).then((ended) => {
       this.busy = false;
       if (this.over) return;
       if (ended) this.finish({ ok: true, bytes: this.bytes });
@@ -84,7 +84,7 @@ export class MemorySnapshotTransfer implements SnapshotTransfer {
     });
   }
 
-  private async carry(sink: SnapshotSink): Promise<boolean> {
+  private async sendNextChunk(sink: SnapshotSink): Promise<boolean> {
     const next = await this.source.next();
     if (this.over) return false;
     this.busy = true;
@@ -96,7 +96,7 @@ export class MemorySnapshotTransfer implements SnapshotTransfer {
     this.chunks.recycle?.(next.value);
     await sink.write(bytes);
     this.bytes += bytes.length;
-    this.path.carried(bytes.length);
+    this.path.onStored(bytes.length);
     return false;
   }
 

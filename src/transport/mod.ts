@@ -1,6 +1,6 @@
 /**
- * How the messages of a node's regions travel to other nodes: the contract, and a network in memory
- * for tests and simulations. The transport over gRPC is in `src/transport/grpc`.
+ * The transport interface between nodes, and an in-memory implementation for tests and simulations.
+ * The gRPC implementation is in `src/transport/grpc`.
  *
  * @module
  */

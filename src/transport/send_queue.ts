@@ -1,5 +1,5 @@
 /**
- * The bounded queue of messages that wait to leave for one node, and how they are cut into frames.
+ * The per-peer send queue, which batches Raft messages into frames.
  *
  * @module
  */
@@ -7,14 +7,14 @@
 import type { RegionMessage } from "../wire/mod.ts";
 import { frameItemSize, MESSAGES_PER_FRAME_MAX } from "../wire/mod.ts";
 
-/** Messages that leave together. */
+/** A batch of messages to send as one frame. */
 export interface OutgoingFrame {
   readonly items: readonly RegionMessage[];
-  /** Bytes of the frame. */
+  /** Encoded size of the frame. */
   readonly bytes: number;
 }
 
-/** Messages for one node, in the order in which they were sent, within limits. */
+/** A FIFO queue of messages for one peer, bounded by count and bytes. */
 export class SendQueue {
   private readonly bytesMax: number;
   private readonly messagesMax: number;
@@ -28,20 +28,17 @@ export class SendQueue {
     this.messagesMax = messagesMax;
   }
 
-  /** How many messages wait. */
+  /** Number of queued messages. */
   get length(): number {
     return this.items.length - this.head;
   }
 
-  /** Whether at most half of the limits is in use. */
-  get relaxed(): boolean {
+  /** Whether the queue is at most half full, by both count and bytes. */
+  get isBelowLowWaterMark(): boolean {
     return this.bytes * 2 <= this.bytesMax && this.length * 2 <= this.messagesMax;
   }
 
-  /**
-   * Appends a message of `messageBytes` bytes; false when a limit is reached. An empty queue takes
-   * any one message.
-   */
+  /** Appends a message, or returns false if the queue is full. An empty queue accepts any size. */
   push(item: RegionMessage, messageBytes: number): boolean {
     const waiting = this.length;
     const full = waiting >= this.messagesMax || this.bytes + messageBytes > this.bytesMax;
@@ -52,7 +49,7 @@ export class SendQueue {
     return true;
   }
 
-  /** Takes the oldest messages that fit into `frameBytesMax` together, and at least one. */
+  /** Dequeues as many messages as fit in `frameBytesMax`, but at least one. */
   takeFrame(frameBytesMax: number): OutgoingFrame {
     const start = this.head;
     const limit = Math.min(this.items.length, start + MESSAGES_PER_FRAME_MAX);
@@ -73,11 +70,11 @@ export class SendQueue {
     }
     const items = this.items.slice(start, end);
     this.head = end;
-    this.forgetTaken();
+    this.compact();
     return { items, bytes };
   }
 
-  /** Takes out what is larger than `messageBytesMax`, to be dropped. */
+  /** Removes and returns the messages larger than `messageBytesMax`. */
   removeLarger(messageBytesMax: number): readonly RegionMessage[] {
     const removed: RegionMessage[] = [];
     const { items, messageBytes, head } = this;
@@ -89,7 +86,7 @@ export class SendQueue {
     return removed;
   }
 
-  /** Takes everything, to be dropped. */
+  /** Removes and returns all messages. */
   clear(): readonly RegionMessage[] {
     const items = this.head === 0 ? this.items : this.items.slice(this.head);
     this.items = [];
@@ -99,8 +96,8 @@ export class SendQueue {
     return items;
   }
 
-  /** Lets go of taken messages once they are half of the arrays: each is moved a constant number of times. */
-  private forgetTaken(): void {
+  /** Discards dequeued slots once they fill half of the arrays, for amortized O(1) dequeuing. */
+  private compact(): void {
     if (this.head * 2 < this.items.length) return;
     this.items = this.items.slice(this.head);
     this.messageBytes = this.messageBytes.slice(this.head);

@@ -1,6 +1,6 @@
 /**
- * The receiving end of a snapshot's stream, apart from connections: puts the pieces into the sink one
- * after the other, counts what is stored, and compares the checksums.
+ * Writes incoming snapshot chunks to a sink in order and verifies their checksums. Independent of
+ * connections, so that a transfer can resume.
  *
  * @module
  */
@@ -12,14 +12,14 @@ import { errorMessage } from "../base/error_message.ts";
 import type { SnapshotChunk, SnapshotEnd } from "../wire/mod.ts";
 import type { SnapshotSink } from "./contract.ts";
 
-/** What becomes of a piece. */
-export type Intake = "taken" | "damaged" | "gap";
+/** Result of validating a snapshot chunk. */
+export type ChunkResult = "accepted" | "corrupt" | "gap";
 
-/** One snapshot on its way into its sink. */
+/** Receiver-side state of one snapshot transfer. */
 export class SnapshotIntake {
   /** Bytes the sink has stored. */
   storedBytes = 0;
-  /** Whether all has arrived and was handed on. */
+  /** Whether the snapshot is complete and the sink has accepted it. */
   done = false;
   private readonly sink: SnapshotSink;
   private readonly hash: Hash = createHash("sha256");
@@ -32,15 +32,15 @@ export class SnapshotIntake {
   }
 
   /**
-   * Takes a piece, whose memory is then freed where it can be; `stored` is called once the sink has it,
-   * `failed` when it refuses.
+   * Queues a chunk for the sink, then calls `stored` or `failed`. The chunk's buffer may be freed
+   * after the write.
    *
-   * @returns `damaged` when its checksum does not hold, `gap` when it does not follow the last one.
+   * @returns `"corrupt"` for a CRC mismatch, `"gap"` for an unexpected offset, or `"accepted"`.
    */
-  take(piece: SnapshotChunk, stored: () => void, failed: (reason: string) => void): Intake {
-    const { offset, data } = piece;
+  take(chunk: SnapshotChunk, stored: () => void, failed: (reason: string) => void): ChunkResult {
+    const { offset, data } = chunk;
     if (offset !== this.acceptedBytes) return "gap";
-    if (crc32(data) !== piece.crc32) return "damaged";
+    if (crc32(data) !== chunk.crc32) return "corrupt";
     const bytes = data.length;
     this.acceptedBytes += bytes;
     this.enqueue(async () => {
@@ -50,20 +50,22 @@ export class SnapshotIntake {
       freeBytes(data);
       stored();
     }, failed);
-    return "taken";
+    return "accepted";
   }
 
-  /** Takes the end; `done` is called once the snapshot was handed on. */
+  /** Verifies the total size and SHA-256, finishes the sink, then calls `done` or `failed`. */
   finish(end: SnapshotEnd, done: () => void, failed: (reason: string) => void): void {
     this.enqueue(
       async () => {
         if (this.done) return done();
         const { totalBytes, sha256 } = end;
         if (totalBytes !== this.storedBytes) {
-          throw new Error(`it must have ${totalBytes} bytes: ${this.storedBytes} have arrived`);
+          throw new Error(
+            `snapshot size mismatch: expected ${totalBytes} bytes, received ${this.storedBytes}`,
+          );
         }
         if (!this.hash.copy().digest().equals(sha256)) {
-          throw new Error("its checksum does not hold");
+          throw new Error("snapshot checksum mismatch");
         }
         await this.sink.finish();
         this.done = true;
@@ -75,12 +77,12 @@ export class SnapshotIntake {
     );
   }
 
-  /** Resolves when everything taken so far is stored, so that another connection can go on there. */
+  /** Resolves when all queued chunks are written, so that `storedBytes` is the resume offset. */
   async settled(): Promise<void> {
     await this.work;
   }
 
-  /** Gives it up. Nothing happens once it is done. */
+  /** Aborts the sink after any pending write, unless the transfer has already ended. */
   abort(reason: string): void {
     if (this.over) return;
     this.over = true;

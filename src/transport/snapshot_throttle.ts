@@ -1,47 +1,46 @@
 /**
- * How fast a snapshot is read and sent: slowly enough that whoever writes meanwhile hardly notices. It
- * rests after each turn, at least as long as the limit of bytes a second asks for, and several times as
- * long as it has worked; and longer when the event loop turns late, as others have much to do then.
+ * Throttles snapshot sending to protect client latency. After each time slice, the sender pauses
+ * long enough to meet its rate limit and CPU share, and longer if the event loop is lagging.
  *
  * @module
  */
 
 import { setImmediate, setTimeout } from "node:timers/promises";
 
-/** For how long it works in one turn of the event loop, at most, beside one chunk of the source. */
-const TURN_MS = 0.5;
+/** Length of a time slice. A slice may overrun by the time to read one chunk. */
+const SLICE_MS = 0.5;
 
-/** How much longer it rests than it works, at least: a fifth of the event loop is what it takes. */
-const REST_SHARE = 4;
+/** Minimum ratio of pause time to work time. Limits a transfer to 20% of the event loop. */
+const PAUSE_RATIO = 4;
 
-/** Longest rest out of consideration for others, in milliseconds: a transfer always goes on. */
-const POLITE_MS_MAX = 100;
+/** Maximum pause for yielding to other work, so that a transfer cannot starve. */
+const YIELD_MS_MAX = 100;
 
-/** Timers count whole milliseconds: what is shorter or longer is made up for by the next rest. */
+/** Timer resolution. Rounding errors carry over to the next pause. */
 const TIMER_MS = 1;
 
-/** Waits between the turns of a transfer. */
-export class SnapshotPace {
+/** Inserts pauses between the time slices of a snapshot transfer. */
+export class SnapshotThrottle {
   private readonly bytesPerSecondMax: number;
   private readonly nowMs: () => number;
-  private turnStartMs: number;
+  private sliceStartMs: number;
   private workedMs = 0;
-  /** By how much the event loop was late after the last rest. */
-  private lateMs = 0;
-  /** The rest that is due and was not taken yet; less than nothing when a timer was late. */
+  /** Event loop lag measured during the last pause. */
+  private lagMs = 0;
+  /** Outstanding pause time. Negative if the last pause was too long. */
   private owedMs = 0;
 
   /**
-   * @param bytesPerSecondMax most bytes a second, over any time longer than a few rests.
-   * @param nowMs a clock in milliseconds that never goes back.
+   * @param bytesPerSecondMax Rate limit, averaged over a few time slices.
+   * @param nowMs Monotonic clock in milliseconds.
    */
   constructor(bytesPerSecondMax: number, nowMs: () => number) {
     this.bytesPerSecondMax = bytesPerSecondMax;
     this.nowMs = nowMs;
-    this.turnStartMs = nowMs();
+    this.sliceStartMs = nowMs();
   }
 
-  /** Does work of this turn; what it waits for afterwards, if it returns a promise, is none. */
+  /** Runs `action` and charges its synchronous run time to the current time slice. */
   work<Result>(action: () => Result): Result {
     const startMs = this.nowMs();
     const result = action();
@@ -49,25 +48,25 @@ export class SnapshotPace {
     return result;
   }
 
-  /** Whether this turn has lasted long enough. */
+  /** Whether the current time slice is used up. */
   get isDue(): boolean {
-    return this.workedMs >= TURN_MS;
+    return this.workedMs >= SLICE_MS;
   }
 
-  /** Rests after a turn that has read `bytes`; the next one begins when this resolves. */
-  async rest(bytes: number): Promise<void> {
+  /** Pauses after a time slice that read `bytes`, then starts the next slice. */
+  async pause(bytes: number): Promise<void> {
     const startMs = this.nowMs();
-    const paceMs = bytes * 1000 / this.bytesPerSecondMax - (startMs - this.turnStartMs);
-    const politeMs = Math.max(this.workedMs * REST_SHARE, this.lateMs);
-    this.owedMs += Math.max(paceMs, Math.min(politeMs, POLITE_MS_MAX));
-    const askedMs = Math.max(0, Math.floor(this.owedMs));
-    if (askedMs >= 1) await setTimeout(askedMs);
+    const rateLimitMs = bytes * 1000 / this.bytesPerSecondMax - (startMs - this.sliceStartMs);
+    const yieldMs = Math.max(this.workedMs * PAUSE_RATIO, this.lagMs);
+    this.owedMs += Math.max(rateLimitMs, Math.min(yieldMs, YIELD_MS_MAX));
+    const requestedMs = Math.max(0, Math.floor(this.owedMs));
+    if (requestedMs >= 1) await setTimeout(requestedMs);
     else await setImmediate();
-    this.turnStartMs = this.nowMs();
+    this.sliceStartMs = this.nowMs();
     this.workedMs = 0;
-    const restedMs = this.turnStartMs - startMs;
-    // A timer is up to a millisecond late by itself; whatever is more, others have worked.
-    this.lateMs = Math.max(0, restedMs - askedMs - TIMER_MS);
-    this.owedMs = Math.max(-TIMER_MS, this.owedMs - restedMs);
+    const pausedMs = this.sliceStartMs - startMs;
+    // Any delay beyond the timer resolution was caused by other work on the event loop.
+    this.lagMs = Math.max(0, pausedMs - requestedMs - TIMER_MS);
+    this.owedMs = Math.max(-TIMER_MS, this.owedMs - pausedMs);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * The API of the node that served this page, as everybody has it: JSON at `/v3/`. On `flaredb dev` another
- * node is asked while that one is down.
+ * Client for the JSON gateway (`/v3/`) of the node that served the dashboard. Under `flaredb dev`,
+ * requests fail over to another node.
  *
  * @module
  */
 
 import type { Bytes } from "./bytes.ts";
 
-/** A key with its value, as the API writes it; numbers of 64 bits are text there. */
+/** A key-value pair as the JSON gateway encodes it: bytes in base64, 64-bit integers as strings. */
 export interface KeyValue {
   readonly key: string;
   readonly value?: string;
@@ -17,29 +17,34 @@ export interface KeyValue {
   readonly lease?: string;
 }
 
-/** A change of a key. */
+/** A put or deletion reported by a watch. */
 export interface WatchEvent {
   readonly type?: "DELETE";
   readonly kv: KeyValue;
 }
 
-/** A call that was refused. */
+/** An error response from the server. */
 export class CallError extends Error {
   constructor(message: string) {
     super(message.replace(/^(etcdserver|flaredb): /, ""));
   }
 }
 
-/** What goes before each path: nothing, or the way through `flaredb dev` to another node. */
+/** Prefix of all request paths: empty, or the `flaredb dev` proxy route to another node. */
 export const route = { prefix: "" };
 
 const TOKEN = "flaredb-token";
 const UNAUTHENTICATED = 16;
 
-/** Told when a call needs a user. */
+/** Hook that is called when a request requires authentication. */
 export const login = { onNeeded: (): void => {} };
 
-/** Sends a request. @throws CallError when it is refused; TypeError when the node does not respond */
+/**
+ * Sends an HTTP request with the stored auth token.
+ *
+ * @throws CallError if the server rejects the request.
+ * @throws TypeError if the node is unreachable.
+ */
 export async function send(path: string, body?: object, signal?: AbortSignal): Promise<Response> {
   const token = sessionStorage.getItem(TOKEN);
   const response = await fetch(route.prefix + path, {
@@ -50,7 +55,7 @@ export async function send(path: string, body?: object, signal?: AbortSignal): P
   if (response.ok) return response;
   const text = await response.text();
   const failure = text.startsWith("{") ? JSON.parse(text) : {};
-  // That of a stream is an error among its lines.
+  // Streaming methods wrap the status in an `error` field.
   const { code = 0, message = text } = failure.error ?? failure;
   if (code === UNAUTHENTICATED || /user name is empty|invalid auth token/.test(message)) {
     login.onNeeded();
@@ -59,37 +64,49 @@ export async function send(path: string, body?: object, signal?: AbortSignal): P
   throw new CallError(message);
 }
 
-/** Calls a method: `kv/range`. */
+/** Calls a gateway method, such as `kv/range`. */
 export async function call<Result>(method: string, body: object, signal?: AbortSignal) {
   return await (await send(`/v3/${method}`, body, signal)).json() as Result;
 }
 
-/** Logs in; later calls are those of this user. @throws CallError when the password is wrong */
+/**
+ * Logs in and stores the auth token for later requests.
+ *
+ * @throws CallError if the credentials are invalid.
+ */
 export async function authenticate(name: string, password: string): Promise<void> {
   sessionStorage.removeItem(TOKEN);
   const { token } = await call<{ token: string }>("auth/authenticate", { name, password });
   sessionStorage.setItem(TOKEN, token);
 }
 
-/** What a range holds. */
-export interface Found {
+/** Result of a range request. */
+export interface RangeResponse {
   readonly kvs?: readonly KeyValue[];
   readonly more?: boolean;
   readonly header: { readonly revision: string };
 }
 
 /**
- * Reads keys from what this member has: it works without a leader, too.
+ * Reads keys. The read is serializable by default, so it works without a leader.
  *
- * @param options more fields of a `RangeRequest`.
+ * @param options Additional `RangeRequest` fields.
  */
-export function range(key: Bytes, options: object = {}, signal?: AbortSignal): Promise<Found> {
-  return call<Found>("kv/range", { key: btoa(key), serializable: true, ...options }, signal);
+export function range(
+  key: Bytes,
+  options: object = {},
+  signal?: AbortSignal,
+): Promise<RangeResponse> {
+  return call<RangeResponse>(
+    "kv/range",
+    { key: btoa(key), serializable: true, ...options },
+    signal,
+  );
 }
 
 /**
- * Writes a key, or deletes it, unless it was changed since a revision: 0 for one that is not there.
- * Resolves with whether that was so.
+ * Puts a key, or deletes it if `value` is undefined, provided that its mod revision equals
+ * `revision` (0 for a new key). Resolves to whether the comparison succeeded.
  */
 export async function change(
   key: Bytes,
@@ -108,7 +125,7 @@ export async function change(
   return succeeded === true;
 }
 
-/** Yields the changes of keys as they happen, from a revision on, until `signal` is aborted. */
+/** Yields batches of watch events from `start_revision` until `signal` is aborted. */
 export async function* watch(
   key: Bytes,
   end: Bytes | undefined,
@@ -127,7 +144,7 @@ export async function* watch(
     for (const line of lines) {
       const { result, error } = JSON.parse(line);
       if (error !== undefined) throw new CallError(error.message);
-      if (result.canceled) throw new CallError(result.cancel_reason ?? "the watch has ended");
+      if (result.canceled) throw new CallError(result.cancel_reason ?? "the watch was canceled");
       yield (result.events ?? []) as readonly WatchEvent[];
     }
   }

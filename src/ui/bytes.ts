@@ -1,21 +1,21 @@
 /**
- * Keys and values are bytes. Here they are strings with a character for each byte, which sort, compare and
- * go into JSON as they are; people see them as text where they are text.
+ * Conversions for keys and values. The dashboard holds them as binary strings, which can be sorted
+ * and compared directly, and displays them as text where possible.
  *
  * @module
  */
 
-/** Bytes, a character for each. */
+/** A binary string: one character per byte. */
 export type Bytes = string;
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** The bytes of a text. */
+/** Encodes text as UTF-8. */
 export function bytesOf(text: string): Bytes {
   return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
 }
 
-/** The text that bytes are; undefined when they are none that people can read. */
+/** Decodes UTF-8. Returns undefined for invalid UTF-8 or unprintable control characters. */
 export function textOf(bytes: Bytes): string | undefined {
   try {
     const text = decoder.decode(Uint8Array.from(bytes, (character) => character.charCodeAt(0)));
@@ -26,13 +26,15 @@ export function textOf(bytes: Bytes): string | undefined {
   }
 }
 
-/** How the lines of a text end; undefined when not all end alike, which a text field would change. */
+/**
+ * Returns the text's line ending, or undefined if a textarea would not preserve its line endings.
+ */
 export function lineEndOf(text: string): "\n" | "\r\n" | undefined {
   if (!text.includes("\r")) return "\n";
   return text.replaceAll("\r\n", "").search(/[\r\n]/) < 0 ? "\r\n" : undefined;
 }
 
-/** A key as people see it: what is no text is written as `\x00`. */
+/** Formats a key for display, with escapes such as `\x00` if the key is binary. */
 export function keyText(key: Bytes): string {
   return textOf(key) ?? key.replaceAll(
     /[^ -~]/g,
@@ -40,19 +42,19 @@ export function keyText(key: Bytes): string {
   );
 }
 
-/** The first key behind all that begin with this one, as the API wants it: `\0` when there is none. */
+/** Returns the `range_end` for a prefix query; `\0` if the range is unbounded. */
 export function endOf(prefix: Bytes): Bytes {
   const rest = prefix.replace(/\xff+$/, "");
   if (rest === "") return "\0";
   return rest.slice(0, -1) + String.fromCharCode(rest.charCodeAt(rest.length - 1) + 1);
 }
 
-/** Rows of 16 bytes: where they begin, in hexadecimal digits, and as far as they are characters. */
+/** Formats a hex dump with 16 bytes per row: offset, hexadecimal and ASCII. */
 export function hexDump(bytes: Bytes, rowsMax: number): string {
   const rows: string[] = [];
   for (let at = 0; at < bytes.length && rows.length < rowsMax; at += 16) {
     const row = bytes.slice(at, at + 16);
-    const digits = Array.from(row, (one) => one.charCodeAt(0).toString(16).padStart(2, "0"));
+    const digits = Array.from(row, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0"));
     rows.push(
       `${at.toString(16).padStart(6, "0")}  ${digits.join(" ").padEnd(47)}  ` +
         row.replaceAll(/[^ -~]/g, "·"),

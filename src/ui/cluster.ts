@@ -1,11 +1,12 @@
 /**
- * The state of the cluster, polled every second while the page is visible, and kept for as long as it is open.
+ * Cluster state, polled every second while the dashboard is visible. History is kept only in the
+ * browser tab.
  *
  * @module
  */
 
 import { useEffect, useState } from "preact/hooks";
-import type { MemberReport } from "../cli/start/member_reports.ts";
+import type { MemberReport } from "../server/dashboard/member_reports.ts";
 import { call, route, send } from "./api.ts";
 import { type Calls, Meter } from "./meter.ts";
 
@@ -14,27 +15,27 @@ const TIMEOUT_MS = 2500;
 /** A member whose last report is older than this is unreachable. */
 const UNREACHABLE_MS = 3500;
 const EVENTS_MAX = 60;
-/** How many seconds the charts show. */
+/** Time window of the charts, in seconds. */
 export const SECONDS_SHOWN = 120;
 
-/** A member, with its last report. */
+/** A member and its latest status report. */
 export interface MemberView {
   readonly nodeId: number;
   readonly report?: MemberReport;
-  /** Undefined until the first request to it has ended or timed out. */
-  readonly responds: boolean | undefined;
-  /** On `flaredb dev`: the state of its process. */
+  /** Whether the member is reachable; undefined until its first report or timeout. */
+  readonly isReachable: boolean | undefined;
+  /** Process state. Only known under `flaredb dev`. */
   readonly process?: "running" | "paused" | "stopped" | "ended";
 }
 
-/** An election, or a member that failed or came back. */
+/** An entry in the event list: an election, a member failure or a recovery. */
 export interface ClusterEvent {
   readonly at: number;
   readonly text: string;
   readonly kind: "leader" | "candidate" | "good" | "bad";
 }
 
-/** One second in the charts. */
+/** Chart data from one poll. */
 export interface Sample {
   readonly at: number;
   readonly reads: Calls;
@@ -53,24 +54,24 @@ interface MembersResponse {
 /** The state that all views share. */
 export class Cluster {
   clusterId = "";
-  /** The node that served this page. */
+  /** ID of the node that served the dashboard. */
   homeId = 0;
-  /** The node that serves the requests of this page; 0 while none does. */
+  /** ID of the node that currently handles the dashboard's requests; 0 if none is reachable. */
   nodeId = 0;
-  /** Where the nodes of `flaredb dev` are stopped and started. */
+  /** URL of the `flaredb dev` control API, which stops and starts nodes. */
   control: string | undefined;
   voters: readonly number[] = [];
   members: readonly MemberView[] = [];
   samples: Sample[] = [];
-  /** The newest first. */
+  /** Recent events, newest first. */
   events: readonly ClusterEvent[] = [];
-  /** Alarms of the API, such as a store that is full. */
+  /** Active alarms, such as `NOSPACE`. */
   alarms: readonly string[] = [];
-  /** Where the members serve clients, and perhaps this page. */
+  /** Client URLs of the members. */
   addresses: readonly string[] = [];
-  /** The most bytes that the store may have; 0 for any number. */
+  /** Storage quota in bytes; 0 for none. */
   quotaBytes = 0;
-  /** The end of the log, and by how much it grew since the last look. */
+  /** Highest log index of any member. `growth` is its increase since the previous poll. */
   lastIndex = 0;
   growth = 0;
   readonly #meter = new Meter();
@@ -79,14 +80,17 @@ export class Cluster {
   readonly #listeners = new Set<() => void>();
   #polls = 0;
 
-  /** The leader of the newest term that a member reports; undefined while there is none. */
+  /** Node ID of the leader in the highest reported term, if there is a leader. */
   get leaderId(): number | undefined {
-    const reports = this.members.filter(({ responds }) => responds).map(({ report }) => report!);
+    const reports = this.members.filter(({ isReachable }) => isReachable).map(({ report }) =>
+      report!
+    );
     const newest = Math.max(...reports.map(({ term }) => term));
-    return reports.find((one) => one.term === newest && one.leaderNodeId !== 0)?.leaderNodeId;
+    return reports.find((member) => member.term === newest && member.leaderNodeId !== 0)
+      ?.leaderNodeId;
   }
 
-  /** Polls for as long as the page is open; not while it is hidden. */
+  /** Polls the cluster indefinitely, except while the browser tab is hidden. */
   async follow(): Promise<void> {
     for (;;) {
       const startedAt = performance.now();
@@ -97,11 +101,11 @@ export class Cluster {
   }
 
   /** Stops, pauses or starts a node of `flaredb dev`. */
-  async command(nodeId: number, what: "stop" | "pause" | "start"): Promise<void> {
-    const isPaused = this.members.find((one) => one.nodeId === nodeId)?.process === "paused";
+  async command(nodeId: number, action: "stop" | "pause" | "start"): Promise<void> {
+    const isPaused = this.members.find((member) => member.nodeId === nodeId)?.process === "paused";
     const words = { stop: "stopped", pause: "paused", start: isPaused ? "resumed" : "started" };
-    this.#addFailure(`You ${words[what]} node ${nodeId}`, what === "start" ? "good" : "bad");
-    await fetch(`${this.control}/nodes/${nodeId}/${what}`, { method: "POST" });
+    this.#addFailure(`You ${words[action]} node ${nodeId}`, action === "start" ? "good" : "bad");
+    await fetch(`${this.control}/nodes/${nodeId}/${action}`, { method: "POST" });
     await this.#poll();
   }
 
@@ -125,7 +129,7 @@ export class Cluster {
     if (response === undefined) {
       this.nodeId = 0;
       this.members = this.members.map((member) => {
-        return { ...member, responds: false, process: processes.get(member.nodeId) };
+        return { ...member, isReachable: false, process: processes.get(member.nodeId) };
       });
     } else {
       const isFirst = this.homeId === 0;
@@ -160,7 +164,9 @@ export class Cluster {
 
   async #processes(): Promise<Map<number, Required<MemberView>["process"]>> {
     if (this.control === undefined) return new Map();
-    const nodes = await fetch(`${this.control}/nodes`).then((one) => one.json()).catch(() => []);
+    const nodes = await fetch(`${this.control}/nodes`).then((response) => response.json()).catch(
+      () => [],
+    );
     return new Map(nodes.map(({ nodeId, state }: Record<string, never>) => [nodeId, state]));
   }
 
@@ -172,14 +178,16 @@ export class Cluster {
     this.members = reports.map(({ nodeId, ageMs, report }) => {
       const process = processes.get(nodeId);
       const isRecent = ageMs < UNREACHABLE_MS && (process ?? "running") === "running";
-      const responds = isRecent && report === undefined ? undefined : isRecent;
-      return { nodeId, report: report ?? before.get(nodeId)?.report, process, responds };
+      const isReachable = isRecent && report === undefined ? undefined : isRecent;
+      return { nodeId, report: report ?? before.get(nodeId)?.report, process, isReachable };
     });
-    for (const { nodeId, responds } of this.members) {
-      const did = before.get(nodeId)?.responds;
-      if (did === undefined || responds === undefined || did === responds) continue;
-      const text = responds ? "responds again" : "does not respond";
-      this.#addFailure(`Node ${nodeId} ${text}`, responds ? "good" : "bad");
+    for (const { nodeId, isReachable } of this.members) {
+      const wasReachable = before.get(nodeId)?.isReachable;
+      if (wasReachable === undefined || isReachable === undefined || wasReachable === isReachable) {
+        continue;
+      }
+      const text = isReachable ? "is reachable again" : "is unreachable";
+      this.#addFailure(`Node ${nodeId} ${text}`, isReachable ? "good" : "bad");
     }
     const now = Date.now();
     this.samples = [
@@ -194,10 +202,10 @@ export class Cluster {
 
   #addElections(steps: MemberReport["elections"]): void {
     for (const { at, term, nodeId, role } of steps) {
-      // Members learn of a leader one after the other: the first one counts.
+      // Members report the same election at different times. Keep the earliest.
       const id = `${term} ${nodeId} ${role}`;
       if ((this.#elections.get(id)?.at ?? Infinity) <= at) continue;
-      const text = `Node ${nodeId} ${role === "leader" ? "leads" : "is a candidate"}, term ${term}`;
+      const text = `Node ${nodeId} became ${role}, term ${term}`;
       this.#elections.set(id, { at, text, kind: role });
     }
     this.#sortEvents();
@@ -214,10 +222,10 @@ export class Cluster {
   }
 }
 
-/** The one cluster of this page. */
+/** The dashboard's shared cluster state. */
 export const cluster = new Cluster();
 
-/** Renders a component again after each poll. */
+/** Returns the cluster state and re-renders the component after each poll. */
 export function useCluster(): Cluster {
   const [, draw] = useState(0);
   useEffect(() => cluster.subscribe(() => draw((times) => times + 1)), []);

@@ -1,6 +1,5 @@
 /**
- * Changes as they happen. Of a busy store only some are shown: nobody could read all, and sending them would
- * cost the node too much.
+ * A rate-limited watch. On a busy store it skips events to limit the load on the node.
  *
  * @module
  */
@@ -8,23 +7,25 @@
 import { watch, type WatchEvent } from "./api.ts";
 import type { Bytes } from "./bytes.ts";
 
-const EVENTS_A_SECOND_MAX = 100;
+const EVENTS_PER_SECOND_MAX = 100;
 const PAUSE_MS = 1000;
 
 /**
- * Watches keys until `signal` is aborted, across restarts of the node, but not while the page is hidden.
+ * Watches keys until `signal` is aborted. Reconnects after failures, and pauses while the browser
+ * tab is hidden.
  *
- * @param take gets the changes, and none when a watch has begun; `isCut` says that some are missing before.
- * @param from the revision to begin with; 0 for the next one.
+ * @param onEvents Receives each batch of events, and an empty batch when a watch is created.
+ * `hasGap` is true if events may have been skipped before the batch.
+ * @param from Start revision; 0 for the next revision.
  */
 export async function follow(
   key: Bytes,
   end: Bytes | undefined,
   signal: AbortSignal,
-  take: (events: readonly WatchEvent[], isCut: boolean) => void,
+  onEvents: (events: readonly WatchEvent[], hasGap: boolean) => void,
   from = 0,
 ): Promise<void> {
-  for (let isCut = false; !signal.aborted; isCut = true) {
+  for (let hasGap = false; !signal.aborted; hasGap = true) {
     const ended = new AbortController();
     const stop = (): void => {
       if (signal.aborted || document.hidden) ended.abort();
@@ -32,17 +33,17 @@ export async function follow(
     signal.addEventListener("abort", stop);
     document.addEventListener("visibilitychange", stop);
     try {
-      let [since, many] = [performance.now(), 0];
-      if (document.hidden) throw new Error("the page is hidden");
-      for await (const events of watch(key, end, ended.signal, isCut ? 0 : from)) {
-        take(events, isCut);
-        isCut = false;
-        if (performance.now() - since > 1000) [since, many] = [performance.now(), 0];
-        many += events.length;
-        if (many > EVENTS_A_SECOND_MAX) break;
+      let [since, count] = [performance.now(), 0];
+      if (document.hidden) throw new Error("the browser tab is hidden");
+      for await (const events of watch(key, end, ended.signal, hasGap ? 0 : from)) {
+        onEvents(events, hasGap);
+        hasGap = false;
+        if (performance.now() - since > 1000) [since, count] = [performance.now(), 0];
+        count += events.length;
+        if (count > EVENTS_PER_SECOND_MAX) break;
       }
     } catch {
-      // The node has ended, or the key must not be seen: the next attempt will tell.
+      // The node may be down, or permission was denied. Retry after a pause.
     }
     ended.abort();
     signal.removeEventListener("abort", stop);

@@ -1,50 +1,47 @@
 /**
- * The health of the cluster in words, for somebody who was just woken up.
+ * Summarizes cluster health for the dashboard's headline.
  *
  * @module
  */
 
 import type { Cluster, MemberView } from "./cluster.ts";
 
-/** The headline of the page. */
+/** A health summary: severity, headline and explanation. */
 export interface Health {
   readonly kind: "good" | "warning" | "bad" | "unknown";
   readonly title: string;
   readonly text: string;
 }
 
-/** From how many entries on the headline names a member that lags. */
+/** Replication lag, in entries, above which the headline shows a warning. */
 const LAG_MAX = 5000;
 
-/** The health of the cluster: what matters most comes first. */
+/** Returns the cluster's most severe problem, or a healthy status. */
 export function healthOf(cluster: Cluster): Health {
   const { members, voters, leaderId, nodeId, homeId, control, alarms } = cluster;
   if (homeId === 0) return { kind: "unknown", title: "Connecting…", text: "" };
   if (nodeId === 0 && control !== undefined) {
-    return { kind: "bad", title: "No node responds", text: "Start them again below." };
+    return { kind: "bad", title: "All nodes are unreachable", text: "Start the nodes below." };
   }
   if (nodeId === 0) {
     return {
       kind: "bad",
-      title: `Node ${homeId} does not respond`,
-      text: "This page shows its last known state. The other members may still serve clients:",
+      title: `Node ${homeId} is unreachable`,
+      text: "Showing the last known state. Other members may still be available:",
     };
   }
-  if (members.some(({ responds }) => responds === undefined)) {
+  if (members.some(({ isReachable }) => isReachable === undefined)) {
     return { kind: "unknown", title: "Connecting…", text: "Some members have not responded yet." };
   }
-  const lost = members.filter(({ responds }) => !responds).map((member) => member.nodeId);
+  const lost = members.filter(({ isReachable }) => !isReachable).map((member) => member.nodeId);
   const needed = Math.floor(voters.length / 2) + 1;
-  const there = voters.filter((id) => !lost.includes(id)).length;
-  const missing = `${listed(lost)} ${lost.length === 1 ? "does" : "do"} not respond`;
-  if (there < needed) {
+  const reachable = voters.filter((id) => !lost.includes(id)).length;
+  const missing = `${nodesAre(lost)} unreachable`;
+  if (reachable < needed) {
     return {
       kind: "bad",
-      title: "No quorum: writes wait",
-      text:
-        `${
-          missing.replace("n", "N")
-        }. The cluster needs ${needed} of its ${voters.length} voters, and has ${there}. ` +
+      title: "No quorum: writes are unavailable",
+      text: `${missing}. A quorum requires ${needed} of ${voters.length} voters. ` +
         "No acknowledged write is lost.",
     };
   }
@@ -52,14 +49,14 @@ export function healthOf(cluster: Cluster): Health {
     return {
       kind: "warning",
       title: "Electing a leader",
-      text: "Writes wait until a member leads, usually for a second or two.",
+      text: "Writes resume once a leader is elected, usually within two seconds.",
     };
   }
   if (alarms.length > 0) {
-    return { kind: "bad", title: "An alarm is raised", text: `${alarms.join("; ")}.` };
+    return { kind: "bad", title: "An alarm is raised", text: `Alarm active` };
   }
-  const leads = `Node ${leaderId} leads`;
-  const problem = members.find(({ report, responds }) => responds && report?.problem)?.report;
+  const leaderText = `Node ${leaderId} is the leader`;
+  const problem = members.find(({ report, isReachable }) => isReachable && report?.problem)?.report;
   if (problem !== undefined) {
     return {
       kind: "bad",
@@ -68,46 +65,47 @@ export function healthOf(cluster: Cluster): Health {
     };
   }
   if (lost.length > 0) {
-    const spare = there - needed;
+    const spare = reachable - needed;
     const rest = spare === 0
-      ? "The others serve clients. If another one fails, writes wait."
-      : `The others serve clients, and ${spare} more may fail.`;
-    return { kind: "warning", title: `${leads}, but ${missing}`, text: rest };
+      ? "One more failure would cause a loss of quorum."
+      : `The cluster tolerates ${spare} more node ${spare === 1 ? "failure" : "failures"}.`;
+    return { kind: "warning", title: missing, text: `${leaderText}. ${rest}` };
   }
-  const late = members.filter((member) => lagOf(cluster, member) > LAG_MAX);
-  if (late.length > 0) {
+  const lagging = members.filter((member) => lagOf(cluster, member) > LAG_MAX);
+  if (lagging.length > 0) {
     return {
       kind: "warning",
-      title: `${leads}, and ${listed(late.map((member) => member.nodeId))} lags`,
-      text: "It catches up by itself, unless its disk or network is too slow.",
+      title: `${nodesAre(lagging.map((member) => member.nodeId))} lagging`,
+      text: `${leaderText}. If the lag persists, check disk and network latency.`,
     };
   }
-  const mayFail = there - needed;
+  const mayFail = reachable - needed;
   const spare = mayFail === 0
-    ? "If one fails, writes wait."
-    : `Any ${mayFail === 1 ? "one" : mayFail} of them may fail.`;
+    ? "The cluster cannot tolerate a voter failure."
+    : `The cluster tolerates ${mayFail === 1 ? "one node failure" : `${mayFail} node failures`}.`;
   return {
     kind: "good",
-    title: "All is well",
+    title: "Cluster is healthy",
     text: members.length === 1
-      ? `${leads}, and is the only member.`
-      : `${leads}, and all ${members.length} members respond. ${spare}`,
+      ? `${leaderText} and the only member.`
+      : `${leaderText} and all ${members.length} members are reachable. ${spare}`,
   };
 }
 
-/** How many entries a member lags: as the leader knows it, or the member itself while none leads. */
+/** Returns a member's lag in log entries, based on the leader's match index where available. */
 export function lagOf({ members, leaderId, lastIndex }: Cluster, member: MemberView): number {
   const leader = members.find(({ nodeId }) => nodeId === leaderId)?.report;
   const follower = leader?.followers.find(({ nodeId }) => nodeId === member.nodeId);
   const { commitIndex = 0, lastApplied = 0 } = member.report ?? {};
-  const unapplied = member.responds ? commitIndex - lastApplied : 0;
+  const unapplied = member.isReachable ? commitIndex - lastApplied : 0;
   if (leader !== undefined && follower !== undefined && member.nodeId !== leaderId) {
-    // A new leader does not know yet what a member that fails has; it has at least what it committed.
+    // A new leader has no match index for an unreachable member, so use that member's last reported
+    // commit index as a lower bound.
     return Math.max(leader.lastIndex - Math.max(follower.matchIndex, commitIndex), unapplied);
   }
   return member.nodeId === leaderId ? unapplied : lastIndex - lastApplied;
 }
 
-function listed(nodeIds: readonly number[]): string {
-  return `node ${nodeIds.join(" and ")}`.replace(/^node (.* and)/, "nodes $1");
+function nodesAre(nodeIds: readonly number[]): string {
+  return nodeIds.length === 1 ? `Node ${nodeIds[0]} is` : `Nodes ${nodeIds.join(" and ")} are`;
 }

@@ -1,6 +1,5 @@
 /**
- * Keys page by page, so that a store with a million of them is never loaded whole: what lies below a prefix
- * as folders and keys, and a search through all.
+ * Paginated key listing and search, so that the dashboard never loads a large keyspace in full.
  *
  * @module
  */
@@ -8,63 +7,63 @@
 import { range } from "./api.ts";
 import { type Bytes, bytesOf, endOf, keyText } from "./bytes.ts";
 
-/** A key, or all keys that begin so up to the next `/`. */
+/** A key, or a directory: a shared key prefix that ends in `/`. */
 export interface Entry {
   readonly key: Bytes;
-  readonly isFolder: boolean;
+  readonly isDirectory: boolean;
 }
 
-/** Some entries, and where the next ones begin; undefined at the end. */
+/** One page of entries. `next` is the start key of the next page, if any. */
 export interface Page {
   readonly entries: readonly Entry[];
   readonly next: Bytes | undefined;
 }
 
 const ENTRIES_MAX = 100;
-const READ_AT_ONCE = 200;
+const LIST_BATCH_SIZE = 200;
 const REQUESTS_MAX = 8;
 
-/** What lies directly below a prefix, from a key on. */
+/** Lists one page of the direct children of `prefix`, starting at the key `from`. */
 export async function readPage(prefix: Bytes, from: Bytes = prefix || "\0"): Promise<Page> {
   const entries: Entry[] = [];
   const range_end = btoa(endOf(prefix));
   for (let requests = 0; requests < REQUESTS_MAX && entries.length < ENTRIES_MAX; requests++) {
     const { kvs = [], more } = await range(from, {
       range_end,
-      limit: READ_AT_ONCE,
+      limit: LIST_BATCH_SIZE,
       keys_only: true,
     });
     for (const kv of kvs) {
       const key = atob(kv.key);
-      // A key may begin with the `/`, as those of Kubernetes do.
+      // A leading `/`, as in Kubernetes keys, does not form a directory of its own.
       const cut = key.indexOf("/", prefix.length + 1);
-      const entry = { key: cut < 0 ? key : key.slice(0, cut + 1), isFolder: cut >= 0 };
-      if (!entry.isFolder || entries.at(-1)?.key !== entry.key) entries.push(entry);
+      const entry = { key: cut < 0 ? key : key.slice(0, cut + 1), isDirectory: cut >= 0 };
+      if (!entry.isDirectory || entries.at(-1)?.key !== entry.key) entries.push(entry);
     }
     const last = entries.at(-1);
     if (!more || last === undefined) return { entries, next: undefined };
-    // The rest of a folder is passed over.
-    from = last.isFolder ? endOf(last.key) : `${last.key}\0`;
+    // Skip the remaining keys of a directory.
+    from = last.isDirectory ? endOf(last.key) : `${last.key}\0`;
   }
   return { entries, next: from };
 }
 
-/** What a search has found so far. */
+/** Results and resume position of a key search. */
 export interface Search {
   readonly found: readonly Bytes[];
   readonly searched: number;
   readonly next: Bytes | undefined;
 }
 
-const SEARCHED_AT_ONCE = 1000;
+const SEARCH_BATCH_SIZE = 1000;
 const SEARCHED_MAX = 10_000;
 const FOUND_MAX = 100;
 
-/** Looks for keys that hold a text, a part of the store at a time. Yields what it has found by then. */
+/** Scans the keyspace in batches for keys that contain `text`. Yields cumulative results. */
 export async function* search(text: string, signal: AbortSignal, from?: Search) {
   const found = [...from?.found ?? []];
   if (from === undefined) {
-    // Those that begin with it are there at once.
+    // Show prefix matches first, because they need no scan.
     const key = bytesOf(text);
     const options = { range_end: btoa(endOf(key)), limit: FOUND_MAX, keys_only: true };
     found.push(...((await range(key, options, signal)).kvs ?? []).map((kv) => atob(kv.key)));
@@ -75,7 +74,7 @@ export async function* search(text: string, signal: AbortSignal, from?: Search) 
   let searched = from?.searched ?? 0;
   const [foundMax, searchedMax] = [found.length + FOUND_MAX, searched + SEARCHED_MAX];
   while (searched < searchedMax && found.length < foundMax) {
-    const options = { range_end: btoa("\0"), limit: SEARCHED_AT_ONCE, keys_only: true };
+    const options = { range_end: btoa("\0"), limit: SEARCH_BATCH_SIZE, keys_only: true };
     const { kvs = [], more } = await range(next, options, signal);
     const keys = kvs.map((kv) => atob(kv.key));
     const known = new Set(found);

@@ -1,6 +1,6 @@
 /**
- * The page of a node: what is shown around the views, and who is logged in. `deno task ui` builds it into
- * `src/cli/start/dashboard_bundle.js`, which nodes serve.
+ * Dashboard entry point: layout, navigation and login. `scripts/generate/dashboard.ts` bundles it
+ * into `src/server/dashboard/dashboard_bundle.js`.
  *
  * @module
  */
@@ -16,12 +16,12 @@ import { Leases } from "./views/leases.tsx";
 import { address, current, type ViewName, VIEWS } from "./navigation.ts";
 import { Overview } from "./views/overview.tsx";
 
-function Page() {
-  const [{ view, key }, setPlace] = useState(current);
+function Dashboard() {
+  const [{ view, key }, setRoute] = useState(current);
   const { clusterId } = useCluster();
   const { kind, title } = healthOf(cluster);
   useEffect(() => {
-    const move = (): void => setPlace(current());
+    const onHashChange = (): void => setRoute(current());
     const type = (event: KeyboardEvent): void => {
       const isTyping = (event.target as Element).closest("input, textarea, select") !== null;
       if (event.key !== "/" || isTyping) return;
@@ -30,10 +30,10 @@ function Page() {
       if (field !== null) field.focus();
       else location.hash = address("keys");
     };
-    addEventListener("hashchange", move);
+    addEventListener("hashchange", onHashChange);
     addEventListener("keydown", type);
     return () => {
-      removeEventListener("hashchange", move);
+      removeEventListener("hashchange", onHashChange);
       removeEventListener("keydown", type);
     };
   }, []);
@@ -63,7 +63,7 @@ function Page() {
       </nav>
       <main>
         {view === "overview" && <Overview />}
-        {view === "keys" && <Keys chosen={key} />}
+        {view === "keys" && <Keys selected={key} />}
         {view === "leases" && <Leases />}
         {view === "changes" && <Changes />}
       </main>
@@ -71,7 +71,7 @@ function Page() {
   );
 }
 
-/** Asks for a user once a request needs one. Views that need none also work without. */
+/** Login dialog. Opens when a request first requires authentication. */
 function Login() {
   const dialog = useRef<HTMLDialogElement>(null);
   const [isNeeded, setNeeded] = useState(false);
@@ -99,7 +99,7 @@ function Login() {
       <dialog ref={dialog} aria-labelledby="login">
         <form onSubmit={(event) => void submit(event)}>
           <h2 id="login">Log in</h2>
-          <p class="note">Keys and leases of this cluster are for its users.</p>
+          <p class="note">Authentication is enabled. Log in to view keys and leases.</p>
           <label for="user">User</label>
           <input id="user" name="user" required autocomplete="username" />
           <label for="password">Password</label>
@@ -121,5 +121,5 @@ function Login() {
   );
 }
 
-render(<Page />, document.body);
+render(<Dashboard />, document.body);
 void cluster.follow();

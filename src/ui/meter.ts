@@ -1,23 +1,22 @@
 /**
- * Calls a second and how long they take, from what the members have counted since they began.
+ * Derives request rates and latencies from the members' cumulative histograms.
  *
  * @module
  */
 
-import type { MemberReport } from "../cli/start/member_reports.ts";
+import type { MemberReport } from "../server/dashboard/member_reports.ts";
 
-/** The calls of one kind, of all members together. */
+/** Cluster-wide rate and latency of reads or of writes. */
 export interface Calls {
   readonly perSecond: number;
-  /** The median and the 99th percentile of their duration, in milliseconds; undefined without calls. */
+  /** Median latency in milliseconds. Like `p99`, undefined if there were no requests. */
   readonly median?: number;
   readonly p99?: number;
 }
 
-/** Durations, counted in ranges. */
-type Counted = MemberReport["reads"];
+type Histogram = MemberReport["reads"];
 
-/** The calls of a member between its last two reports. */
+/** A member's request counts between its last two reports. */
 interface Interval {
   readonly report: MemberReport;
   readonly at: number;
@@ -25,11 +24,11 @@ interface Interval {
   readonly counts: Readonly<Record<"reads" | "writes", readonly number[]>>;
 }
 
-/** Compares each report of a member with the one before. */
+/** Computes rates from the difference between consecutive reports of each member. */
 export class Meter {
   readonly #last = new Map<number, Interval>();
 
-  /** The newest figures. */
+  /** Records the reports and returns the current read and write statistics. */
   read(reports: readonly { nodeId: number; ageMs: number; report?: MemberReport }[]) {
     const now = performance.now();
     for (const { nodeId, ageMs, report } of reports) {
@@ -42,12 +41,14 @@ export class Meter {
 
   #add(nodeId: number, at: number, report: MemberReport): void {
     const last = this.#last.get(nodeId);
-    // The same report again, a little older.
+    // Ignore a cached report that was already recorded.
     if (last !== undefined && at - last.at < 200) return;
     const isSame = last?.report.startedAt === report.startedAt;
     const seconds = isSame ? (at - last.at) / 1000 : Infinity;
     const since = (kind: "reads" | "writes"): number[] =>
-      report[kind].counts.map((many, i) => many - (isSame ? last.report[kind].counts[i]! : many));
+      report[kind].counts.map((count, i) =>
+        count - (isSame ? last.report[kind].counts[i]! : count)
+      );
     const counts = { reads: since("reads"), writes: since("writes") };
     this.#last.set(nodeId, { report, at, seconds, counts });
   }
@@ -60,7 +61,7 @@ function sum(intervals: readonly Interval[], kind: "reads" | "writes", bounds: r
   );
   const counts = Array.from(
     { length: bounds.length + 1 },
-    (_, i) => intervals.reduce((many, one) => many + (one.counts[kind][i] ?? 0), 0),
+    (_, i) => intervals.reduce((count, interval) => count + (interval.counts[kind][i] ?? 0), 0),
   );
   return {
     perSecond,
@@ -70,17 +71,17 @@ function sum(intervals: readonly Interval[], kind: "reads" | "writes", bounds: r
 }
 
 function total(counts: readonly number[]): number {
-  return counts.reduce((sum, many) => sum + many, 0);
+  return counts.reduce((sum, count) => sum + count, 0);
 }
 
-/** A quantile of durations, in milliseconds: `part` of them took no longer. */
-export function quantile({ bounds, counts }: Counted, part: number): number | undefined {
-  let left = total(counts) * part;
+/** Estimates a latency quantile in milliseconds. `fraction` is 0.99 for p99. */
+export function quantile({ bounds, counts }: Histogram, fraction: number): number | undefined {
+  let left = total(counts) * fraction;
   if (left === 0) return undefined;
-  for (const [i, many] of counts.entries()) {
+  for (const [i, count] of counts.entries()) {
     const [from, to] = [bounds[i - 1] ?? 0, bounds[i] ?? bounds.at(-1)!];
-    if (many >= left) return 1000 * (from + (to - from) * left / many);
-    left -= many;
+    if (count >= left) return 1000 * (from + (to - from) * left / count);
+    left -= count;
   }
   return undefined;
 }

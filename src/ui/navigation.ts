@@ -1,28 +1,28 @@
 /**
- * What is shown is in the address of the page, so that it can be gone back to and sent to others.
+ * Routing by URL fragment, so that views can be linked to and the back button works.
  *
  * @module
  */
 
 import type { Bytes } from "./bytes.ts";
 
-/** The views. */
+/** View titles by route name. */
 export const VIEWS = { overview: "Overview", keys: "Keys", leases: "Leases", changes: "Changes" };
 
 /** The name of a view. */
 export type ViewName = keyof typeof VIEWS;
 
-/** The address of a view, or of a key in it. */
+/** Returns the URL fragment for a view and, optionally, a selected key. */
 export function address(view: ViewName, key?: Bytes): string {
   return `#${view}${key === undefined ? "" : `/${encodeURIComponent(key)}`}`;
 }
 
-/** Goes to an address. */
+/** Navigates to a URL fragment. */
 export function navigate(to: string): void {
   location.hash = to;
 }
 
-/** What the address of the page names. */
+/** Parses the view and selected key from the current URL. */
 export function current(): { view: ViewName; key: Bytes | undefined } {
   const [, name = "", key] = /^#(\w*)(?:\/(.*))?$/.exec(location.hash) ?? [];
   const view = Object.hasOwn(VIEWS, name) ? name as ViewName : "overview";

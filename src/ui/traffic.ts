@@ -1,6 +1,6 @@
 /**
- * A little traffic for `flaredb dev`: writes one after the other, each with a read, so that the charts show
- * what a failover does to clients.
+ * Demo load for `flaredb dev`. Alternates writes and reads, so that the charts show how a failover
+ * affects clients.
  *
  * @module
  */
@@ -12,7 +12,7 @@ const PAUSE_MS = 25;
 const KEYS = 12;
 const TIMEOUT_MS = 1500;
 
-/** Writes and reads until it is stopped. */
+/** A load generator that runs from construction until `stop()`. */
 export class Traffic {
   #isStopped = false;
 
@@ -28,13 +28,13 @@ export class Traffic {
     for (let number = 1; !this.#isStopped; number++) {
       const key = bytesOf(`demo/visitors/${1 + number % KEYS}`);
       const value = JSON.stringify({ number, at: new Date().toISOString() }, null, 2);
-      // A node that was paused never responds.
+      // Without a timeout, a request to a paused node would hang.
       const signal = AbortSignal.timeout(TIMEOUT_MS);
       try {
         await call("kv/put", { key: btoa(key), value: btoa(value) }, signal);
         await range(key, { serializable: false }, signal);
       } catch {
-        // A leader is being elected, or this node was stopped: the next one may pass.
+        // Failures are expected during an election or while the node is stopped.
       }
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }

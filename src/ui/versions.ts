@@ -1,5 +1,5 @@
 /**
- * The versions of one key, the newest first. New ones come from a watch, older ones are read on request.
+ * Version history of one key. New versions arrive through a watch; older versions load on demand.
  *
  * @module
  */
@@ -9,28 +9,28 @@ import { type KeyValue, range, type WatchEvent } from "./api.ts";
 import type { Bytes } from "./bytes.ts";
 import { follow } from "./feed.ts";
 
-const READ_AT_ONCE = 8;
+const BATCH_SIZE = 8;
 
-/** The versions of a key, as far as they were read. */
+/** The loaded versions of a key. */
 export interface Versions {
-  /** The newest first; empty when there is no such key, undefined until it was read. */
+  /** Versions, newest first. Empty if the key does not exist; undefined while loading. */
   readonly known: readonly KeyValue[] | undefined;
-  /** Why the key cannot be read; empty when it can. */
+  /** Error message if the key cannot be read, otherwise empty. */
   readonly problem: string;
-  /** Why there are no older versions to read; empty when there may be some. */
+  /** Reason why no older versions can be loaded (`"first"` or a message), otherwise empty. */
   readonly end: string;
-  /** Reads the next older versions. */
+  /** Loads the next batch of older versions. */
   readonly readOlder: () => Promise<void>;
 }
 
-/** The versions with one change more. */
+/** Applies a watch event to a version list. Resets the list if versions were missed. */
 export function withEvent(known: readonly KeyValue[], { type, kv }: WatchEvent): KeyValue[] {
   if (type === "DELETE") return [];
   const isNext = Number(kv.version) === Number(known[0]?.version) + 1;
   return isNext ? [kv, ...known] : [kv];
 }
 
-/** Follows a key for as long as a component shows it. */
+/** Tracks a key's versions while the component is mounted. */
 export function useVersions(name: Bytes): Versions {
   const [known, setKnown] = useState<readonly KeyValue[]>();
   const [problem, setProblem] = useState("");
@@ -52,7 +52,7 @@ export function useVersions(name: Bytes): Versions {
     };
     void read();
     void follow(name, undefined, ended.signal, (events) => {
-      // A watch that begins, anew perhaps, has no events yet: some may have been missed.
+      // An empty batch marks a new watch. Reload the key, because events may have been missed.
       if (events.length === 0) return void read();
       newestEvent = Number(events.at(-1)!.kv.mod_revision);
       setKnown((now) => events.reduce(withEvent, [...now ?? []]));
@@ -63,7 +63,7 @@ export function useVersions(name: Bytes): Versions {
   const readOlder = async (): Promise<void> => {
     const older: KeyValue[] = [];
     try {
-      for (let next = oldest; next?.version !== "1" && older.length < READ_AT_ONCE;) {
+      for (let next = oldest; next?.version !== "1" && older.length < BATCH_SIZE;) {
         const revision = String(BigInt(next!.mod_revision!) - 1n);
         next = (await range(name, { revision })).kvs![0]!;
         older.push(next);

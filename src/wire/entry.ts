@@ -1,8 +1,8 @@
 /**
- * Log entries as bytes: `eraftpb.Entry`.
+ * Conversion between log entries and `eraftpb.Entry`.
  *
- * Entries are not kept encoded: a `WeakMap` from entry to bytes costs more to fill (0.7 to 0.9 µs
- * on V8) than encoding the entry again for every follower.
+ * Encoded entries are not cached: a `WeakMap` insertion (0.7 to 0.9 µs on V8) costs more than
+ * encoding the entry again for every follower.
  *
  * @module
  */
@@ -15,9 +15,9 @@ import { bytesFieldSize, uintFieldSize } from "./sizes.ts";
 const TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 
 /**
- * Bytes of `entry` on the wire, without a length before them.
+ * Returns an entry's encoded size in bytes, excluding the length prefix.
  *
- * @throws WireError when a number is no integer from 0 to 2^53-1, or the type is unknown.
+ * @throws WireError if the type is unknown or a number is not an integer from 0 to 2^53-1.
  */
 export function entryWireSize(entry: RaftLogEntry): number {
   return (entry.type === "normal" ? 0 : uintFieldSize("Entry.type", numberOf(entry.type))) +
@@ -48,13 +48,13 @@ function numberOf(type: EntryType): number {
   const number = TYPES.indexOf(type);
   if (number >= 0) return number;
   const known = TYPES.join(", ");
-  const text = `Cannot encode the type of an entry as it must be one of ${known}: found ${type}`;
+  const text = `Cannot encode entry type ${type}: expected one of ${known}`;
   throw new WireError("WIRE_UNKNOWN_TYPE", text);
 }
 
 function entryType(number: number): EntryType {
   const type = TYPES[number];
   if (type !== undefined) return type;
-  const text = `Cannot decode the type of an entry as it must be from 0 to 2: found ${number}`;
+  const text = `Cannot decode entry type ${number}: expected 0, 1 or 2`;
   throw new WireError("WIRE_UNKNOWN_TYPE", text);
 }

@@ -1,12 +1,10 @@
 /**
- * Frames as bytes: many messages of many regions that travel together from one node to another
- * (`Frame.messages` in `proto/raft_service.proto`). A message that is refused does not take the
- * rest of its frame with it.
+ * Codec for frames: batches of Raft messages from any number of regions (`Frame.messages` in
+ * `proto/raft_service.proto`). An invalid message does not invalidate the rest of its frame.
  *
- * Decoded byte arrays are views of the frame, because a copy of each costs more than all other work
- * on an entry (1 µs against 40 ns on V8). A view keeps the memory behind it alive; so that a small
- * entry never holds a large buffer, a message that is a small part of the buffer is copied once, as
- * a whole ({@linkcode VIEW_SHARE}).
+ * Decoded byte arrays are views of the frame, because copying costs 1 µs per entry on V8, against
+ * 40 ns for the rest of decoding. A message that is much smaller than the frame's buffer is copied
+ * once, so that it does not retain the buffer ({@linkcode VIEW_SHARE}).
  *
  * @module
  */
@@ -19,49 +17,52 @@ import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
 
 /** A message and the region it belongs to. */
 export interface RegionMessage {
-  /** The region: an integer from 1. */
+  /** ID of the region (Raft group). At least 1. */
   readonly regionId: number;
-  /** A message between peers; never of a local or storage kind. */
+  /** The Raft message. Must not have a local-only or storage type. */
   readonly message: Message;
 }
 
-/** Most messages in a frame: 65,536. */
+/** Maximum number of messages in a frame. */
 export const MESSAGES_PER_FRAME_MAX = 65_536;
 
-/** Most refused messages in a frame, 64, before the frame as a whole counts as malformed. */
+/** Maximum number of invalid messages in a frame before the whole frame is rejected. */
 export const REJECTED_PER_FRAME_MAX = 64;
 
 /**
- * A message of less than one part in this many, 8, of the buffer its frame lies in is copied: what is
- * decoded never keeps more than about eight times its own size in memory.
+ * Maximum ratio of buffer size to message size for zero-copy decoding. Smaller messages are copied,
+ * which bounds the memory that a decoded message retains.
  */
 export const VIEW_SHARE = 8;
 
-/** Below this size a message, a heartbeat or an acknowledgement, holds nothing that is kept for long. */
+/** Messages below this size, such as heartbeats, are short-lived and never copied. */
 const COPY_BYTES_MIN = 64;
 
 const FRAME = pb.Frame.with({ strict: true, elementsMax: MESSAGES_PER_FRAME_MAX });
 const REGION_MESSAGE = pb.RegionMessage.with({ strict: true });
 
-/** What a frame held. */
+/** Result of decoding a frame. */
 export interface DecodedFrame {
-  /** The messages that were accepted, in the order of the frame. */
+  /** Valid messages, in frame order. */
   readonly messages: readonly RegionMessage[];
-  /** One error for each message that was refused. */
-  readonly refused: readonly WireError[];
+  /** One error per invalid message. */
+  readonly rejected: readonly WireError[];
 }
 
-/** Limits on what a frame may hold. */
+/** Limits for decoding a frame. */
 export interface FrameLimits {
-  /** Most bytes of one message, as an `eraftpb.Message`. Default: no limit but the frame itself. */
+  /**
+   * Maximum encoded size of one `eraftpb.Message`, in bytes.
+   *
+   * @default Infinity
+   */
   readonly messageBytesMax?: number;
 }
 
 /**
- * Bytes that a region's message takes in a frame, when the message alone takes `messageBytes`, as
- * `messageWireSize` measures.
+ * Returns a message's size within a frame, given its `messageWireSize`.
  *
- * @throws WireError `WIRE_INTEGER_RANGE` when the region is no integer from 1 to 2^53-1.
+ * @throws WireError `WIRE_INTEGER_RANGE` if the region ID is not an integer from 1 to 2^53-1.
  */
 export function frameItemSize(regionId: number, messageBytes: number): number {
   if (regionId === 0) throw regionZero("encode");
@@ -73,9 +74,9 @@ export function frameItemSize(regionId: number, messageBytes: number): number {
 /**
  * Encodes a frame of messages.
  *
- * @param allocate makes the buffer of the frame.
- * @throws WireError when one of them cannot be encoded, or there are more than
- * {@linkcode MESSAGES_PER_FRAME_MAX}.
+ * @param allocate Allocates the output buffer.
+ * @throws WireError if a message is invalid or the count exceeds {@linkcode
+ * MESSAGES_PER_FRAME_MAX}.
  */
 export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
   items: readonly RegionMessage[],
@@ -90,16 +91,15 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
 }
 
 /**
- * Decodes a frame of messages. `bytes` must not change afterwards: what is decoded holds views of it.
+ * Decodes a frame of messages. The result holds views of `bytes`, which must not be modified.
  *
- * @throws WireError when the frame itself cannot be read, holds a hello, more than
- * {@linkcode MESSAGES_PER_FRAME_MAX} messages, or more than {@linkcode REJECTED_PER_FRAME_MAX} that
- * must be refused.
+ * @throws WireError if the frame is malformed, contains a hello, or exceeds {@linkcode
+ * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}.
  */
 export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): DecodedFrame {
   const messageBytesMax = limits.messageBytesMax ?? Infinity;
   const messages: RegionMessage[] = [];
-  const refused: WireError[] = [];
+  const rejected: WireError[] = [];
   const frame = FRAME.decode(bytes);
   if (frame.hello !== undefined) throw unexpectedHello();
   for (const item of frame.messages) {
@@ -107,11 +107,11 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
     try {
       messages.push(decodeRegionMessage(copy ? item.slice() : item, messageBytesMax));
     } catch (error) {
-      if (!(error instanceof WireError) || refused.length >= REJECTED_PER_FRAME_MAX) throw error;
-      refused.push(error);
+      if (!(error instanceof WireError) || rejected.length >= REJECTED_PER_FRAME_MAX) throw error;
+      rejected.push(error);
     }
   }
-  return { messages, refused };
+  return { messages, rejected };
 }
 
 function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
@@ -136,7 +136,7 @@ function regionZero(action: string): WireError {
 }
 
 function unexpectedHello(): WireError {
-  const text = "Cannot decode a frame with a hello: only the first one of a stream may have one";
+  const text = "Cannot decode the frame: a hello is only allowed in a stream's first frame";
   return new WireError("WIRE_MALFORMED", text);
 }
 

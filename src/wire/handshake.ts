@@ -1,6 +1,6 @@
 /**
- * What opens a stream between two nodes, and what comes back on it, as bytes: `Frame.hello` and
- * `Reply` in `proto/raft_service.proto`. What the values mean is the transport's business.
+ * Codec for the peer handshake and acknowledgements: `Frame.hello` and `Reply` in
+ * `proto/raft_service.proto`.
  *
  * @module
  */
@@ -8,78 +8,78 @@
 import * as pb from "../proto/generated/raft.ts";
 import { WireError } from "../proto/mod.ts";
 
-/** Most bytes of a cluster id or of a feature's name, as UTF-8: 128. */
+/** Maximum size of a cluster ID or feature name, in UTF-8 bytes. */
 export const NAME_BYTES_MAX = 128;
 
-/** Most features in a hello or a welcome: 64. */
+/** Maximum number of features in a handshake message. */
 export const FEATURES_MAX = 64;
 
-/** Who calls, and whom it means to reach. */
+/** Handshake request that identifies the sender and the intended receiver. */
 export interface Hello {
-  /** The version of the protocol the dialer speaks. */
+  /** The dialer's protocol version. */
   readonly protocolVersion: number;
-  /** The dialer's cluster. */
+  /** The dialer's cluster name. */
   readonly clusterId: string;
-  /** The dialer. */
+  /** The dialer's node ID. */
   readonly fromNode: number;
-  /** The node it means to reach. */
+  /** Node ID of the intended receiver. */
   readonly toNode: number;
-  /** Names of what the dialer understands beyond the protocol's version. */
+  /** Optional features that the dialer supports. */
   readonly features: readonly string[];
-  /** Names the dialer's cluster as it was founded; "" when it takes no part yet. */
+  /** Cluster identity assigned at bootstrap; empty until the dialer has bootstrapped or joined. */
   readonly identity: string;
 }
 
-/** A listener's consent. */
+/** Handshake response that accepts a stream. */
 export interface Welcome {
-  /** The version of the protocol the listener speaks. */
+  /** The listener's protocol version. */
   readonly protocolVersion: number;
-  /** The listener. */
+  /** The listener's node ID. */
   readonly node: number;
-  /** Names of what the listener understands beyond the protocol's version. */
+  /** Optional features that the listener supports. */
   readonly features: readonly string[];
-  /** The largest message the listener takes, in bytes; 0 when it does not say. */
+  /** Maximum message size that the listener accepts, in bytes; 0 if unspecified. */
   readonly messageBytesMax: number;
-  /** Bytes of frames that may be under way before `receivedBytes` confirms some; 0: no limit. */
+  /** Flow-control window: maximum unacknowledged bytes, or 0 for no limit. */
   readonly windowBytes: number;
 }
 
-/** What a listener sends: its consent first, then how far it has come. */
+/** A message from the listener: the handshake response or an acknowledgement. */
 export interface Reply {
-  /** In the first reply: the consent. */
+  /** Handshake response. Only set in the first reply. */
   readonly welcome: Welcome | undefined;
-  /** Bytes of all frames after the hello that the listener is done with; 0 when it does not say. */
+  /** Total bytes of the frames processed since the handshake; 0 if not reported. */
   readonly receivedBytes: number;
 }
 
-const OPENING = pb.Frame.with({ elementsMax: FEATURES_MAX });
+const HELLO_FRAME = pb.Frame.with({ elementsMax: FEATURES_MAX });
 const REPLY = pb.Reply.with({ elementsMax: FEATURES_MAX });
 
 /**
- * Encodes the first frame of a stream.
+ * Encodes the handshake frame that opens a stream.
  *
- * @throws WireError when a number or a name is out of its range.
+ * @throws WireError if a number is out of range or a name is too long.
  */
 export function encodeHello(hello: Hello): Uint8Array {
-  return OPENING.encode({ hello: checkNames(hello) });
+  return HELLO_FRAME.encode({ hello: checkNames(hello) });
 }
 
 /**
- * Decodes the first frame of a stream.
+ * Decodes the handshake frame that opens a stream.
  *
- * @throws WireError when it is no hello, or holds messages too.
+ * @throws WireError if the frame has no valid hello or also contains messages.
  */
 export function decodeHello(bytes: Uint8Array): Hello {
-  const { hello, messages } = OPENING.decode(bytes);
+  const { hello, messages } = HELLO_FRAME.decode(bytes);
   if (hello !== undefined && messages.length === 0) return checkNames(hello);
-  const text = "Cannot decode the first frame of a stream as it must be a hello, and that alone";
+  const text = "Cannot decode the handshake: a stream's first frame must contain only a hello";
   throw new WireError("WIRE_MALFORMED", text);
 }
 
 /**
- * Encodes a reply of a listener.
+ * Encodes a listener's reply.
  *
- * @throws WireError when a number or a name is out of its range.
+ * @throws WireError if a number is out of range or a name is too long.
  */
 export function encodeReply(reply: Partial<Reply>): Uint8Array {
   if (reply.welcome !== undefined) checkNames(reply.welcome);
@@ -87,27 +87,27 @@ export function encodeReply(reply: Partial<Reply>): Uint8Array {
 }
 
 /**
- * Decodes what a listener sent.
+ * Decodes a listener's reply.
  *
- * @throws WireError when it cannot be read.
+ * @throws WireError if the reply is malformed.
  */
 export function decodeReply(bytes: Uint8Array): Reply {
   const { welcome, receivedBytes } = REPLY.decode(bytes);
   return { welcome: welcome && checkNames(welcome), receivedBytes };
 }
 
-/** Returns a hello or a welcome after checking the number and length of its names. */
+/** Validates the feature count and name lengths of a handshake message, and returns the message. */
 export function checkNames<
   Names extends { features: readonly string[]; clusterId?: string; identity?: string },
 >(names: Names): Names {
   const { features, clusterId = "", identity = "" } = names;
   if (features.length > FEATURES_MAX) {
-    throw new WireError("WIRE_LIMIT", `A node must name at most ${FEATURES_MAX} features`);
+    throw new WireError("WIRE_LIMIT", `A handshake must list at most ${FEATURES_MAX} features`);
   }
   for (const name of [clusterId, identity, ...features]) {
     const { length } = new TextEncoder().encode(name);
     if (length <= NAME_BYTES_MAX) continue;
-    const text = `A name must have at most ${NAME_BYTES_MAX} bytes: ${length} found in one`;
+    const text = `A name in a handshake must have at most ${NAME_BYTES_MAX} bytes: found ${length}`;
     throw new WireError("WIRE_LIMIT", text);
   }
   return names;

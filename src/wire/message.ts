@@ -1,6 +1,6 @@
 /**
- * Messages between replicas as bytes: `eraftpb.Message`. Only kinds that travel between processes
- * have a number here; local kinds and the storage's are refused in both directions.
+ * Codec for Raft messages (`eraftpb.Message`). Both encoder and decoder reject local-only and
+ * storage message types.
  *
  * @module
  */
@@ -13,14 +13,14 @@ import { bytesFieldSize, lengthFieldSize, outOfRange, uintFieldSize, varintSize 
 import { snapshotFromProto } from "./snapshot.ts";
 
 /**
- * Most entries in one message: 2^20. An append paged by 6 MiB or less never reaches it, however
- * small its entries are; the limit keeps a small message from growing into gigabytes of objects.
+ * Maximum number of entries in one message. Prevents a small message from decoding into gigabytes
+ * of objects. An append of up to 6 MiB never reaches this limit.
  */
 export const ENTRIES_PER_MESSAGE_MAX = 1_048_576;
 
 const MESSAGE = pb.Message.with({ strict: true, elementsMax: ENTRIES_PER_MESSAGE_MAX });
 
-/** The kinds by their number in `eraftpb.MessageType`; undefined where the kind is local. */
+/** Message types indexed by `eraftpb.MessageType` value. Local-only types are undefined. */
 const TYPES: readonly (MessageType | undefined)[] = [
   undefined,
   undefined,
@@ -50,11 +50,10 @@ const NUMBERS: ReadonlyMap<MessageType, number> = new Map(
 const NO_ENTRIES: readonly RaftLogEntry[] = Object.freeze([]);
 
 /**
- * Bytes of `message` on the wire, without a length before them. Checks everything that writing it
- * relies on.
+ * Validates a message for encoding and returns its size in bytes, excluding the length prefix.
  *
- * @throws WireError `WIRE_LOCAL_TYPE`, `WIRE_INTEGER_RANGE`, `WIRE_LIMIT`, `WIRE_UNKNOWN_TYPE`, or
- * `WIRE_NOT_ENCODABLE` when it holds what exists in memory only (`vote`, `responses`).
+ * @throws WireError `WIRE_LOCAL_TYPE`, `WIRE_INTEGER_RANGE`, `WIRE_LIMIT` or `WIRE_UNKNOWN_TYPE`;
+ * `WIRE_NOT_ENCODABLE` if the in-memory field `vote` or `responses` is set.
  */
 export function messageWireSize(message: Message): number {
   checkEncodable(message);
@@ -71,7 +70,8 @@ export function messageWireSize(message: Message): number {
     uintFieldSize("Message.requestSnapshot", message.requestSnapshot) +
     uintFieldSize("Message.commitTerm", message.commitTerm);
   for (const entry of message.entries) size += lengthFieldSize(entryWireSize(entry));
-  // Snapshots are rare, and their state travels apart.
+  // Measuring by encoding is cheap enough: snapshots are rare and their data is streamed
+  // separately.
   if (message.snapshot !== undefined) {
     size += lengthFieldSize(pb.Snapshot.encode(message.snapshot).length);
   }
@@ -126,19 +126,18 @@ export function messageFromProto(message: pb.Message): Message {
 }
 
 /**
- * Encodes a message. An empty context is not written, and so is read as no context.
+ * Encodes a Raft message. An empty context is omitted and decodes as undefined.
  *
- * @throws WireError when the message is of a local kind, or holds what cannot be written.
+ * @throws WireError if the message is local-only or has an invalid field.
  */
 export function encodeMessage(message: Message): Uint8Array {
   return MESSAGE.encode(messageToProto(message));
 }
 
 /**
- * Decodes a message. Byte arrays in it (commands, contexts, a snapshot's data) are views of
- * `bytes`, which must not change afterwards.
+ * Decodes a Raft message. Its byte arrays are views of `bytes`, which must not be modified.
  *
- * @throws WireError when the bytes are no message, or one of a local kind.
+ * @throws WireError if the message is malformed or local-only.
  */
 export function decodeMessage(bytes: Uint8Array): Message {
   return messageFromProto(MESSAGE.decode(bytes));
@@ -147,13 +146,13 @@ export function decodeMessage(bytes: Uint8Array): Message {
 function checkEncodable(message: Message): void {
   const { type } = message;
   if (!NUMBERS.has(type)) {
-    const text = `Cannot encode a message of type ${String(type)} as it never leaves its process`;
+    const text = `Cannot encode a message of type ${String(type)}: the type is local-only`;
     throw new WireError("WIRE_LOCAL_TYPE", text);
   }
   if (message.vote !== 0 || message.responses !== undefined) {
     throw new WireError(
       "WIRE_NOT_ENCODABLE",
-      `Cannot encode a message of type ${type} as vote and responses belong to storage messages only`,
+      `Cannot encode a message of type ${type}: only storage messages may set vote or responses`,
     );
   }
   if (message.entries.length > ENTRIES_PER_MESSAGE_MAX) {
@@ -177,7 +176,6 @@ function messageType(number: number): MessageType {
   const isLocal = number >= 0 && number < TYPES.length;
   throw new WireError(
     isLocal ? "WIRE_LOCAL_TYPE" : "WIRE_UNKNOWN_TYPE",
-    `Cannot decode a message of type ${number} as ` +
-      (isLocal ? "it never leaves its process" : "this version does not know it"),
+    `Cannot decode a message of type ${number}: the type is ${isLocal ? "local-only" : "unknown"}`,
   );
 }

@@ -1,15 +1,12 @@
 /**
- * The codec of the messages: the only place where bytes from the network become messages, and
- * messages become bytes. The format is protobuf, described by `proto/eraftpb.proto` (messages
- * between replicas, numbers as in tikv/raft-rs) and `proto/raft_service.proto` (frames and the
- * handshake between nodes).
+ * Protobuf codec of the peer protocol. `proto/eraftpb.proto` defines the Raft messages, which are
+ * wire-compatible with tikv/raft-rs. `proto/raft_service.proto` defines frames and the handshake.
  *
- * Integers are `number`, checked in both directions to be whole and from 0 to 2^53-1 (`priority`
- * may be negative). Decoding never reads outside its bytes and throws nothing but
- * {@linkcode WireError}; fields of later versions are skipped. Decoded byte arrays are views, see
- * {@linkcode decodeFrame}.
+ * Integers are `number`s from 0 to 2^53-1, checked on encoding and decoding; only `priority` may be
+ * negative. Decoding is bounds-checked, skips unknown fields and throws only {@linkcode WireError}.
+ * Decoded byte arrays are views of the input; see {@linkcode decodeFrame}.
  *
- * Configuration changes are bytes in an entry, which `src/raft/membership` encodes.
+ * Configuration changes are opaque entry payloads here; `src/raft/membership` encodes them.
  *
  * @example
  * ```ts

@@ -6,7 +6,7 @@
 
 import { WireError } from "../proto/mod.ts";
 
-/** Bytes that `value`, a safe integer >= 0, takes as a varint: 1 to 8. */
+/** Returns the varint size of a non-negative safe integer: 1 to 8 bytes. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -19,9 +19,9 @@ export function varintSize(value: number): number {
 }
 
 /**
- * Bytes of a field of an integer from 0 to 2^53-1, with a tag of one byte; 0 when the value is 0.
+ * Returns the size of an unsigned integer field with a one-byte tag; 0 if the value is 0.
  *
- * @throws WireError `WIRE_INTEGER_RANGE`
+ * @throws WireError `WIRE_INTEGER_RANGE` if the value is not an integer from 0 to 2^53-1.
  */
 export function uintFieldSize(field: string, value: number): number {
   if (value === 0) return 0;
@@ -29,12 +29,12 @@ export function uintFieldSize(field: string, value: number): number {
   return 1 + varintSize(value);
 }
 
-/** Bytes of a length-delimited field with a tag of one byte, of `length` bytes of content. */
+/** Returns the size of a length-delimited field with a one-byte tag and `length` payload bytes. */
 export function lengthFieldSize(length: number): number {
   return 1 + varintSize(length) + length;
 }
 
-/** Bytes of a bytes field with a tag of one byte; 0 when it is absent or empty. */
+/** Returns the size of a bytes field with a one-byte tag; 0 if it is absent or empty. */
 export function bytesFieldSize(bytes: Uint8Array | undefined): number {
   return bytes === undefined || bytes.length === 0 ? 0 : lengthFieldSize(bytes.length);
 }

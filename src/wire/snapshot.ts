@@ -1,5 +1,5 @@
 /**
- * Conversion from `eraftpb.Snapshot`. The core's snapshots are encoded as they are.
+ * Conversion from `eraftpb.Snapshot` to the Raft core's type. Encoding needs no conversion.
  *
  * @module
  */

@@ -1,7 +1,6 @@
 /**
- * What travels while one node streams a snapshot to another, as bytes: `SnapshotFrame` and
- * `SnapshotReply` in `proto/raft_service.proto`. The opening is that of every stream
- * (`handshake.ts`); what the values mean is the transport's business.
+ * Codec for snapshot streams: `SnapshotFrame` and `SnapshotReply` in `proto/raft_service.proto`.
+ * The preceding handshake is in `handshake.ts`.
  *
  * @module
  */
@@ -12,68 +11,68 @@ import type { Message } from "../raft/mod.ts";
 import { FEATURES_MAX } from "./handshake.ts";
 import { messageFromProto, messageToProto } from "./message.ts";
 
-/** Bytes of a transfer's id: 16. */
+/** Length of a transfer ID in bytes. */
 export const TRANSFER_ID_BYTES = 16;
 
-/** Bytes that a frame with a chunk adds to the chunk's data, at most: 64. */
+/** Maximum framing overhead of a snapshot chunk, in bytes. */
 export const CHUNK_OVERHEAD_BYTES = 64;
 
 const SHA256_BYTES = 32;
 
-/** Says which snapshot the stream carries. */
+/** Starts or resumes a snapshot transfer. */
 export interface SnapshotBegin {
-  /** Names the transfer over all its connections: 16 random bytes. */
+  /** 16 random bytes that identify the transfer across reconnections. */
   readonly transferId: Uint8Array;
-  /** The region: an integer from 1. */
+  /** ID of the region (Raft group). At least 1. */
   readonly regionId: number;
-  /** The `snapshot` message that the receiver handles once all of the state has arrived. */
+  /** The `snapshot` message, which the receiver processes after the last chunk. */
   readonly message: Message;
 }
 
-/** A piece of the state. */
+/** A chunk of snapshot data. */
 export interface SnapshotChunk {
-  /** Where it belongs. */
+  /** Byte offset within the snapshot. */
   readonly offset: number;
-  /** The bytes of the state. */
+  /** Chunk payload. */
   readonly data: Uint8Array;
   /** The CRC-32 of `data`. */
   readonly crc32: number;
 }
 
-/** The end of the state. */
+/** Marks the end of the snapshot data. */
 export interface SnapshotEnd {
-  /** Bytes of the whole state. */
+  /** Total snapshot size in bytes. */
   readonly totalBytes: number;
-  /** The SHA-256 of the whole state. */
+  /** SHA-256 of all snapshot data. */
   readonly sha256: Uint8Array;
 }
 
-/** What a sender sends after its hello: one of these. */
+/** A frame from the snapshot sender, after the handshake. */
 export type SnapshotFrame =
   | { readonly kind: "begin"; readonly begin: SnapshotBegin }
   | { readonly kind: "chunk"; readonly chunk: SnapshotChunk }
   | { readonly kind: "end"; readonly end: SnapshotEnd }
-  /** The sender gives the transfer up. */
+  /** The sender aborts the transfer. */
   | { readonly kind: "abort"; readonly reason: string };
 
-/** What a receiver answers after its welcome. */
+/** An acknowledgement from the snapshot receiver. */
 export interface SnapshotReply {
-  /** How many bytes from the beginning it has stored. */
+  /** Total bytes stored since the start of the transfer. */
   readonly storedBytes: number;
-  /** Whether the whole state has arrived, was found sound, and was handed on. */
+  /** Whether the snapshot has been received, verified and delivered. */
   readonly done: boolean;
 }
 
-/** Most bytes of an abort's reason; a longer one is cut. */
+/** Maximum size of an abort reason in bytes. Longer reasons are truncated. */
 const REASON_BYTES_MAX = 512;
 
 const FRAME = pb.SnapshotFrame.with({ strict: true });
 const REPLY = pb.SnapshotReply.with({ elementsMax: FEATURES_MAX });
 
 /**
- * Encodes a frame.
+ * Encodes a snapshot frame.
  *
- * @throws WireError when a number is out of its range or the message cannot travel.
+ * @throws WireError if a number is out of range or the Raft message is invalid.
  */
 export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
   if (frame.kind === "begin") {
@@ -88,9 +87,9 @@ export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
 }
 
 /**
- * Decodes a frame that follows the hello. Byte arrays are views of `bytes`.
+ * Decodes a snapshot frame. Byte arrays are views of `bytes`.
  *
- * @throws WireError when it cannot be read, or is not exactly one of the four.
+ * @throws WireError unless the frame is exactly one valid begin, chunk, end or abort.
  */
 export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame {
   const { hello, begin, chunk, end, abort } = FRAME.decode(bytes);
@@ -101,33 +100,41 @@ export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame {
     if (abort !== undefined) return { kind: "abort", reason: abort };
     if (end?.sha256.length === SHA256_BYTES) return { kind: "end", end };
   }
-  throw malformed("it must be a beginning, a chunk, an end with its checksum, or a reason");
+  throw malformed("expected exactly one of begin, chunk, end (with a checksum) or abort");
 }
 
 function checkBegin(begin: pb.SnapshotBegin): SnapshotBegin {
   const { transferId, regionId } = begin;
   const message = begin.message && messageFromProto(begin.message);
   if (transferId.length !== TRANSFER_ID_BYTES) {
-    throw malformed(`the id of a transfer must have ${TRANSFER_ID_BYTES} bytes`);
+    throw malformed(`the transfer ID must have ${TRANSFER_ID_BYTES} bytes`);
   }
-  if (regionId === 0) throw malformed("its region must not be 0");
+  if (regionId === 0) throw malformed("the region ID must not be 0");
   if (message?.type !== "snapshot" || message.snapshot === undefined) {
-    throw malformed("its message must be a snapshot");
+    throw malformed("the Raft message must be a snapshot");
   }
   return { transferId, regionId, message };
 }
 
-/** Encodes a receiver's response. @throws WireError when `storedBytes` is no integer from 0 to 2^53-1 */
+/**
+ * Encodes a snapshot acknowledgement.
+ *
+ * @throws WireError if `storedBytes` is not an integer from 0 to 2^53-1.
+ */
 export function encodeSnapshotReply(reply: SnapshotReply): Uint8Array {
   return REPLY.encode(reply);
 }
 
-/** Decodes a receiver's response that follows its welcome. @throws WireError when it cannot be read */
+/**
+ * Decodes a snapshot acknowledgement.
+ *
+ * @throws WireError if it is malformed.
+ */
 export function decodeSnapshotReply(bytes: Uint8Array): SnapshotReply {
   const { storedBytes, done } = REPLY.decode(bytes);
   return { storedBytes, done };
 }
 
 function malformed(rule: string): WireError {
-  return new WireError("WIRE_MALFORMED", `Cannot decode a part of a snapshot as ${rule}`);
+  return new WireError("WIRE_MALFORMED", `Cannot decode the snapshot frame: ${rule}`);
 }

@@ -1,4 +1,4 @@
-/** A map for what comes and goes fast holds what a `Map` holds, and lets go of what it does not. */
+/** Tests that `ChurnMap` behaves like `Map` and does not retain deleted entries. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { runInNewContext } from "node:vm";
 import * as fc from "fast-check";
 import { ChurnMap } from "../../src/base/churn_map.ts";
 
-test("it holds what a Map holds, in the same order", async () => {
+test("ChurnMap has the same entries and order as Map", async () => {
   const change = fc.record({ key: fc.nat(30), isDeletion: fc.boolean() });
   await fc.assert(
     fc.property(fc.array(change, { minLength: 500, maxLength: 2_000 }), (changes) => {
@@ -28,7 +28,7 @@ test("it holds what a Map holds, in the same order", async () => {
   );
 });
 
-test("what was removed does not outlive quick garbage collections", () => {
+test("deleted entries do not survive minor garbage collections", () => {
   const collect = garbageCollector();
   const map = new ChurnMap<number, number[]>();
   let next = 0;
@@ -39,18 +39,18 @@ test("what was removed does not outlive quick garbage collections", () => {
     }
   };
   churn(100);
-  // Now its table belongs to what only a full collection removes.
+  // Promote the map's hash table to the old generation.
   collect("full");
   const before = process.memoryUsage().heapUsed;
   for (let round = 0; round < 10; round++) {
     churn(1_000);
     collect("minor");
   }
-  const stayed = process.memoryUsage().heapUsed - before;
-  assert.ok(stayed < 3_000_000, `${stayed} bytes have stayed`);
+  const retained = process.memoryUsage().heapUsed - before;
+  assert.ok(retained < 3_000_000, `${retained} bytes retained`);
 });
 
-/** Runs a garbage collection. That of Bun knows no quick ones. */
+/** Returns a function that forces garbage collection. On Bun it always runs a full collection. */
 function garbageCollector(): (type: "minor" | "full") => void {
   const { Bun } = globalThis as { Bun?: { gc(force: boolean): void } };
   if (Bun !== undefined) return () => Bun.gc(true);

@@ -1,4 +1,4 @@
-/** What the tests of the gRPC server share: a server of small methods, and a bare client of HTTP/2. */
+/** Helpers for gRPC server tests: test methods and a raw HTTP/2 client. */
 
 import { Buffer } from "node:buffer";
 import {
@@ -25,24 +25,24 @@ const bytes = {
   encode: (message: Uint8Array) => message,
 };
 
-/** A method of one request and one response, which are bytes. */
+/** Defines a unary method on raw bytes. */
 export function unary(
   handle: UnaryMethod<Uint8Array, Uint8Array>["handle"],
 ): UnaryMethod<Uint8Array, Uint8Array> {
   return { ...bytes, kind: "unary", handle };
 }
 
-/** A method of streams, whose messages are bytes. */
+/** Defines a streaming method on raw bytes. */
 export function streaming(
   handle: StreamMethod<Uint8Array, Uint8Array>["handle"],
 ): StreamMethod<Uint8Array, Uint8Array> {
   return { ...bytes, kind: "stream", handle };
 }
 
-/** Answers with the request. */
+/** A unary method that returns its request. */
 export const echo = unary((request, _call, respond) => respond(null, request));
 
-/** A message with its prefix. */
+/** Adds the gRPC length prefix to a message. */
 export function framed(message: Uint8Array, isCompressed = false): Buffer {
   const prefix = Buffer.alloc(5);
   prefix[0] = isCompressed ? 1 : 0;
@@ -50,25 +50,25 @@ export function framed(message: Uint8Array, isCompressed = false): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** How a call ended. */
+/** Result of a call. */
 export interface Outcome {
   /** `grpc-status`; undefined when the stream ended without one. */
   readonly status: string | undefined;
   readonly message: string | undefined;
-  /** What came before. */
+  /** Raw response body. */
   readonly body: Buffer;
   readonly headers: IncomingHttpHeaders;
 }
 
-/** A connection of a client that speaks HTTP/2 and nothing above it. */
+/** A raw HTTP/2 client without a gRPC library. */
 export class BareClient {
   readonly session: ClientHttp2Session;
   /** Resolves when the connection has ended. */
   readonly closed: Promise<void>;
 
   /**
-   * @param localAddress the address it comes from.
-   * @param settings such as how many bytes it takes of a stream that it does not read.
+   * @param localAddress Source IP address.
+   * @param settings HTTP/2 settings, such as the initial window size.
    */
   constructor(address: string, localAddress = "127.0.0.1", settings: Settings = {}) {
     const [host, port] = address.split(":");
@@ -80,7 +80,7 @@ export class BareClient {
     this.closed = new Promise((resolve) => this.session.once("close", resolve));
   }
 
-  /** Opens a call, and sends nothing yet. */
+  /** Starts a call without sending a message. */
   open(path: string, headers: OutgoingHttpHeaders = {}): ClientHttp2Stream {
     const stream = this.session.request({
       ":method": "POST",
@@ -93,7 +93,7 @@ export class BareClient {
     return stream;
   }
 
-  /** Sends a whole request, and reads the answer. */
+  /** Sends a complete request and reads the response. */
   call(path: string, body: Uint8Array, headers: OutgoingHttpHeaders = {}): Promise<Outcome> {
     const stream = this.open(path, headers);
     const outcome = outcomeOf(stream);
@@ -102,7 +102,7 @@ export class BareClient {
   }
 }
 
-/** Reads all of an answer. */
+/** Reads a response to its end. */
 export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
@@ -112,7 +112,7 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
     stream.on("trailers", (received) => trailers = received);
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
     const finish = (): void => {
-      // As clients of gRPC do: an answer ends the call, whatever was left to send.
+      // Like a gRPC client, close the stream on completion even if request data is unsent.
       stream.close();
       const all = { ...headers, ...trailers };
       resolve({
@@ -127,19 +127,19 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
   });
 }
 
-/** What a test works with. */
+/** A running test server and its clients. */
 export interface ServedMethods {
   readonly address: string;
-  /** A connection; more are opened with `connect`. */
+  /** The default client. `connect` opens additional connections. */
   readonly client: BareClient;
   connect(localAddress?: string): BareClient;
-  /** What the server has warned of. */
+  /** Warnings logged by the server. */
   readonly warnings: readonly string[];
-  /** Closes the server, which gives calls under way 10 ms. */
+  /** Closes the server with a grace period of 10 ms. */
   close(): Promise<void>;
 }
 
-/** Runs `action` with a server of `methods` by name, such as `"/test/Echo"`. */
+/** Runs `action` against a server with `methods`, keyed by paths such as `"/test/Echo"`. */
 export async function withMethods<T>(
   methods: Readonly<Record<string, Method>>,
   action: (served: ServedMethods) => Promise<T>,

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { CertificateFiles } from "../../src/tls/mod.ts";
-import { Lines, until } from "../transport/support.ts";
+import { Lines } from "../transport/support.ts";
 import { issue, newAuthority, withDirectory } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
 interface Watched {
   readonly files: CertificateFiles;
@@ -15,20 +16,20 @@ interface Watched {
     readonly certificate: string;
     readonly privateKey: string;
   };
-  /** How often it told of a change. */
+  /** Returns the number of reload notifications. */
   changes(): number;
   write(what: Partial<Record<"ca" | "certificate" | "privateKey", string>>): void;
 }
 
-/** Runs a test with watched files of a first certificate, and a second one to replace it. */
+/** Runs a test with watched files that hold `first`. `second` is a replacement certificate. */
 async function withFiles(
   run: (watched: Watched, first: Pair, second: Pair) => Promise<void>,
 ): Promise<void> {
-  await withDirectory(async (folder) => {
+  await withDirectory(async (directory) => {
     const paths = {
-      ca: join(folder, "ca.pem"),
-      certificate: join(folder, "node.pem"),
-      privateKey: join(folder, "node.key"),
+      ca: join(directory, "ca.pem"),
+      certificate: join(directory, "node.pem"),
+      privateKey: join(directory, "node.key"),
     };
     const notAfter = inDays(100);
     const authority = await CertificateAuthority.create({ commonName: "test", notAfter });
@@ -63,21 +64,24 @@ function inDays(days: number): Date {
 
 const text = (pem: string | Uint8Array): string => new TextDecoder().decode(pem as Uint8Array);
 
-test("certificates in files are read again when they change", () =>
+test("certificate files are reloaded when they change", () =>
   withFiles(async ({ files, log, changes, write }, first, second) => {
     assert.equal(text(files.current().certificate), first.certificate);
     write(second);
     await until("the change", () => changes() === 1);
     assert.equal(text(files.current().certificate), second.certificate);
     assert.equal(text(files.current().privateKey), second.privateKey);
-    assert.match(log.infos.join("\n"), /Using the new certificates of .*node\.pem/);
+    assert.match(log.infos.join("\n"), /Reloaded certificates from .*node\.pem/);
   }));
 
-test("while files do not fit together the old certificates stay, with one line in the log", () =>
+test("mismatched files keep the old certificates in use and log one warning", () =>
   withFiles(async ({ files, log, changes, write }, first, second) => {
     write({ certificate: second.certificate });
     await until("the warning", () => log.warnings.length === 1);
-    assert.match(log.warnings[0], /Keeping the old certificates: .*key.* that of the certificate/);
+    assert.match(
+      log.warnings[0],
+      /Keeping the old certificates: .*key does not match the certificate/,
+    );
     assert.equal(text(files.current().certificate), first.certificate);
     write({ privateKey: second.privateKey.slice(0, 60) });
     await until("another warning", () => log.warnings.length === 2);
@@ -88,7 +92,7 @@ test("while files do not fit together the old certificates stay, with one line i
     assert.equal(log.warnings.length, 2);
   }));
 
-test("while a file is missing the old certificates stay", () =>
+test("a missing file keeps the old certificates in use", () =>
   withFiles(async ({ files, log, paths, changes, write }, first, second) => {
     rmSync(paths.ca);
     await until("the warning", () => log.warnings.length === 1);
@@ -98,7 +102,7 @@ test("while a file is missing the old certificates stay", () =>
     await until("the change", () => changes() === 1);
   }));
 
-test("files that are wrong from the beginning are refused by name", () =>
+test("invalid files at startup are rejected with their paths", () =>
   withFiles(async ({ paths, write }, first, second) => {
     write({ certificate: second.certificate });
     assert.throws(() => new CertificateFiles(paths), { code: "CERTIFICATE", message: /node\.key/ });
@@ -115,7 +119,7 @@ test("files that are wrong from the beginning are refused by name", () =>
     await Promise.resolve();
   }));
 
-test("certificates are warned of daily from 30 days before they end, until they are renewed", () =>
+test("expiry warnings are logged daily from 30 days before expiry until renewal", () =>
   withFiles(async ({ files, paths, write }) => {
     const log = new Lines();
     let today = 0;
@@ -130,7 +134,7 @@ test("certificates are warned of daily from 30 days before they end, until they 
       assert.deepEqual([files.daysLeft, watched.daysLeft, log.warnings], [99, 99, []]);
       today = 72;
       await until("the first warning", () => log.warnings.length === 1);
-      assert.match(log.warnings[0], /node\.pem ends at .*: 27 days are left/);
+      assert.match(log.warnings[0], /node\.pem or its CA expires at .*: 27 days are left/);
       today = 73.1;
       await until("another", () => log.warnings.length === 2);
       today = 99.9;
@@ -138,10 +142,13 @@ test("certificates are warned of daily from 30 days before they end, until they 
       assert.match(log.warnings[2], /: 0 days are left/);
       today = 100.1;
       await until("the end", () => log.warnings.length === 4);
-      assert.match(log.warnings[3], /node\.pem ended at .*: new connections fail until/);
+      assert.match(
+        log.warnings[3],
+        /node\.pem or its CA expired at .*: new connections fail until/,
+      );
       assert.equal(watched.daysLeft, 0);
       const notAfter = inDays(300);
-      // The authority counts as well: of several the last.
+      // With several CAs, the latest expiry applies.
       const lasting = await CertificateAuthority.create({ commonName: "new", notAfter });
       write({
         ca: authority.keyPair.certificate + lasting.keyPair.certificate,

@@ -12,7 +12,7 @@ import { issue, newAuthority, tomorrow, trusting, yesterday } from "./support.ts
 
 const der = (pem: string): Uint8Array => new X509Certificate(pem).raw;
 
-test("an authority signs certificates that hold names, addresses and dates", async () => {
+test("a CA issues certificates with the requested names, addresses and validity", async () => {
   const authority = await newAuthority();
   const notAfter = new Date("2061-02-03T04:05:06Z");
   const { certificate } = await issue(authority, ["node-1.shop.flaredb", "localhost"], {
@@ -41,17 +41,17 @@ test("an authority signs certificates that hold names, addresses and dates", asy
   assert.equal(read.checkIP("127.0.0.2"), undefined);
 });
 
-test("an authority that was made before goes on with its key", async () => {
-  const made = await newAuthority();
-  const opened = await CertificateAuthority.open(made.keyPair);
+test("a reopened CA signs with its original key", async () => {
+  const original = await newAuthority();
+  const opened = await CertificateAuthority.open(original.keyPair);
   const { certificate } = await issue(opened, ["a"]);
-  const own = new X509Certificate(made.keyPair.certificate);
+  const own = new X509Certificate(original.keyPair.certificate);
   assert.equal(new X509Certificate(certificate).verify(own.publicKey), true);
-  const broken = { ...made.keyPair, privateKey: "no key" };
+  const broken = { ...original.keyPair, privateKey: "no key" };
   await assert.rejects(CertificateAuthority.open(broken), { code: "CERTIFICATE" });
 });
 
-test("an authority refuses names, addresses and dates that no certificate can hold", async () => {
+test("a CA rejects invalid names, addresses and validity periods", async () => {
   const authority = await newAuthority();
   const invalid = { code: "INVALID_CONFIG" };
   await assert.rejects(issue(authority, ["a b"]), invalid);
@@ -66,7 +66,7 @@ test("an authority refuses names, addresses and dates that no certificate can ho
   await issue(authority, [], { commonName: "x".repeat(64) });
 });
 
-test("a certificate has a name only as an exact alternative name", async () => {
+test("certificateHasName() requires an exact subject alternative name", async () => {
   const authority = await newAuthority();
   const name = nodeCertificateName("shop", 12);
   assert.equal(name, "node-12.shop.flaredb");
@@ -81,7 +81,7 @@ test("a certificate has a name only as an exact alternative name", async () => {
   assert.equal(certificateHasName(der(none.certificate), name), false);
 });
 
-test("a cluster's id must fit into a DNS name to be part of one", () => {
+test("nodeCertificateName() rejects a cluster ID that is not valid in a DNS name", () => {
   assert.equal(nodeCertificateName("a.b_c-1", 1), "node-1.a.b_c-1.flaredb");
   assert.equal(nodeCertificateName("x".repeat(63), 1).length, 78);
   for (const id of ["x".repeat(64), "a b", "a..b", ".a", "é", "a/b", "*", "-a", "a,b", "Shop"]) {
@@ -89,7 +89,7 @@ test("a cluster's id must fit into a DNS name to be part of one", () => {
   }
 });
 
-test("certificates are checked before they are used", async () => {
+test("checkCertificates() rejects malformed PEM and mismatched keys", async () => {
   const authority = await newAuthority();
   const pair = await issue(authority, ["a"]);
   const other = await issue(authority, ["b"]);
@@ -98,7 +98,7 @@ test("certificates are checked before they are used", async () => {
   checkCertificates({ ...good, ca: new TextEncoder().encode(good.ca as string) });
   checkCertificates(trusting(authority, await issue(authority, ["a"], yesterday())));
   const { certificate, privateKey } = pair;
-  const refused = { code: "CERTIFICATE" };
+  const rejected = { code: "CERTIFICATE" };
   for (
     const wrong of [
       { privateKey: other.privateKey },
@@ -111,10 +111,10 @@ test("certificates are checked before they are used", async () => {
       { ca: "" },
       { ca: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n" },
     ]
-  ) assert.throws(() => checkCertificates({ ...good, ...wrong }), refused, JSON.stringify(wrong));
+  ) assert.throws(() => checkCertificates({ ...good, ...wrong }), rejected, JSON.stringify(wrong));
 });
 
-test("a server cannot ask clients for certificates without an authority to check them", async () => {
+test("requiring client certificates needs a CA", async () => {
   const pair = await issue(await newAuthority(), ["a"]);
   serverContext(pair, "none");
   assert.throws(() => serverContext(pair, "required"), { code: "CERTIFICATE" });

@@ -1,24 +1,25 @@
-/** What every transport must do, as tests that run on each of them. */
+/** Contract tests that every `Transport` implementation must pass. */
 
 import { test } from "node:test";
 import assert from "node:assert/strict";
 import { createMessage } from "../../src/raft/mod.ts";
 import { NoResponseError, type Transport } from "../../src/transport/mod.ts";
-import { append, heartbeat, heartbeats, proposal, Recorder, until } from "./support.ts";
+import { append, heartbeat, heartbeats, proposal, Recorder } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
-/** Limits that a test asks for. */
+/** Transport limits that a test can override. */
 export interface NodeLimits {
-  /** Most messages that wait for one node. */
+  /** Maximum messages queued per peer. */
   readonly queueMessagesMax?: number;
 }
 
-/** A way to make transports that can reach each other. */
-export interface TransportMaker {
-  /** A transport that has not been started; at `address` when that is given. */
+/** Creates transports that can reach each other. */
+export interface TransportFactory {
+  /** Creates an unstarted transport, optionally at a fixed address. */
   make(nodeId: number, limits?: NodeLimits, address?: string): Transport;
-  /** Where others find a started transport. */
+  /** Returns the address of a started transport. */
   address(transport: Transport): string;
-  /** An address where nobody listens. */
+  /** An address with no listener. */
   readonly deadAddress: string;
 }
 
@@ -27,17 +28,17 @@ interface Started {
   readonly recorder: Recorder;
 }
 
-/** Runs the contract of transports on those that `createMaker` makes; each test has a maker of its own. */
+/** Registers the contract tests. Each test gets a fresh factory. */
 export function transportContract(
   name: string,
-  createMaker: (limits: NodeLimits) => TransportMaker,
+  createFactory: (limits: NodeLimits) => TransportFactory,
 ): void {
   contractTest(
-    "messages arrive whole, in order, from the node that sent them",
+    "messages arrive intact, in order and with their sender's ID",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      a.transport.addNode(2, maker.address(b.transport));
+      a.transport.addNode(2, factory.address(b.transport));
       const batch = [
         ...heartbeats(50),
         { regionId: 2 ** 53 - 1, message: append() },
@@ -54,19 +55,23 @@ export function transportContract(
     },
   );
 
-  contractTest("a node learns what another one understands", {}, async (maker, start) => {
-    const [a, b] = [await start(1), await start(2)];
-    assert.equal(a.transport.featuresOf(2), undefined);
-    a.transport.addNode(2, maker.address(b.transport));
-    a.transport.send(2, heartbeats(1));
-    await until("the message", () => b.recorder.items.length === 1);
-    assert.deepEqual(a.transport.featuresOf(2), ["tests"]);
-  });
+  contractTest(
+    "featuresOf() returns the features that a peer advertises",
+    {},
+    async (factory, start) => {
+      const [a, b] = [await start(1), await start(2)];
+      assert.equal(a.transport.featuresOf(2), undefined);
+      a.transport.addNode(2, factory.address(b.transport));
+      a.transport.send(2, heartbeats(1));
+      await until("the message", () => b.recorder.items.length === 1);
+      assert.deepEqual(a.transport.featuresOf(2), ["tests"]);
+    },
+  );
 
-  contractTest("two nodes send to each other at the same time", {}, async (maker, start) => {
+  contractTest("two nodes send to each other at the same time", {}, async (factory, start) => {
     const [a, b] = [await start(1), await start(2)];
-    a.transport.addNode(2, maker.address(b.transport));
-    b.transport.addNode(1, maker.address(a.transport));
+    a.transport.addNode(2, factory.address(b.transport));
+    b.transport.addNode(1, factory.address(a.transport));
     a.transport.send(2, heartbeats(10));
     b.transport.send(1, heartbeats(10));
     await until("both batches", () => a.recorder.items.length + b.recorder.items.length === 20);
@@ -75,11 +80,11 @@ export function transportContract(
   });
 
   contractTest(
-    "what an earlier call sent arrives before what a later one sent",
+    "message order is preserved across send() calls",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      a.transport.addNode(2, maker.address(b.transport));
+      a.transport.addNode(2, factory.address(b.transport));
       for (let i = 1; i <= 200; i++) {
         a.transport.send(2, [heartbeat(i)]);
         if (i % 7 === 0) await until("some progress", () => b.recorder.items.length > i - 20);
@@ -92,7 +97,7 @@ export function transportContract(
   contractTest(
     "messages for an unknown node are dropped and counted",
     {},
-    async (_maker, start) => {
+    async (_factory, start) => {
       const a = await start(1);
       a.transport.send(9, [heartbeat(1), proposal(1)]);
       assert.equal(a.transport.counters().droppedUnknownNode, 2);
@@ -101,38 +106,42 @@ export function transportContract(
     },
   );
 
-  contractTest("a removed node is not sent to any more", {}, async (maker, start) => {
+  contractTest("messages for a removed node are dropped", {}, async (factory, start) => {
     const [a, b] = [await start(1), await start(2)];
-    a.transport.addNode(2, maker.address(b.transport));
+    a.transport.addNode(2, factory.address(b.transport));
     a.transport.send(2, [heartbeat(1)]);
     await until("the first message", () => b.recorder.items.length === 1);
     a.transport.removeNode(2);
     a.transport.send(2, [heartbeat(2)]);
     assert.equal(a.transport.counters().droppedUnknownNode, 1);
-    a.transport.addNode(2, maker.address(b.transport));
+    a.transport.addNode(2, factory.address(b.transport));
     a.transport.send(2, [heartbeat(3)]);
     await until("the third message", () => b.recorder.items.length === 2);
     assert.deepEqual(b.recorder.commits, [1, 3]);
   });
 
-  contractTest("a message that cannot travel is dropped alone", {}, async (maker, start) => {
-    const [a, b] = [await start(1), await start(2)];
-    a.transport.addNode(2, maker.address(b.transport));
-    const local = { regionId: 1, message: createMessage({ type: "storage-append", to: 2 }) };
-    const broken = { regionId: 1, message: createMessage({ type: "append", term: NaN }) };
-    const nowhere = { ...heartbeat(9), regionId: 0 };
-    a.transport.send(2, [heartbeat(1), local, broken, nowhere, heartbeat(2)]);
-    await until("the others", () => b.recorder.items.length === 2);
-    assert.deepEqual(b.recorder.commits, [1, 2]);
-    assert.equal(a.transport.counters().droppedUnencodable, 3);
-  });
+  contractTest(
+    "an unencodable message is dropped without affecting its batch",
+    {},
+    async (factory, start) => {
+      const [a, b] = [await start(1), await start(2)];
+      a.transport.addNode(2, factory.address(b.transport));
+      const local = { regionId: 1, message: createMessage({ type: "storage-append", to: 2 }) };
+      const broken = { regionId: 1, message: createMessage({ type: "append", term: NaN }) };
+      const nowhere = { ...heartbeat(9), regionId: 0 };
+      a.transport.send(2, [heartbeat(1), local, broken, nowhere, heartbeat(2)]);
+      await until("the others", () => b.recorder.items.length === 2);
+      assert.deepEqual(b.recorder.commits, [1, 2]);
+      assert.equal(a.transport.counters().droppedUnencodable, 3);
+    },
+  );
 
   contractTest(
-    "a node that does not answer is reported once, with each lost proposal",
+    "an unreachable node is reported once, along with each unsent proposal",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const a = await start(1);
-      a.transport.addNode(2, maker.deadAddress);
+      a.transport.addNode(2, factory.deadAddress);
       a.transport.send(2, [heartbeat(1), proposal(10)]);
       await until("the report", () => a.recorder.unreachableNodes.length > 0);
       await until("the first proposal", () => a.recorder.unsent.length > 0);
@@ -146,13 +155,13 @@ export function transportContract(
   );
 
   contractTest(
-    "a full queue drops the newest and is reported once",
+    "a full queue drops the newest messages and is reported once",
     { queueMessagesMax: 4 },
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      a.transport.addNode(2, maker.address(b.transport));
+      a.transport.addNode(2, factory.address(b.transport));
       a.transport.send(2, [...heartbeats(10), proposal(1)]);
-      await until("what was not dropped", () => b.recorder.items.length === 4);
+      await until("the queued messages", () => b.recorder.items.length === 4);
       await until("the report", () => a.recorder.unsent.length === 1);
       assert.deepEqual(a.recorder.unreachableNodes, [2]);
       assert.deepEqual(b.recorder.commits, [1, 2, 3, 4]);
@@ -163,24 +172,28 @@ export function transportContract(
     },
   );
 
-  contractTest("a handler that throws is skipped and counted", {}, async (maker, start) => {
-    const [a, b] = [await start(1), await start(2)];
-    b.recorder.before = () => {
-      throw new Error("a bug of the node");
-    };
-    a.transport.addNode(2, maker.address(b.transport));
-    a.transport.send(2, [heartbeat(1)]);
-    await until("the failure", () => b.transport.counters().handlerErrors === 1);
-    b.recorder.before = () => {};
-    a.transport.send(2, [heartbeat(2)]);
-    await until("the second message", () => b.recorder.items.length === 1);
-    assert.deepEqual(b.recorder.commits, [2]);
-  });
+  contractTest(
+    "a handler exception is counted and does not stop delivery",
+    {},
+    async (factory, start) => {
+      const [a, b] = [await start(1), await start(2)];
+      b.recorder.before = () => {
+        throw new Error("handler bug");
+      };
+      a.transport.addNode(2, factory.address(b.transport));
+      a.transport.send(2, [heartbeat(1)]);
+      await until("the failure", () => b.transport.counters().handlerErrors === 1);
+      b.recorder.before = () => {};
+      a.transport.send(2, [heartbeat(2)]);
+      await until("the second message", () => b.recorder.items.length === 1);
+      assert.deepEqual(b.recorder.commits, [2]);
+    },
+  );
 
   contractTest(
-    "the handler is never called inside a call of the transport",
+    "the handler is never called from within a transport method",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
       let inside = false;
       const check = () => assert.equal(inside, false);
@@ -191,8 +204,8 @@ export function transportContract(
         call();
         inside = false;
       };
-      guarded(() => a.transport.addNode(2, maker.address(b.transport)));
-      guarded(() => a.transport.addNode(3, maker.deadAddress));
+      guarded(() => a.transport.addNode(2, factory.address(b.transport)));
+      guarded(() => a.transport.addNode(3, factory.deadAddress));
       guarded(() => a.transport.send(2, heartbeats(3)));
       guarded(() => a.transport.send(3, [heartbeat(1), proposal(1)]));
       guarded(() => a.transport.send(4, [proposal(1)]));
@@ -204,16 +217,16 @@ export function transportContract(
   );
 
   contractTest(
-    "close() is idempotent, and what is sent afterwards is dropped",
+    "close() is idempotent, and later messages are dropped",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      a.transport.addNode(2, maker.address(b.transport));
+      a.transport.addNode(2, factory.address(b.transport));
       a.transport.send(2, [heartbeat(1)]);
       await until("the message", () => b.recorder.items.length === 1);
       await Promise.all([a.transport.close(), a.transport.close()]);
       await a.transport.close();
-      a.transport.addNode(2, maker.address(b.transport));
+      a.transport.addNode(2, factory.address(b.transport));
       a.transport.send(2, [heartbeat(2), proposal(1)]);
       a.transport.removeNode(2);
       assert.equal(a.transport.counters().messagesSent, 1);
@@ -222,20 +235,20 @@ export function transportContract(
     },
   );
 
-  contractTest("a transport starts once", {}, async (maker, start) => {
+  contractTest("a started or closed transport cannot be started", {}, async (factory, start) => {
     const a = await start(1);
     await assert.rejects(a.transport.start(new Recorder()), { code: "TRANSPORT_STATE" });
-    const b = maker.make(2);
+    const b = factory.make(2);
     await b.close();
     await assert.rejects(b.start(new Recorder()), { code: "TRANSPORT_STATE" });
   });
 
   contractTest(
-    "a node that comes back at its address is reached again",
+    "a node that restarts at the same address becomes reachable again",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      const address = maker.address(b.transport);
+      const address = factory.address(b.transport);
       a.transport.addNode(2, address);
       a.transport.send(2, [heartbeat(1)]);
       await until("the first message", () => b.recorder.items.length === 1);
@@ -254,17 +267,16 @@ export function transportContract(
   );
 
   contractTest(
-    "a question is answered by the node it is for, which knows who asks",
+    "request() delivers the sender's ID and returns the handler's response",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      b.recorder.respond = (from, question) =>
-        Promise.resolve(Uint8Array.of(from, ...question, 255));
-      a.transport.addNode(2, maker.address(b.transport));
-      const answer = await a.transport.request(2, Uint8Array.of(7, 8), 10_000);
-      assert.deepEqual([...answer], [1, 7, 8, 255]);
+      b.recorder.respond = (from, body) => Promise.resolve(Uint8Array.of(from, ...body, 255));
+      a.transport.addNode(2, factory.address(b.transport));
+      const response = await a.transport.request(2, Uint8Array.of(7, 8), 10_000);
+      assert.deepEqual([...response], [1, 7, 8, 255]);
       const largest = new Uint8Array(64 * 1024).fill(3);
-      b.recorder.respond = (_from, question) => Promise.resolve(question);
+      b.recorder.respond = (_from, body) => Promise.resolve(body);
       assert.deepEqual(await a.transport.request(2, largest, 10_000), largest);
       await assert.rejects(
         a.transport.request(2, new Uint8Array(largest.length + 1), 10_000),
@@ -274,11 +286,11 @@ export function transportContract(
   );
 
   contractTest(
-    "a question without an answer fails, and says whether it may have arrived",
+    "a failed request reports whether it may have arrived",
     {},
-    async (maker, start) => {
+    async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      const ask = async (deadlineMs = 10_000): Promise<NoResponseError> => {
+      const failedRequest = async (deadlineMs = 10_000): Promise<NoResponseError> => {
         try {
           await a.transport.request(2, Uint8Array.of(1), deadlineMs);
         } catch (error) {
@@ -286,20 +298,24 @@ export function transportContract(
           assert.equal(error.code, "NO_RESPONSE");
           return error;
         }
-        throw new Error("it was answered");
+        throw new Error("the request should have failed");
       };
-      assert.equal((await ask()).mayHaveArrived, false, "an unknown node");
-      a.transport.addNode(2, maker.address(b.transport));
-      assert.equal((await ask()).mayHaveArrived, false, "a node that answers nothing");
+      assert.equal((await failedRequest()).mayHaveArrived, false, "an unknown node");
+      a.transport.addNode(2, factory.address(b.transport));
+      assert.equal(
+        (await failedRequest()).mayHaveArrived,
+        false,
+        "a node without a request handler",
+      );
       b.recorder.respond = () => Promise.reject(new Error("not today"));
-      const failed = await ask();
+      const failed = await failedRequest();
       assert.match(failed.message, /not today/);
       assert.equal(failed.mayHaveArrived, true);
       b.recorder.respond = () => new Promise(() => {});
-      assert.equal((await ask(500)).mayHaveArrived, true, "a late answer");
-      const asked = ask();
+      assert.equal((await failedRequest(500)).mayHaveArrived, true, "a late response");
+      const pending = failedRequest();
       await a.transport.close();
-      await asked;
+      await pending;
     },
   );
 
@@ -307,22 +323,22 @@ export function transportContract(
     title: string,
     limits: NodeLimits,
     run: (
-      maker: TransportMaker,
+      factory: TransportFactory,
       start: (nodeId: number, address?: string) => Promise<Started>,
     ) => Promise<void>,
   ): void {
     test(`${name}: ${title}`, async () => {
-      const maker = createMaker(limits);
+      const factory = createFactory(limits);
       const started: Transport[] = [];
       const start = async (nodeId: number, address?: string): Promise<Started> => {
-        const transport = maker.make(nodeId, limits, address);
+        const transport = factory.make(nodeId, limits, address);
         const recorder = new Recorder();
         await transport.start(recorder);
         started.push(transport);
         return { transport, recorder };
       };
       try {
-        await run(maker, start);
+        await run(factory, start);
       } finally {
         await Promise.all(started.map((transport) => transport.close()));
       }

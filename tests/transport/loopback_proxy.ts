@@ -1,38 +1,38 @@
 /**
- * A loopback proxy between two nodes. Each of its directions can be delayed or held back by itself,
- * and its connections can be cut, so that a test decides what the network does.
+ * A TCP proxy for network fault injection. It can delay or block each direction independently, and
+ * reset connections.
  */
 
 import type { Buffer } from "node:buffer";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** What waits in one direction of a connection before its sender is told to wait. */
+/** Bytes buffered per connection and direction before the proxy applies backpressure. */
 const QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** One direction through a proxy, over all of its connections. Bytes keep their order. */
+/** Fault settings for one direction of all proxied connections. Byte order is preserved. */
 export class Direction {
-  /** How long bytes are under way, in milliseconds. */
+  /** Base latency in milliseconds. */
   delayMs = 0;
-  /** How much longer some of them are, at most, in milliseconds. */
+  /** Maximum additional random latency in milliseconds. */
   jitterMs = 0;
   /** Bytes forwarded. */
   bytes = 0;
-  /** Called after each forwarded piece. */
+  /** Called after each forwarded chunk. */
   onBytes: () => void = () => {};
   #isHeld = false;
   readonly #waiting = new Set<() => void>();
 
-  /** Whether nothing passes. */
+  /** Whether this direction is blocked. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
-  /** Lets nothing pass, not even the end of a connection. */
+  /** Blocks all data and connection closes in this direction. */
   hold(): void {
     this.#isHeld = true;
   }
 
-  /** Lets everything pass again, what was held back first. */
+  /** Unblocks this direction and forwards the buffered data. */
   release(): void {
     this.#isHeld = false;
     for (const resume of [...this.#waiting]) resume();
@@ -44,19 +44,19 @@ export class Direction {
     return () => void this.#waiting.delete(resume);
   }
 
-  /** How long a piece that comes now is under way. */
+  /** Returns the latency for the next chunk, including jitter. */
   draw(): number {
     return this.delayMs + Math.random() * this.jitterMs;
   }
 }
 
-/** Passes what comes from one socket on to another, in a direction. */
+/** Forwards data between two sockets, subject to a `Direction`'s faults. */
 export class Pipe {
   readonly #direction: Direction;
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #queue: { readonly chunk: Buffer; readonly at: number }[] = [];
-  readonly #forget: () => void;
+  readonly #unsubscribe: () => void;
   #queuedBytes = 0;
   #lastAt = 0;
   #hasEnded = false;
@@ -67,7 +67,7 @@ export class Pipe {
     this.#direction = direction;
     this.#from = from;
     this.#to = to;
-    this.#forget = direction.whenReleased(() => this.#pump());
+    this.#unsubscribe = direction.whenReleased(() => this.#pump());
     from.on("data", (chunk: Buffer) => this.take(chunk));
     from.on("close", () => {
       this.#hasEnded = true;
@@ -80,7 +80,7 @@ export class Pipe {
     to.on("close", () => this.#discard());
   }
 
-  /** Passes on what was read from the first socket already. */
+  /** Queues a chunk from the source socket for forwarding. */
   take(chunk: Buffer): void {
     if (this.#to.destroyed) return;
     const at = Math.max(this.#lastAt, performance.now() + this.#direction.draw());
@@ -91,7 +91,7 @@ export class Pipe {
     if (this.#queuedBytes >= QUEUE_BYTES_MAX) this.#from.pause();
   }
 
-  /** Passes on what is due. */
+  /** Forwards the chunks whose delay has elapsed. */
   #pump(): void {
     clearTimeout(this.#timer);
     while (this.#queue.length > 0 && !this.#direction.isHeld && !this.#isFull) {
@@ -110,25 +110,25 @@ export class Pipe {
     if (this.#isFull) this.#from.pause();
     else if (this.#queuedBytes < QUEUE_BYTES_MAX) this.#from.resume();
     if (!this.#hasEnded || this.#queue.length > 0 || this.#direction.isHeld) return;
-    this.#forget();
+    this.#unsubscribe();
     this.#to.end(() => this.#to.destroy());
   }
 
-  /** Nobody is left to pass anything to; that the connection is closed is told the other way. */
+  /** Drops queued data after the destination closed. The opposite pipe propagates the close. */
   #discard(): void {
     clearTimeout(this.#timer);
     this.#queue.length = 0;
     this.#queuedBytes = 0;
     this.#from.resume();
-    if (this.#hasEnded) this.#forget();
+    if (this.#hasEnded) this.#unsubscribe();
   }
 }
 
 /** Forwards connections to one address. */
 export class LoopbackProxy {
-  /** From those who connect. */
+  /** Client-to-server direction. */
   readonly forward: Direction = new Direction();
-  /** To those who connect. */
+  /** Server-to-client direction. */
   readonly backward: Direction = new Direction();
   readonly #target: { readonly host: string; readonly port: number };
   readonly #server: Server;
@@ -141,7 +141,7 @@ export class LoopbackProxy {
     this.#server = createServer((socket) => this.#accept(socket));
   }
 
-  /** Starts to forward to `target`, `host:port`. */
+  /** Starts a proxy for `target` (`host:port`). */
   static async start(target: string): Promise<LoopbackProxy> {
     const proxy = new LoopbackProxy(target);
     await new Promise<void>((resolve) => proxy.#server.listen(0, "127.0.0.1", resolve));
@@ -154,7 +154,7 @@ export class LoopbackProxy {
     return this.#address;
   }
 
-  /** Resets every connection, with what is under way; new ones are served. */
+  /** Resets all connections and drops in-flight data. New connections are still accepted. */
   cut(): void {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
@@ -164,7 +164,7 @@ export class LoopbackProxy {
     await new Promise<void>((resolve) => this.#server.close(() => resolve()));
   }
 
-  /** While a direction is held, nobody at the other end learns of the connection. */
+  /** Accepts a client, and connects to the target once neither direction is blocked. */
   #accept(socket: Socket): void {
     this.#track(socket);
     let opened = false;
@@ -176,8 +176,8 @@ export class LoopbackProxy {
       new Pipe(this.forward, socket, out);
       new Pipe(this.backward, out, socket);
     };
-    const forgets = [this.forward.whenReleased(open), this.backward.whenReleased(open)];
-    socket.on("close", () => forgets.forEach((forget) => forget()));
+    const subscriptions = [this.forward.whenReleased(open), this.backward.whenReleased(open)];
+    socket.on("close", () => subscriptions.forEach((unsubscribe) => unsubscribe()));
     open();
   }
 

@@ -3,11 +3,11 @@ import { connect, createServer } from "node:net";
 import { test } from "node:test";
 import { LoopbackProxy } from "./loopback_proxy.ts";
 import { SocketEnd } from "./socket_end.ts";
-import { until } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
 interface Wire {
   readonly proxy: LoopbackProxy;
-  /** Those that the target has accepted. */
+  /** Connections accepted by the target server. */
   readonly accepted: SocketEnd[];
   dial(): SocketEnd;
 }
@@ -40,20 +40,20 @@ async function connected({ dial, accepted }: Wire): Promise<[near: SocketEnd, fa
   return [near, accepted[0]];
 }
 
-test("a held direction passes nothing while the other does, and then all of it in order", () =>
+test("hold() blocks only one direction, and release() delivers its data in order", () =>
   withWire(async (wire) => {
     const [near, far] = await connected(wire);
     wire.proxy.forward.hold();
     near.socket.write("one ");
-    far.socket.write("answer");
-    await until("the answer", () => near.text === "answer");
+    far.socket.write("response");
+    await until("the response", () => near.text === "response");
     near.socket.write("two");
     assert.equal(far.text, "");
     wire.proxy.forward.release();
-    await until("what was held back", () => far.text === "one two");
+    await until("the buffered data", () => far.text === "one two");
   }));
 
-test("delayed bytes keep their order, however much their delays differ", () =>
+test("jitter preserves byte order", () =>
   withWire(async (wire) => {
     const [near, far] = await connected(wire);
     Object.assign(wire.proxy.forward, { delayMs: 5, jitterMs: 30 });
@@ -68,18 +68,18 @@ test("delayed bytes keep their order, however much their delays differ", () =>
     await until("the end", () => far.isClosed);
   }));
 
-test("a connection that is made while a direction is held reaches nobody before its release", () =>
+test("a new connection does not reach the target while a direction is held", () =>
   withWire(async (wire) => {
     wire.proxy.backward.hold();
     const near = wire.dial();
     near.socket.write("hello");
-    await until("the dialer's end of it", () => !near.socket.connecting);
+    await until("the client to connect", () => !near.socket.connecting);
     assert.equal(wire.accepted.length, 0);
     wire.proxy.backward.release();
-    await until("the greeting", () => wire.accepted[0]?.text === "hello");
+    await until("the first message", () => wire.accepted[0]?.text === "hello");
   }));
 
-test("the end of a connection does not pass a held direction", () =>
+test("a held direction does not propagate a close", () =>
   withWire(async (wire) => {
     const [near, far] = await connected(wire);
     wire.proxy.backward.hold();
@@ -91,12 +91,12 @@ test("the end of a connection does not pass a held direction", () =>
     await until("the end at the near side", () => near.isClosed);
   }));
 
-test("a cut closes both ends, and new connections are served", () =>
+test("cut() closes both ends, and new connections still work", () =>
   withWire(async (wire) => {
     const [near, far] = await connected(wire);
     wire.proxy.cut();
     await until("both ends", () => near.isClosed && far.isClosed);
     const again = wire.dial();
     again.socket.write("hello");
-    await until("the greeting", () => wire.accepted[1]?.text === "hello");
+    await until("the first message", () => wire.accepted[1]?.text === "hello");
   }));

@@ -19,7 +19,7 @@ interface Pair {
   readonly recorders: readonly Recorder[];
 }
 
-/** Three nodes that know each other, on a network driven by hand. */
+/** Creates three connected nodes on a network in manual mode. */
 async function threeNodes(): Promise<Pair> {
   const network = new MemoryNetwork({ mode: "manual" });
   const recorders = [new Recorder(), new Recorder(), new Recorder()];
@@ -33,7 +33,7 @@ async function threeNodes(): Promise<Pair> {
   return { network, send, recorders };
 }
 
-test("nothing moves on a network driven by hand until it is told to", async () => {
+test("manual mode delivers nothing until deliver() is called", async () => {
   const { network, send, recorders } = await threeNodes();
   send(1);
   send(2);
@@ -42,11 +42,11 @@ test("nothing moves on a network driven by hand until it is told to", async () =
   assert.equal(network.pending, 2);
   assert.equal(network.deliver(), 2);
   assert.deepEqual(recorders[1]!.commits, [1, 2]);
-  assert.equal(recorders[1]!.batches.length, 1, "what arrives together is one batch");
+  assert.equal(recorders[1]!.batches.length, 1, "messages of one round form one batch");
   assert.equal(network.deliver(), 0);
 });
 
-test("what is sent during a round arrives in a later one", async () => {
+test("messages sent during a round arrive in a later round", async () => {
   const { network, send, recorders } = await threeNodes();
   recorders[1]!.before = () => {
     if (recorders[1]!.batches.length < 3) send(10, 2, 1);
@@ -60,10 +60,10 @@ test("what is sent during a round arrives in a later one", async () => {
   assert.deepEqual(recorders[1]!.commits, [1, 20, 20, 20]);
 });
 
-test("a fate delays, repeats and loses messages", async () => {
+test("a delivery policy can delay, duplicate and drop messages", async () => {
   const { network, send, recorders } = await threeNodes();
-  const fates: Record<number, number[]> = { 1: [2], 2: [0, 1], 3: [], 4: [0] };
-  network.setFate(({ item }) => fates[item.message.commit]!);
+  const delays: Record<number, number[]> = { 1: [2], 2: [0, 1], 3: [], 4: [0] };
+  network.setDeliveryPolicy(({ item }) => delays[item.message.commit]!);
   for (const commit of [1, 2, 3, 4]) send(commit);
   const rounds = [1, 2, 3].map(() => {
     const before = recorders[1]!.commits.length;
@@ -73,9 +73,9 @@ test("a fate delays, repeats and loses messages", async () => {
   assert.deepEqual(rounds, [[2, 4], [2], [1]]);
 });
 
-test("a repeated message shares no memory with its first copy", async () => {
+test("duplicated messages do not share memory", async () => {
   const { network, recorders } = await threeNodes();
-  network.setFate(() => [0, 0]);
+  network.setDeliveryPolicy(() => [0, 0]);
   const sender = network.transport(4);
   await sender.start(new Recorder());
   sender.addNode(2, "anywhere:1");
@@ -110,11 +110,11 @@ test("a cut loses messages in one direction only", async () => {
   assert.deepEqual(recorders.map((recorder) => recorder.commits), [[2], [], []]);
 });
 
-test("the same calls deliver the same messages in the same order", async () => {
+test("delivery is deterministic in manual mode", async () => {
   const run = async () => {
     const { network, send, recorders } = await threeNodes();
     let state = 7;
-    network.setFate(() => {
+    network.setDeliveryPolicy(() => {
       state = (state * 1103515245 + 12345) % 2147483648;
       return state % 5 === 0 ? [] : [state % 3, ...(state % 7 === 0 ? [1] : [])];
     });
@@ -128,7 +128,7 @@ test("the same calls deliver the same messages in the same order", async () => {
   assert.deepEqual(await run(), await run());
 });
 
-test("two transports of one node are not on the network at the same time", async () => {
+test("a node ID can have only one started transport", async () => {
   const network = new MemoryNetwork();
   const first = network.transport(1);
   await first.start(new Recorder());
@@ -139,7 +139,7 @@ test("two transports of one node are not on the network at the same time", async
   await second.close();
 });
 
-test("a queue limit that is no integer from 1 is refused", () => {
+test("queueMessagesMax must be a positive integer", () => {
   for (const queueMessagesMax of [0, 1.5, NaN]) {
     assert.throws(() => new MemoryNetwork({ queueMessagesMax }), { code: "INVALID_CONFIG" });
   }

@@ -1,4 +1,4 @@
-/** Snapshots that are streamed from node to node, in memory and over gRPC. */
+/** Tests of snapshot streaming on the in-memory and gRPC transports. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -12,16 +12,17 @@ import {
   type Transport,
 } from "../../src/transport/mod.ts";
 import { LoopbackProxy } from "./loopback_proxy.ts";
-import { Recorder, until } from "./support.ts";
+import { Recorder } from "./support.ts";
+import { until } from "../harness/wait.ts";
 
 const KIB = 1024;
 
-/** Keeps the digest of what it takes. */
+/** A snapshot sink that hashes the data it receives. */
 class RecordingSink implements SnapshotSink {
   bytes = 0;
   ended: "finished" | string | undefined;
   digest = "";
-  /** What `write` waits for. */
+  /** Blocks `write` until resolved. */
   gate: Promise<void> = Promise.resolve();
   failure: Error | undefined;
   readonly #hash = createHash("sha256");
@@ -50,21 +51,21 @@ class RecordingSink implements SnapshotSink {
   }
 }
 
-/** A handler that takes snapshots. */
+/** A transport handler that records incoming snapshots. */
 class SinkRecorder extends Recorder {
   readonly offers: { from: number; regionId: number; message: Message; sink: RecordingSink }[] = [];
-  refusal: string | undefined;
+  rejection: string | undefined;
   sink: () => RecordingSink = () => new RecordingSink();
 
   receiveSnapshot(from: number, { regionId, message }: IncomingSnapshot): SnapshotSink | string {
-    if (this.refusal !== undefined) return this.refusal;
+    if (this.rejection !== undefined) return this.rejection;
     const sink = this.sink();
     this.offers.push({ from, regionId, message, sink });
     return sink;
   }
 }
 
-/** A source of `count` chunks of `chunkBytes`, whose content differs everywhere. */
+/** A snapshot source of `count` distinct chunks of `chunkBytes` each. */
 class Source implements AsyncIterable<Uint8Array> {
   closed = false;
   read = 0;
@@ -164,7 +165,7 @@ const BOTH = [
 ] as const;
 
 for (const [name, within] of BOTH) {
-  test(`a streamed snapshot arrives whole over ${name}`, async () => {
+  test(`a streamed snapshot arrives intact over ${name}`, async () => {
     await within(async ({ sender, receiver, recorder }) => {
       const source = new Source(20, 100 * KIB + 7);
       const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: source });
@@ -192,9 +193,9 @@ for (const [name, within] of BOTH) {
     });
   });
 
-  test(`a refused snapshot says why over ${name}, and its source is closed`, async () => {
+  test(`a rejected snapshot reports the reason and is never read over ${name}`, async () => {
     await within(async ({ sender, receiver, recorder }) => {
-      recorder.refusal = "one is being installed";
+      recorder.rejection = "one is being installed";
       const source = new Source(1000, KIB);
       const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: source }).done;
       assert.deepEqual(outcome, { ok: false, reason: "one is being installed" });
@@ -203,7 +204,7 @@ for (const [name, within] of BOTH) {
     });
   });
 
-  test(`a snapshot whose sink fails is given up over ${name}`, async () => {
+  test(`a sink error aborts the snapshot transfer over ${name}`, async () => {
     await within(async ({ sender, recorder }) => {
       recorder.sink = () => {
         const sink = new RecordingSink();
@@ -217,15 +218,15 @@ for (const [name, within] of BOTH) {
     });
   });
 
-  test(`a snapshot whose source fails is given up on both sides over ${name}`, async () => {
+  test(`a source error aborts the snapshot transfer on both sides over ${name}`, async () => {
     await within(async ({ sender, recorder }) => {
       async function* chunks(): AsyncGenerator<Uint8Array> {
         yield new Uint8Array(10);
         await until("the first chunk", () => recorder.offers[0]?.sink.bytes === 10);
-        throw new Error("the page is damaged");
+        throw new Error("the page is corrupt");
       }
       const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: chunks() }).done;
-      assert.ok(!outcome.ok && outcome.reason.includes("the page is damaged"));
+      assert.ok(!outcome.ok && outcome.reason.includes("the page is corrupt"));
       await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
       assert.notEqual(recorder.offers[0].sink.ended, "finished");
     });
@@ -235,7 +236,7 @@ for (const [name, within] of BOTH) {
     await within(async ({ sender, recorder }) => {
       const source = new Source(100_000, KIB);
       const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: source });
-      await until("some of it", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
+      await until("the first chunk", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
       transfer.abort("leadership was lost");
       assert.deepEqual(await transfer.done, { ok: false, reason: "leadership was lost" });
       transfer.abort("again");
@@ -253,7 +254,7 @@ for (const [name, within] of BOTH) {
   });
 }
 
-test("a cut path in memory fails a snapshot", async () => {
+test("a partition fails an in-memory snapshot transfer", async () => {
   const network = new MemoryNetwork();
   const [sender, receiver] = [network.transport(1), network.transport(2)];
   const recorder = new SinkRecorder();
@@ -262,15 +263,18 @@ test("a cut path in memory fails a snapshot", async () => {
   sender.addNode(2, "memory");
   const source = new Source(100_000, KIB);
   const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: source });
-  await until("some of it", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
+  await until("the first chunk", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
   network.cut(1, 2);
-  assert.deepEqual(await transfer.done, { ok: false, reason: "the path to node 2 is cut" });
-  assert.equal(recorder.offers[0].sink.ended, "the path to node 2 is cut");
+  assert.deepEqual(await transfer.done, {
+    ok: false,
+    reason: "node 2 is partitioned from this node",
+  });
+  assert.equal(recorder.offers[0].sink.ended, "node 2 is partitioned from this node");
   await sender.close();
   await receiver.close();
 });
 
-test("a snapshot goes on where it was when its connection is cut, three times", async () => {
+test("a snapshot transfer resumes after each of three lost connections", async () => {
   await withGrpc({ windowBytes: 256 * KIB, snapshotChunkBytes: 16 * KIB }, async (pair) => {
     const { sender, receiver, recorder, proxy } = pair;
     const [count, chunkBytes] = [256, 32 * KIB];
@@ -292,7 +296,7 @@ test("a snapshot goes on where it was when its connection is cut, three times", 
   });
 });
 
-test("no more of a snapshot is read than the window while the receiver is slow", async () => {
+test("the sender reads at most one window ahead of a slow receiver", async () => {
   await withGrpc({ windowBytes: 64 * KIB, snapshotChunkBytes: 8 * KIB }, async (pair) => {
     const { sender, recorder } = pair;
     let open = (): void => {};
@@ -311,47 +315,47 @@ test("no more of a snapshot is read than the window while the receiver is slow",
   });
 });
 
-test("a transfer that gets no further is given up on both sides", async () => {
+test("a stalled snapshot transfer is aborted on both sides", async () => {
   await withGrpc({ snapshotStallMs: 200, windowBytes: 16 * KIB }, async (pair) => {
     const { sender, recorder, proxy } = pair;
     const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: new Source(100_000, KIB) });
-    await until("some of it", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
+    await until("the first chunk", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
     await proxy.close();
     assert.deepEqual(await transfer.done, {
       ok: false,
-      reason: "nothing of it could be stored for 200 ms",
+      reason: "the snapshot transfer made no progress for 200 ms",
     });
     await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
-    assert.match(recorder.offers[0].sink.ended!, /not heard from/);
+    assert.match(recorder.offers[0].sink.ended!, /did not reconnect/);
   });
 });
 
-test("a snapshot from another cluster is refused and counted", async () => {
+test("a snapshot from another cluster is rejected and counted", async () => {
   await withGrpc({}, async ({ receiver, proxy }) => {
-    const stranger = new GrpcTransport({
+    const foreign = new GrpcTransport({
       clusterId: "other",
       nodeId: 3,
       listen: "127.0.0.1:0",
       insecure: true,
     });
-    // Not started, it connects for the snapshot alone.
-    stranger.addNode(2, proxy.address);
-    const outcome = await stranger.sendSnapshot(2, { ...OFFER, chunks: new Source(1, KIB) }).done;
-    await stranger.close();
+    // The transport is not started, so the snapshot is its only connection.
+    foreign.addNode(2, proxy.address);
+    const outcome = await foreign.sendSnapshot(2, { ...OFFER, chunks: new Source(1, KIB) }).done;
+    await foreign.close();
     assert.ok(!outcome.ok);
     assert.match(outcome.reason, /cluster must be "test"/);
     assert.equal(receiver.counters().rejectedCluster, 1);
   });
 });
 
-test("a whole window is under way without a word from the receiver", async () => {
+test("the sender fills the window without waiting for acknowledgements", async () => {
   await withGrpc({ windowBytes: 1024 * KIB }, async ({ sender, recorder, proxy }) => {
     const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: new Source(64, 64 * KIB) });
     proxy.forward.onBytes = () => {
       if ((recorder.offers[0]?.sink.bytes ?? 0) > 0) proxy.backward.hold();
     };
     await until("the silence", () => proxy.backward.isHeld);
-    // HTTP/2 alone would stop at 64 KiB.
+    // The default HTTP/2 window would stop the sender at 64 KiB.
     const inFlight = (): number => proxy.forward.bytes - transfer.progress().storedBytes;
     await until("most of a window", () => inFlight() > 512 * KIB);
     proxy.backward.release();

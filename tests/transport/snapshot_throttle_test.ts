@@ -1,45 +1,45 @@
-/** How fast a snapshot is read: within the limit, and with rests between. */
+/** Tests of the rate limit and CPU share of snapshot sending. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SnapshotPace } from "../../src/transport/snapshot_throttle.ts";
+import { SnapshotThrottle } from "../../src/transport/snapshot_throttle.ts";
 
-/** A clock that stands still but for what is added to it; rests do not move it. */
+/** A manually advanced clock. */
 class Clock {
   ms = 0;
   readonly now = (): number => this.ms;
 }
 
-test("a turn is over once it has worked for half a millisecond, and waiting is no work", async () => {
+test("a time slice ends after 0.5 ms of work, excluding idle time", async () => {
   const clock = new Clock();
-  const pace = new SnapshotPace(2 ** 30, clock.now);
-  pace.work(() => clock.ms += 0.4);
+  const throttle = new SnapshotThrottle(2 ** 30, clock.now);
+  throttle.work(() => clock.ms += 0.4);
   clock.ms += 50;
-  assert.equal(pace.isDue, false);
-  pace.work(() => clock.ms += 0.1);
-  assert.equal(pace.isDue, true);
-  await pace.rest(1);
-  assert.equal(pace.isDue, false);
+  assert.equal(throttle.isDue, false);
+  throttle.work(() => clock.ms += 0.1);
+  assert.equal(throttle.isDue, true);
+  await throttle.pause(1);
+  assert.equal(throttle.isDue, false);
 });
 
-test("a turn rests as long as its bytes may take, and four times as long as it worked", async () => {
-  const rested = async (bytesPerSecondMax: number, bytes: number, workMs: number) => {
+test("a pause satisfies both the rate limit and the CPU share", async () => {
+  const pauseMs = async (bytesPerSecondMax: number, bytes: number, workMs: number) => {
     let worked = 0;
-    // Of the real clock, but for the work.
-    const pace = new SnapshotPace(bytesPerSecondMax, () => performance.now() + worked);
-    pace.work(() => worked += workMs);
+    // Use the real clock plus simulated work time.
+    const throttle = new SnapshotThrottle(bytesPerSecondMax, () => performance.now() + worked);
+    throttle.work(() => worked += workMs);
     const start = performance.now();
-    await pace.rest(bytes);
+    await throttle.pause(bytes);
     return performance.now() - start;
   };
   // Timers may fire up to a millisecond early.
-  assert.ok(await rested(1_000_000, 50_000, 0) >= 48, "50 KB at 1 MB/s take 50 ms");
-  assert.ok(await rested(2 ** 30, 1, 10) >= 38, "10 ms of work ask for 40 ms");
+  assert.ok(await pauseMs(1_000_000, 50_000, 0) >= 48, "50 KB at 1 MB/s take 50 ms");
+  assert.ok(await pauseMs(2 ** 30, 1, 10) >= 38, "10 ms of work require a 40 ms pause");
 });
 
-test("what is read over many turns stays below the limit", async () => {
-  const pace = new SnapshotPace(1_000_000, () => performance.now());
+test("throughput over many time slices stays below the rate limit", async () => {
+  const throttle = new SnapshotThrottle(1_000_000, () => performance.now());
   const start = performance.now();
-  for (let turn = 0; turn < 20; turn++) await pace.rest(5_000);
+  for (let turn = 0; turn < 20; turn++) await throttle.pause(5_000);
   assert.ok(performance.now() - start >= 90, "100 KB at 1 MB/s take 100 ms");
 });

@@ -1,7 +1,7 @@
 import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 
-/** One end of a connection, and what has come there, a character a byte. */
+/** A socket that records received bytes as Latin-1 text. */
 export class SocketEnd {
   readonly socket: Socket;
   text = "";

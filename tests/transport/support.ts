@@ -1,20 +1,19 @@
-/** Helpers of the transport tests: a handler that records, messages, and waiting for a condition. */
+/** Helpers for transport tests: a recording handler, a recording logger and sample messages. */
 
 import assert from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
 import type { Logger, Message } from "../../src/raft/mod.ts";
 import { createEntry, createMessage } from "../../src/raft/mod.ts";
 import type { RegionMessage, TransportHandler } from "../../src/transport/mod.ts";
 
-/** Records all that a transport reports. */
+/** A transport handler that records every callback. */
 export class Recorder implements TransportHandler {
   readonly features = ["tests"];
   readonly batches: { from: number; batch: readonly RegionMessage[] }[] = [];
   readonly unreachableNodes: number[] = [];
   readonly unsent: RegionMessage[] = [];
-  /** Answers requests, once it is set. */
+  /** Optional request handler. */
   respond?: (from: number, request: Uint8Array) => Promise<Uint8Array>;
-  /** Called before anything is recorded. */
+  /** Hook that runs at the start of each recorded callback. */
   before: () => void = () => {};
 
   receive(from: number, batch: readonly RegionMessage[]): void {
@@ -37,13 +36,13 @@ export class Recorder implements TransportHandler {
     return this.batches.flatMap(({ batch }) => batch);
   }
 
-  /** The commit index of each message received, which the tests use to tell messages apart. */
+  /** Commit index of each received message, which tests use as a message ID. */
   get commits(): number[] {
     return this.items.map(({ message }) => message.commit);
   }
 }
 
-/** A logger that keeps what it is told. */
+/** A logger that records its messages. */
 export class Lines implements Logger {
   readonly warnings: string[] = [];
   readonly infos: string[] = [];
@@ -59,7 +58,7 @@ export class Lines implements Logger {
   }
 }
 
-/** A heartbeat that can be told apart by `commit`. */
+/** Creates a heartbeat that is identified by `commit`. */
 export function heartbeat(commit: number, regionId = 1): RegionMessage {
   return {
     regionId,
@@ -72,13 +71,13 @@ export function heartbeats(count: number): RegionMessage[] {
   return Array.from({ length: count }, (_, i) => heartbeat(i + 1));
 }
 
-/** A proposal for peer 2 of region 7, with a command of this many bytes. */
+/** Creates a proposal for peer 2 of region 7 with a command of `commandBytes`. */
 export function proposal(commandBytes: number): RegionMessage {
   const entries = [createEntry({ command: new Uint8Array(commandBytes).fill(5) })];
   return { regionId: 7, message: createMessage({ type: "propose", to: 2, from: 1, entries }) };
 }
 
-/** An append of entries that use every field. */
+/** Creates an append message whose entries use every field. */
 export function append(): Message {
   return createMessage({
     type: "append",
@@ -101,13 +100,4 @@ export function append(): Message {
     priority: -3,
     commitTerm: 2,
   });
-}
-
-/** Waits until `condition` holds; fails with `what` after a minute. */
-export async function until(what: string, condition: () => boolean): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!condition()) {
-    assert.ok(performance.now() < deadline, `${what} did not happen within a minute`);
-    await setImmediate();
-  }
 }

@@ -1,4 +1,4 @@
-/** The page of a node, in headless Chromium on a running cluster: each of its parts, and through a failover. */
+/** End-to-end dashboard tests in headless Chromium against a running cluster. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -8,15 +8,16 @@ import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { pageModule } from "../../scripts/generate/dashboard.ts";
 import { IN_CHROMIUM, openBrowser } from "../harness/chromium.ts";
-import { DEADLINE_MS, type DevCluster, Sandbox, until, withSandbox } from "../process/support.ts";
+import { type DevCluster, Sandbox, withSandbox } from "../process/support.ts";
 import { FULL_TIER, fullTest } from "../harness/tiers.ts";
+import { DEADLINE_MS, until } from "../harness/wait.ts";
 
 const PAGE_BYTES_MAX = 100 * 1024;
 
-test("the page that is kept is what its sources give, and small", () => {
-  const kept = readSource("src/cli/start/dashboard_bundle.js");
-  assert.ok(kept === pageModule(), "run `deno task ui`");
-  assert.ok(gzipSync(kept).length < PAGE_BYTES_MAX);
+test("the committed dashboard bundle is up to date and within its size limit", () => {
+  const bundle = readSource("src/server/dashboard/dashboard_bundle.js");
+  assert.ok(bundle === pageModule(), "run `deno run -A scripts/generate/dashboard.ts`");
+  assert.ok(gzipSync(bundle).length < PAGE_BYTES_MAX);
 });
 
 const sandbox = new Sandbox();
@@ -35,13 +36,13 @@ after(async () => {
   await sandbox.close();
 });
 
-/** What node 3, whose page no test opens, tells of the members. */
+/** Fetches member reports from node 3, whose dashboard no test opens. */
 async function reportsOfNode3(): Promise<{ nodeId: number; ageMs: number }[]> {
   return (await (await fetch(`http://${dev.nodes[2].client}/ui/members`)).json()).reports;
 }
 
-/** Tests on the page of node 1. It must have no errors, and ask for nothing beyond this machine. */
-function testPage(name: string, run: (page: Page) => Promise<void>): void {
+/** Defines a test on node 1's dashboard that also fails on script errors or external requests. */
+function testDashboard(name: string, run: (page: Page) => Promise<void>): void {
   fullTest(name, IN_CHROMIUM, async () => {
     const page = await browser!.newPage();
     page.setDefaultTimeout(DEADLINE_MS / 2);
@@ -53,7 +54,7 @@ function testPage(name: string, run: (page: Page) => Promise<void>): void {
     await run(page);
     await page.close();
     assert.deepEqual(errors, []);
-    // The icon is in the page itself.
+    // The favicon is a data URL, which has no host.
     hosts.delete("");
     assert.deepEqual([...hosts], ["127.0.0.1"]);
   });
@@ -67,8 +68,8 @@ async function flaredb(args: readonly string[], input?: string): Promise<string>
   return stdout;
 }
 
-testPage(
-  "keys are found, edited unless somebody was quicker, compared and deleted",
+testDashboard(
+  "keys can be browsed, edited with conflict detection, compared and deleted",
   async (page) => {
     await flaredb(["put", "shop/colour", "red\nround"]);
     await page.getByRole("link", { name: "Keys" }).click();
@@ -87,17 +88,17 @@ testPage(
     await page.getByRole("button", { name: "Edit" }).click();
     await page.getByLabel("Value").fill("green\nround");
     await flaredb(["put", "shop/colour", "black\nround"]);
-    await page.getByText("Somebody else has changed this key").waitFor();
+    await page.getByText("Another client modified this key").waitFor();
     assert.ok(await page.getByRole("button", { name: "Save" }).isDisabled());
-    await page.getByRole("button", { name: "Replace theirs with mine" }).click();
+    await page.getByRole("button", { name: "Overwrite" }).click();
     await difference.getByText("− black").waitFor();
 
-    // A key that comes from elsewhere is there by itself, and one that goes is not.
+    // The key tree updates automatically when keys are created or deleted.
     await flaredb(["put", "shop/size", "12"]);
     await page.getByRole("treeitem", { name: "size" }).waitFor();
     page.once("dialog", (dialog) => void dialog.accept());
     await page.getByRole("button", { name: "Delete…" }).click();
-    await detail.getByText("There is no such key").waitFor();
+    await detail.getByText("Key not found").waitFor();
     await page.getByRole("treeitem", { name: "colour" }).waitFor({ state: "detached" });
 
     await page.keyboard.press("/");
@@ -107,7 +108,7 @@ testPage(
   },
 );
 
-testPage("a key is found and edited with the keyboard alone", async (page) => {
+testDashboard("a key can be selected and edited using only the keyboard", async (page) => {
   await flaredb(["put", "lake/depth", "9"]);
   const { keyboard } = page;
   const focused = page.locator(":focus");
@@ -144,7 +145,7 @@ testPage("a key is found and edited with the keyboard alone", async (page) => {
   await page.getByRole("heading", { name: "lake/length" }).waitFor();
 });
 
-testPage("no view is wider than a phone", async (page) => {
+testDashboard("every view fits a phone screen", async (page) => {
   await flaredb(["put", `long/${"k".repeat(200)}`, "v".repeat(500)]);
   await flaredb(["lease", "grant", "600"]);
   await page.setViewportSize({ width: 360, height: 740 });
@@ -156,7 +157,7 @@ testPage("no view is wider than a phone", async (page) => {
   }
 });
 
-testPage("a page that nobody sees sends no requests", async (page) => {
+testDashboard("a hidden tab sends no requests", async (page) => {
   await page.clock.install();
   await page.reload();
   await page.getByRole("link", { name: "Changes" }).click();
@@ -166,7 +167,7 @@ testPage("a page that nobody sees sends no requests", async (page) => {
       document.dispatchEvent(new Event("visibilitychange"));
     }, isVisible);
   await show(false);
-  // One may be under way.
+  // Let any in-flight poll finish.
   await page.clock.runFor(5_000);
   const urls: string[] = [];
   page.on("request", (request) => urls.push(request.url()));
@@ -178,7 +179,7 @@ testPage("a page that nobody sees sends no requests", async (page) => {
   await next;
 });
 
-testPage("many keys are read page by page", async (page) => {
+testDashboard("large key listings are paginated", async (page) => {
   const keys = Array.from({ length: 500 }, (_, i) => `many/${1000 + i}\t${i}\n`).join("");
   await flaredb(["load", "-"], `${keys}other\t1\n`);
   const limits: number[] = [];
@@ -190,12 +191,12 @@ testPage("many keys are read page by page", async (page) => {
   await page.getByRole("treeitem", { name: "many/" }).click();
   await page.getByRole("treeitem", { name: "Show more" }).click();
   await page.getByRole("treeitem", { name: "1399" }).waitFor();
-  // Two for the first level, which passes over the rest of the folder, and one for each page of it.
+  // Two requests list the root, skipping the rest of `many/`; then one request per page.
   assert.deepEqual(limits.slice(0, 4), [200, 200, 200, 200]);
   assert.ok(limits.length <= 6, `${limits}`);
 });
 
-testPage("changes appear as they happen, and leases with the time they have left", async (page) => {
+testDashboard("the dashboard shows live changes and remaining lease TTLs", async (page) => {
   await page.getByRole("link", { name: "Changes" }).click();
   await page.getByRole("region", { name: "Changes" }).waitFor();
   const [lease] = /[0-9a-f]{8,}/.exec(await flaredb(["lease", "grant", "600"]))!;
@@ -208,7 +209,7 @@ testPage("changes appear as they happen, and leases with the time they have left
 });
 
 fullTest(
-  "a page that is opened again after a while does not show members as unreachable",
+  "members are not shown as unreachable when the dashboard reopens after an idle period",
   IN_CHROMIUM,
   async () => {
     for (const { nodeId, ageMs } of await reportsOfNode3()) {
@@ -217,43 +218,46 @@ fullTest(
   },
 );
 
-testPage("a node that leads is stopped, another one leads, and it catches up", async (page) => {
-  const member = (id: number) => page.getByRole("listitem").filter({ hasText: `Node ${id}` });
-  const isWell = page.getByRole("heading", { name: "All is well" });
-  await isWell.waitFor();
-  const leading = page.getByRole("listitem").filter({ hasText: /^Node \dleader/ });
-  const leader = Number(/\d/.exec(await leading.innerText())![0]);
-  const others = [1, 2, 3].filter((id) => id !== leader);
-  await page.getByRole("button", { name: "Generate traffic" }).click();
-  await page.getByRole("region", { name: "Writes" }).getByText(/^median \d/).waitFor();
-  // The page goes on, also when this is its own node.
-  await page.getByRole("button", { name: `Stop node ${leader}` }).click();
-  const next = new RegExp(`^Node [${others.join("")}] leads, but node ${leader} does not respond`);
-  await page.getByRole("heading", { name: next }).waitFor();
-  await member(leader).getByText("stopped", { exact: true }).waitFor();
-  await page.getByRole("button", { name: `Start node ${leader}` }).click();
-  await isWell.waitFor();
-  await member(leader).getByText("up to date").waitFor();
-  const events = page.getByRole("region", { name: "Events" });
-  // Only the newest events are shown, and a slow machine has many.
-  await events.getByText(/^Node \d leads, term/).first().waitFor();
-  // A node that was stopped has forgotten when it was one.
-  await events.getByText(/^Node \d is a candidate, term/).first().waitFor();
+testDashboard(
+  "the dashboard shows a leader failover and the old leader catching up",
+  async (page) => {
+    const member = (id: number) => page.getByRole("listitem").filter({ hasText: `Node ${id}` });
+    const healthy = page.getByRole("heading", { name: "Cluster is healthy" });
+    await healthy.waitFor();
+    const leading = page.getByRole("listitem").filter({ hasText: /^Node \dleader/ });
+    const leader = Number(/\d/.exec(await leading.innerText())![0]);
+    const others = [1, 2, 3].filter((id) => id !== leader);
+    await page.getByRole("button", { name: "Generate traffic" }).click();
+    await page.getByRole("region", { name: "Writes" }).getByText(/^median \d/).waitFor();
+    // The dashboard keeps working even if the stopped node served it.
+    await page.getByRole("button", { name: `Stop node ${leader}` }).click();
+    await page.getByRole("heading", { name: `Node ${leader} is unreachable` }).waitFor();
+    await page.getByText(new RegExp(`^Node [${others.join("")}] is the leader`)).waitFor();
+    await member(leader).getByText("stopped", { exact: true }).waitFor();
+    await page.getByRole("button", { name: `Start node ${leader}` }).click();
+    await healthy.waitFor();
+    await member(leader).getByText("up to date").waitFor();
+    const events = page.getByRole("region", { name: "Events" });
+    // Match any node: on a slow machine, repeated elections push older events off the list.
+    await events.getByText(/^Node \d became leader, term/).first().waitFor();
+    // A restarted node does not report its earlier candidacies.
+    await events.getByText(/^Node \d became candidate, term/).first().waitFor();
 
-  // One that hangs is noticed as well.
-  await page.getByRole("button", { name: `Pause node ${others[0]}` }).click();
-  await member(others[0]!).getByText("paused", { exact: true }).waitFor();
-  await page.getByRole("button", { name: `Resume node ${others[0]}` }).click();
-  await isWell.waitFor();
-});
+    // A paused node is also detected.
+    await page.getByRole("button", { name: `Pause node ${others[0]}` }).click();
+    await member(others[0]!).getByText("paused", { exact: true }).waitFor();
+    await page.getByRole("button", { name: `Resume node ${others[0]}` }).click();
+    await healthy.waitFor();
+  },
+);
 
 fullTest(
-  "`start --ui` serves the page over TLS to users, without the buttons of `dev`",
+  "`start --ui` serves the dashboard with TLS and login, but without the `dev` controls",
   IN_CHROMIUM,
   () =>
     withSandbox(async (sandbox) => {
       const [client, peer] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
-      const certificates = join(sandbox.folder, "certs");
+      const certificates = join(sandbox.directory, "certs");
       const run = async (args: readonly string[], input?: string): Promise<void> => {
         const { code, stderr } = await sandbox.run(args, input);
         assert.equal(code, 0, stderr);

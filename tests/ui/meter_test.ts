@@ -1,7 +1,7 @@
-/** Calls a second and how long they take, from what members count; and what the page says of the cluster. */
+/** Unit tests of dashboard logic: request rates, health summary and key versions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberReport } from "../../src/cli/start/member_reports.ts";
+import type { MemberReport } from "../../src/server/dashboard/member_reports.ts";
 import type { Cluster } from "../../src/ui/cluster.ts";
 import { lineEndOf, textOf } from "../../src/ui/bytes.ts";
 import { healthOf } from "../../src/ui/health.ts";
@@ -24,16 +24,17 @@ function report(nodeId: number, reads: number[], more: Partial<MemberReport> = {
   } as MemberReport;
 }
 
-test("a quantile lies within its range", () => {
+test("quantile() interpolates within a bucket", () => {
   assert.equal(quantile({ bounds: BOUNDS, counts: [0, 10, 0, 0] }, 0.5), 1.5);
   assert.equal(quantile({ bounds: BOUNDS, counts: [50, 0, 50, 0] }, 0.99)!.toFixed(2), "3.96");
   assert.equal(quantile({ bounds: BOUNDS, counts: [0, 0, 0, 0] }, 0.5), undefined);
 });
 
-test("calls are those since the last report, and a member that was started again begins anew", () => {
+test("Meter computes rates between reports and resets when a member restarts", () => {
   const meter = new Meter();
   // Both reports lie in the past, a second apart.
-  const at = (ageMs: number, one: MemberReport) => meter.read([{ nodeId: 1, ageMs, report: one }]);
+  const at = (ageMs: number, latest: MemberReport) =>
+    meter.read([{ nodeId: 1, ageMs, report: latest }]);
   assert.equal(at(1500, report(1, [500, 0, 0, 0])).reads.perSecond, 0);
   const { perSecond, median } = at(500, report(1, [500, 40, 0, 0])).reads;
   assert.ok(perSecond > 30 && perSecond < 50, `${perSecond}`);
@@ -43,7 +44,7 @@ test("calls are those since the last report, and a member that was started again
 
 function healthWith(lost: readonly number[], leaderId: number | undefined, more: object = {}) {
   const members = [1, 2, 3].map((nodeId) => {
-    return { nodeId, report: report(nodeId, []), responds: !lost.includes(nodeId) };
+    return { nodeId, report: report(nodeId, []), isReachable: !lost.includes(nodeId) };
   });
   const cluster = {
     members,
@@ -58,23 +59,23 @@ function healthWith(lost: readonly number[], leaderId: number | undefined, more:
   return `${kind}: ${title}`;
 }
 
-test("what the page says first is what matters most", () => {
-  assert.equal(healthWith([], 2), "good: All is well");
-  assert.equal(healthWith([3], 2), "warning: Node 2 leads, but node 3 does not respond");
+test("healthOf() reports the most severe problem", () => {
+  assert.equal(healthWith([], 2), "good: Cluster is healthy");
+  assert.equal(healthWith([3], 2), "warning: Node 3 is unreachable");
   assert.equal(healthWith([2], undefined), "warning: Electing a leader");
-  assert.equal(healthWith([2, 3], 2), "bad: No quorum: writes wait");
-  assert.equal(healthWith([], 2, { alarms: ["NOSPACE"] }), "bad: An alarm is raised");
-  assert.equal(healthWith([], 2, { nodeId: 0 }), "bad: Node 1 does not respond");
+  assert.equal(healthWith([2, 3], 2), "bad: No quorum: writes are unavailable");
+  assert.equal(healthWith([], 2, { alarms: ["NOSPACE"] }), "bad: Alarm active");
+  assert.equal(healthWith([], 2, { nodeId: 0 }), "bad: Node 1 is unreachable");
 });
 
-test("what a text field would change of a value is not edited in one", () => {
+test("mixed line endings are detected and a byte order mark is preserved", () => {
   assert.equal(lineEndOf("a\nb"), "\n");
   assert.equal(lineEndOf("a\r\nb\r\n"), "\r\n");
   for (const mixed of ["a\r\nb\n", "a\rb"]) assert.equal(lineEndOf(mixed), undefined);
   assert.equal(textOf("\xef\xbb\xbfa"), "\ufeffa");
 });
 
-test("the versions of a key grow with each change, and begin anew where some were missed", () => {
+test("withEvent() adds consecutive versions and resets after a gap or deletion", () => {
   const put = (version: number) => ({ kv: { key: "", version: `${version}` } });
   const known = [1, 2, 3].map(put).reduce(withEvent, []);
   assert.deepEqual(known.map(({ version }) => version), ["3", "2", "1"]);

@@ -1,4 +1,4 @@
-/** Requests between nodes, as bytes. */
+/** Tests of the codec for peer requests and responses. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const hello = {
   identity: "0af1",
 };
 
-test("questions and answers of any size survive the round trip and are what the schema says", () => {
+test("requests and responses round-trip and match the schema", () => {
   for (const length of [0, 1, 200, ASK_BYTES_MAX]) {
     const body = new Uint8Array(length).fill(length % 251);
     const request = encodeAskRequest({ hello, body });
@@ -35,14 +35,14 @@ test("questions and answers of any size survive the round trip and are what the 
   }
 });
 
-test("fields of later versions are skipped in questions and answers", () => {
+test("unknown fields in requests and responses are skipped", () => {
   const later = Uint8Array.of(0x1a, 2, 9, 9);
   const request = encodeAskRequest({ hello, body: Uint8Array.of(5) });
   assert.deepEqual(decodeAskRequest(Uint8Array.of(...request, ...later)).body, Uint8Array.of(5));
   assert.deepEqual(decodeAskResponse(Uint8Array.of(...later, 0x0a, 1, 6)), Uint8Array.of(6));
 });
 
-test("questions and answers that are malformed or too large are refused", () => {
+test("malformed or oversized requests and responses are rejected", () => {
   const tooLarge = new Uint8Array(ASK_BYTES_MAX + 1);
   const request = encodeAskRequest({ hello, body: Uint8Array.of(5) });
   const large = encodeBySchema("flaredb.raft.v1.AskRequest", { hello, body: tooLarge });

@@ -15,6 +15,6 @@ test("a message may have 1,048,576 entries, and no more", () => {
   };
   assert.equal(ENTRIES_PER_MESSAGE_MAX, 1_048_576);
   assert.equal(decodeMessage(withEntries(ENTRIES_PER_MESSAGE_MAX)).entries.length, 1_048_576);
-  const refused = { code: "WIRE_LIMIT" };
-  assert.throws(() => decodeMessage(withEntries(ENTRIES_PER_MESSAGE_MAX + 1)), refused);
+  const rejected = { code: "WIRE_LIMIT" };
+  assert.throws(() => decodeMessage(withEntries(ENTRIES_PER_MESSAGE_MAX + 1)), rejected);
 });

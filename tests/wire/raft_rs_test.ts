@@ -1,6 +1,6 @@
 /**
- * Messages as tikv/raft-rs 0.7.0 writes them, recorded from three replicas of it and a learner: a
- * member written in Rust must be understood, and must understand what we write.
+ * Wire compatibility tests with messages recorded from a tikv/raft-rs 0.7.0 cluster of three voters
+ * and a learner.
  */
 
 import { readFileSync } from "node:fs";
@@ -61,28 +61,31 @@ function expected({ message }: RecordedMessage): Message {
   );
 }
 
-test("every kind of message that raft-rs sends is read as it was meant", () => {
-  for (const one of recorded) {
-    const { snapshot, ...message } = decodeMessage(bytesOf(one.bytes));
-    const { snapshot: expectedSnapshot, ...rest } = expected(one);
-    assert.deepEqual(message, rest, one.bytes);
+test("every message type from raft-rs decodes correctly", () => {
+  for (const sample of recorded) {
+    const { snapshot, ...message } = decodeMessage(bytesOf(sample.bytes));
+    const { snapshot: expectedSnapshot, ...rest } = expected(sample);
+    assert.deepEqual(message, rest, sample.bytes);
     assert.equal(snapshot?.metadata.index, expectedSnapshot?.metadata.index);
     assert.deepEqual(snapshot?.metadata.confState, expectedSnapshot?.metadata.confState);
   }
   assert.equal(new Set(recorded.map(({ message }) => message.type)).size, 14);
 });
 
-test("what we write says to others what raft-rs says", () => {
-  // Not the same bytes: raft-rs orders fields as its schema does, and packs no lists.
+test("encoded messages are equivalent to those of raft-rs", () => {
+  // Compare decoded values: raft-rs orders fields differently and does not pack repeated fields.
   const Schema = schema.lookupType("eraftpb.Message");
-  for (const one of recorded) {
-    const written = Schema.decode(encodeMessage(expected(one)));
-    assert.deepEqual(Schema.toObject(written), Schema.toObject(Schema.decode(bytesOf(one.bytes))));
+  for (const sample of recorded) {
+    const written = Schema.decode(encodeMessage(expected(sample)));
+    assert.deepEqual(
+      Schema.toObject(written),
+      Schema.toObject(Schema.decode(bytesOf(sample.bytes))),
+    );
   }
 });
 
-test("changes of the configuration that raft-rs proposes are read", () => {
-  const changes = recorded.flatMap((one) => expected(one).entries)
+test("configuration changes from raft-rs decode correctly", () => {
+  const changes = recorded.flatMap((sample) => expected(sample).entries)
     .filter(({ type }) => type !== "normal")
     .map(({ type, command }) => decodeConfChange(type as "conf-change", command));
   assert.deepEqual(changes, [

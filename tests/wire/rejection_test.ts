@@ -30,7 +30,7 @@ const decodeEntry = (bytes: Uint8Array) => decodeField(7, bytes).entries[0];
 const decodeSnapshot = (bytes: Uint8Array) => decodeField(9, bytes).snapshot!;
 const encodeSnapshot = (snapshot: Snapshot) => pb.Snapshot.encode(snapshot);
 
-function refuses(run: () => unknown, code: string, text?: RegExp): void {
+function assertWireError(run: () => unknown, code: string, text?: RegExp): void {
   assert.throws(run, (error) => {
     assert.ok(error instanceof WireError, String(error));
     assert.equal(error.code, code, error.message);
@@ -39,49 +39,49 @@ function refuses(run: () => unknown, code: string, text?: RegExp): void {
   });
 }
 
-/** The bytes of a message with one varint field, written without any check. */
+/** Encodes a message with an unvalidated varint field. */
 function withField(number: number, value: string | number): Uint8Array {
   return Writer.create().uint32(8).uint32(8).uint32(number << 3).uint64(value as number).finish();
 }
 
-test("a message of a kind that never leaves its process is not encoded", () => {
+test("the encoder rejects local-only message types", () => {
   for (const type of LOCAL_KINDS) {
-    refuses(() => encodeMessage(createMessage({ type })), "WIRE_LOCAL_TYPE");
+    assertWireError(() => encodeMessage(createMessage({ type })), "WIRE_LOCAL_TYPE");
   }
 });
 
-test("a message of a local kind is refused when it is decoded", () => {
+test("the decoder rejects local-only message types", () => {
   for (const number of [0, 1, 10, 11, 12]) {
     const bytes = Uint8Array.of(0x08, number, 0x10, 2);
-    refuses(() => decodeMessage(bytes), "WIRE_LOCAL_TYPE");
+    assertWireError(() => decodeMessage(bytes), "WIRE_LOCAL_TYPE");
   }
-  refuses(() => decodeMessage(new Uint8Array(0)), "WIRE_LOCAL_TYPE");
+  assertWireError(() => decodeMessage(new Uint8Array(0)), "WIRE_LOCAL_TYPE");
 });
 
-test("a message of an unknown type is refused by its number", () => {
-  refuses(
+test("an unknown message type is rejected with its number", () => {
+  assertWireError(
     () => decodeMessage(Uint8Array.of(0x08, 19)),
     "WIRE_UNKNOWN_TYPE",
-    /type 19 /,
+    /type 19:/,
   );
   const negative = Writer.create().uint32(8).int32(-1).finish();
-  refuses(() => decodeMessage(negative), "WIRE_UNKNOWN_TYPE");
-  refuses(() => decodeEntry(Uint8Array.of(0x08, 3)), "WIRE_UNKNOWN_TYPE");
+  assertWireError(() => decodeMessage(negative), "WIRE_UNKNOWN_TYPE");
+  assertWireError(() => decodeEntry(Uint8Array.of(0x08, 3)), "WIRE_UNKNOWN_TYPE");
 });
 
-test("what exists in memory only is not encoded", () => {
+test("the encoder rejects the in-memory fields vote and responses", () => {
   const base = { type: "append" } as const;
-  refuses(
+  assertWireError(
     () => encodeMessage(createMessage({ ...base, vote: 1 })),
     "WIRE_NOT_ENCODABLE",
   );
-  refuses(
+  assertWireError(
     () => encodeMessage(createMessage({ ...base, responses: [] })),
     "WIRE_NOT_ENCODABLE",
   );
 });
 
-test("an integer beyond 2^53-1 is refused with the field's name, and 2^53-1 is not", () => {
+test("integers up to 2^53-1 decode, and larger integers are rejected with the field name", () => {
   const fields: [number, keyof Message][] = [
     [2, "to"],
     [3, "from"],
@@ -98,13 +98,13 @@ test("an integer beyond 2^53-1 is refused with the field's name, and 2^53-1 is n
   for (const [number, key] of fields) {
     const largest = decodeMessage(withField(number, "9007199254740991"));
     assert.equal(largest[key], Number.MAX_SAFE_INTEGER);
-    refuses(
+    assertWireError(
       () => decodeMessage(withField(number, "9007199254740992")),
       "WIRE_INTEGER_RANGE",
       new RegExp(`Message.${number === 14 ? "deprecatedPriority" : key} .*found 9007199254740992$`),
     );
   }
-  refuses(
+  assertWireError(
     () => decodeMessage(withField(4, "18446744073709551615")),
     "WIRE_INTEGER_RANGE",
     /found 18446744073709551615$/,
@@ -117,7 +117,7 @@ test("a priority may be as low as -(2^53-1) and no lower", () => {
     -Number.MAX_SAFE_INTEGER,
   );
   for (const value of ["-9007199254740992", "-9223372036854775808", "9223372036854775807"]) {
-    refuses(
+    assertWireError(
       () => decodeMessage(withField(16, value)),
       "WIRE_INTEGER_RANGE",
       new RegExp(`found ${value}$`),
@@ -125,45 +125,45 @@ test("a priority may be as low as -(2^53-1) and no lower", () => {
   }
 });
 
-test("an integer beyond 2^53-1 is refused wherever it is embedded", () => {
+test("an integer above 2^53-1 is rejected in nested messages", () => {
   const beyond = "9007199254740992" as unknown as number;
   const entry = encodeBySchemaUnchecked("eraftpb.Entry", { index: beyond });
-  refuses(() => decodeEntry(entry), "WIRE_INTEGER_RANGE");
+  assertWireError(() => decodeEntry(entry), "WIRE_INTEGER_RANGE");
   for (const metadata of [{ term: beyond }, { confState: { votersOutgoing: [1, beyond] } }]) {
     const snapshot = encodeBySchemaUnchecked("eraftpb.Snapshot", { metadata });
-    refuses(() => decodeSnapshot(snapshot), "WIRE_INTEGER_RANGE");
+    assertWireError(() => decodeSnapshot(snapshot), "WIRE_INTEGER_RANGE");
   }
 });
 
-test("a number that is no integer from 0 to 2^53-1 is not encoded", () => {
+test("the encoder accepts only integers from 0 to 2^53-1", () => {
   for (const value of [-1, 0.5, NaN, Infinity, 2 ** 53, "1" as unknown as number, 1n as never]) {
-    refuses(
+    assertWireError(
       () => encodeMessage(createMessage({ type: "append", term: value })),
       "WIRE_INTEGER_RANGE",
     );
-    refuses(
+    assertWireError(
       () =>
         encodeMessage(createMessage({ type: "append", entries: [createEntry({ index: value })] })),
       "WIRE_INTEGER_RANGE",
     );
   }
   const confState = { ...createConfState(), learners: [1.5] };
-  refuses(
+  assertWireError(
     () => encodeSnapshot({ metadata: { index: 1, term: 1, confState }, data: new Uint8Array(0) }),
     "WIRE_INTEGER_RANGE",
   );
-  refuses(
+  assertWireError(
     () => encodeMessage(createMessage({ type: "vote", priority: -(2 ** 53) })),
     "WIRE_INTEGER_RANGE",
   );
 });
 
-test("bytes that end anywhere in the middle are refused or a shorter message, never misread", async () => {
+test("truncated input is rejected or decodes to a shorter message", async () => {
   await fc.assert(
     fc.property(message, (value) => {
       const bytes = encodeMessage(value);
       for (let length = 0; length < bytes.length; length++) {
-        // Beyond the end lies a continuation of the message: reading it would go unnoticed otherwise.
+        // Use a view, so that the rest of the message is still in the buffer beyond its end.
         const part = bytes.subarray(0, length);
         try {
           assert.ok(encodeMessage(decodeMessage(part)).length <= bytes.length);
@@ -176,20 +176,20 @@ test("bytes that end anywhere in the middle are refused or a shorter message, ne
   );
 });
 
-test("a length that reaches beyond its message is refused, even inside a larger buffer", () => {
+test("a field length past the end of its message is rejected, even inside a larger buffer", () => {
   const inner = Uint8Array.of(0x22, 5, 1, 2, 3);
   const outer = Uint8Array.of(0x08, 3, 0x3a, inner.length, ...inner, 0x40, 1, 0x40, 1);
-  refuses(() => decodeMessage(outer), "WIRE_TRUNCATED", /Entry.data .* 6 \+ 5 > 9/);
+  assertWireError(() => decodeMessage(outer), "WIRE_TRUNCATED", /Entry.data .* 6 \+ 5 > 9/);
   const endless = Uint8Array.of(0x08, 3, 0x3a, 2, 0x10, 0x80, 0x01);
-  refuses(() => decodeMessage(endless), "WIRE_TRUNCATED");
+  assertWireError(() => decodeMessage(endless), "WIRE_TRUNCATED");
 });
 
-test("a known field of another wire type is refused, not skipped", () => {
-  refuses(() => decodeMessage(Uint8Array.of(0x08, 3, 0x22, 0)), "WIRE_MALFORMED");
-  refuses(() => decodeEntry(Uint8Array.of(0x20, 1)), "WIRE_MALFORMED");
+test("a known field with the wrong wire type is rejected", () => {
+  assertWireError(() => decodeMessage(Uint8Array.of(0x08, 3, 0x22, 0)), "WIRE_MALFORMED");
+  assertWireError(() => decodeEntry(Uint8Array.of(0x20, 1)), "WIRE_MALFORMED");
 });
 
-test("fields of a later version are skipped, whatever their wire type", () => {
+test("unknown fields of every wire type are skipped", () => {
   const known = encodeMessage(createMessage({ type: "heartbeat", term: 300, commit: 5 }));
   const later = Writer.create()
     .uint32(100 << 3).uint64("18446744073709551615" as never)
@@ -201,30 +201,30 @@ test("fields of a later version are skipped, whatever their wire type", () => {
   assert.deepEqual(decodeMessage(both), decodeMessage(known));
 });
 
-test("fields that no version can have are refused", () => {
+test("malformed unknown fields are rejected", () => {
   const cases: [number[], string][] = [
     [[0x00, 1], "WIRE_MALFORMED"], // field number 0
     [[0xfe, 0x07, 1], "WIRE_MALFORMED"], // wire type 6
-    [[0xfb, 0x07, 0xfc, 0x07], "WIRE_MALFORMED"], // a group, which nobody has sent for many years
+    [[0xfb, 0x07, 0xfc, 0x07], "WIRE_MALFORMED"], // deprecated group wire type
     [[0xf9, 0x07, 1, 2, 3], "WIRE_TRUNCATED"],
     [[0xfd, 0x07, 1, 2, 3], "WIRE_TRUNCATED"],
     [[0xfa, 0x07, 1], "WIRE_TRUNCATED"],
-    [[0xf8, 0x07, ...Array(10).fill(0x80), 0], "WIRE_MALFORMED"], // eleven bytes
-    [[0xf8, 0x07, ...Array(9).fill(0xff), 2], "WIRE_MALFORMED"], // 65 bits
+    [[0xf8, 0x07, ...Array(10).fill(0x80), 0], "WIRE_MALFORMED"], // 11-byte varint
+    [[0xf8, 0x07, ...Array(9).fill(0xff), 2], "WIRE_MALFORMED"], // 65-bit varint
   ];
   for (const [bytes, code] of cases) {
-    refuses(() => decodeMessage(Uint8Array.from([0x08, 3, ...bytes])), code);
+    assertWireError(() => decodeMessage(Uint8Array.from([0x08, 3, ...bytes])), code);
   }
 });
 
-test("ids are read packed and one by one", () => {
+test("repeated IDs decode in both packed and unpacked form", () => {
   const confState = [0x08, 1, 0x08, 0xac, 0x02, 0x0a, 2, 4, 5];
   const metadata = [0x0a, confState.length, ...confState];
   const snapshot = Uint8Array.of(0x12, metadata.length, ...metadata);
   assert.deepEqual(decodeSnapshot(snapshot).metadata.confState.voters, [1, 300, 4, 5]);
 });
 
-test("a refused message leaves the rest of its frame alone", () => {
+test("an invalid message does not affect the rest of its frame", () => {
   const good = createMessage({ type: "heartbeat", to: 2, from: 1, term: 3 });
   const before = encodeFrame([{ regionId: 1, message: good }]);
   const item = (regionId: number, bytes: Uint8Array) => encodeBySchemaRaw(regionId, bytes);
@@ -239,7 +239,7 @@ test("a refused message leaves the rest of its frame alone", () => {
   );
   const decoded = decodeFrame(frame);
   assert.deepEqual(decoded.messages.map((item) => item.regionId), [1, 1]);
-  assert.deepEqual(decoded.refused.map((error) => error.code), [
+  assert.deepEqual(decoded.rejected.map((error) => error.code), [
     "WIRE_UNKNOWN_TYPE",
     "WIRE_INTEGER_RANGE",
     "WIRE_INTEGER_RANGE",
@@ -248,29 +248,29 @@ test("a refused message leaves the rest of its frame alone", () => {
   ]);
 });
 
-test("a message above the limit is refused, one at the limit is not", () => {
+test("decodeFrame() enforces messageBytesMax exactly", () => {
   const value = createMessage({ type: "propose", context: new Uint8Array(1000) });
   const length = encodeMessage(value).length;
   const frame = encodeFrame([{ regionId: 1, message: value }]);
   assert.equal(decodeFrame(frame, { messageBytesMax: length }).messages.length, 1);
   const decoded = decodeFrame(frame, { messageBytesMax: length - 1 });
-  assert.deepEqual(decoded.refused.map((error) => error.code), ["WIRE_LIMIT"]);
+  assert.deepEqual(decoded.rejected.map((error) => error.code), ["WIRE_LIMIT"]);
 });
 
-test("a frame of too many refused messages is refused as a whole", () => {
+test("a frame with too many invalid messages is rejected entirely", () => {
   const bad = encodeBySchemaRaw(1, Uint8Array.of(0x08, 99));
   const frame = (count: number) => Uint8Array.from(Array(count).fill([...bad]).flat());
-  assert.equal(decodeFrame(frame(REJECTED_PER_FRAME_MAX)).refused.length, REJECTED_PER_FRAME_MAX);
-  refuses(
+  assert.equal(decodeFrame(frame(REJECTED_PER_FRAME_MAX)).rejected.length, REJECTED_PER_FRAME_MAX);
+  assertWireError(
     () => decodeFrame(frame(REJECTED_PER_FRAME_MAX + 1)),
     "WIRE_UNKNOWN_TYPE",
   );
 });
 
-test("a region that is no integer from 1 is not encoded", () => {
+test("the encoder rejects a region ID that is not a positive safe integer", () => {
   const value = createMessage({ type: "heartbeat" });
   for (const regionId of [0, -1, 1.5, 2 ** 53]) {
-    refuses(
+    assertWireError(
       () => encodeFrame([{ regionId, message: value }]),
       "WIRE_INTEGER_RANGE",
     );
@@ -278,36 +278,36 @@ test("a region that is no integer from 1 is not encoded", () => {
 });
 
 test("names in a handshake have a limit and must be UTF-8", () => {
-  const identity = "founded";
+  const identity = "identity";
   const nodes = { fromNode: 1, toNode: 2 };
   const hello = { protocolVersion: 1, clusterId: "c", ...nodes, features: [], identity };
   assert.equal(
     decodeHello(encodeHello({ ...hello, clusterId: "x".repeat(128) })).clusterId.length,
     128,
   );
-  refuses(
+  assertWireError(
     () => encodeHello({ ...hello, clusterId: "x".repeat(129) }),
     "WIRE_LIMIT",
   );
   const longIdentity = { ...hello, identity: "x".repeat(129) };
-  refuses(() => encodeHello(longIdentity), "WIRE_LIMIT");
-  refuses(
+  assertWireError(() => encodeHello(longIdentity), "WIRE_LIMIT");
+  assertWireError(
     () => encodeHello({ ...hello, features: Array(65).fill("f") }),
     "WIRE_LIMIT",
   );
   const long = encodeBySchema("flaredb.raft.v1.Frame", { hello: { clusterId: "x".repeat(129) } });
-  refuses(() => decodeHello(long), "WIRE_LIMIT");
+  assertWireError(() => decodeHello(long), "WIRE_LIMIT");
   const many = encodeBySchema("flaredb.raft.v1.Frame", {
     hello: { features: Array(65).fill("f") },
   });
-  refuses(() => decodeHello(many), "WIRE_LIMIT");
-  refuses(
+  assertWireError(() => decodeHello(many), "WIRE_LIMIT");
+  assertWireError(
     () => decodeHello(Uint8Array.of(0x0a, 4, 0x12, 2, 0xc3, 0x28)),
     "WIRE_MALFORMED",
   );
 });
 
-test("a hello among messages, and messages beside a hello, are refused", () => {
+test("a hello and Raft messages cannot replace each other or share a frame", () => {
   const hello = encodeHello({
     protocolVersion: 1,
     clusterId: "c",
@@ -317,16 +317,16 @@ test("a hello among messages, and messages beside a hello, are refused", () => {
     identity: "",
   });
   const frame = encodeFrame([{ regionId: 1, message: createMessage({ type: "heartbeat" }) }]);
-  refuses(() => decodeFrame(hello), "WIRE_MALFORMED");
-  refuses(() => decodeHello(frame), "WIRE_MALFORMED");
-  refuses(() => decodeHello(Uint8Array.of(...hello, ...frame)), "WIRE_MALFORMED");
+  assertWireError(() => decodeFrame(hello), "WIRE_MALFORMED");
+  assertWireError(() => decodeHello(frame), "WIRE_MALFORMED");
+  assertWireError(() => decodeHello(Uint8Array.of(...hello, ...frame)), "WIRE_MALFORMED");
 });
 
-test("random bytes give typed errors or values, and values encode again", async () => {
-  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), survives), { numRuns: 1000 });
+test("random bytes either throw WireError or decode to values that round-trip", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), checkDecoders), { numRuns: 1000 });
 });
 
-test("mutated messages give typed errors or values, and values encode again", async () => {
+test("mutated messages either throw WireError or decode to values that round-trip", async () => {
   const mutation = record({ at: fc.nat(), to: fc.integer({ min: 0, max: 255 }) });
   const mutations = fc.array(mutation, { minLength: 1, maxLength: 4 });
   const items = fc.array(record({ regionId: fc.integer({ min: 1 }), message }), {
@@ -337,14 +337,14 @@ test("mutated messages give typed errors or values, and values encode again", as
     fc.property(items, mutations, fc.boolean(), (value, changes, single) => {
       const bytes = single ? encodeMessage(value[0]!.message) : encodeFrame(value);
       for (const { at, to } of changes) bytes[at % bytes.length] = to;
-      survives(bytes);
+      checkDecoders(bytes);
     }),
     { numRuns: 1000 },
   );
 });
 
-/** Decodes `bytes` as everything there is, in the middle of a buffer whose surroundings are poison. */
-function survives(bytes: Uint8Array): void {
+/** Runs every decoder on `bytes`, surrounded by padding that exposes out-of-bounds reads. */
+function checkDecoders(bytes: Uint8Array): void {
   const padded = new Uint8Array(bytes.length + 32).fill(0x01);
   padded.set(bytes, 16);
   const view = padded.subarray(16, 16 + bytes.length);

@@ -22,7 +22,7 @@ import {
   record,
 } from "./support.ts";
 
-test("every field of a message survives the wire", async () => {
+test("every message field round-trips", async () => {
   await fc.assert(fc.property(message, (value) => {
     const bytes = encodeMessage(value);
     assert.equal(bytes.length, messageWireSize(value));
@@ -30,7 +30,7 @@ test("every field of a message survives the wire", async () => {
   }));
 });
 
-test("a message has the bytes that protobufjs gives it from the schema", async () => {
+test("encodeMessage() produces the same bytes as protobufjs", async () => {
   await fc.assert(fc.property(message, (value) => {
     const fields = messageFields(value);
     assert.deepEqual(encodeMessage(value), encodeBySchema("eraftpb.Message", fields));
@@ -41,18 +41,18 @@ test("a message has the bytes that protobufjs gives it from the schema", async (
   }));
 });
 
-test("what protobufjs encodes from the schema decodes to the same message", async () => {
+test("decodeMessage() reads messages encoded by protobufjs", async () => {
   await fc.assert(fc.property(message, (value) => {
     assert.deepEqual(decodeMessage(encodeBySchema("eraftpb.Message", messageFields(value))), value);
   }));
 });
 
-test("a frame keeps the messages of many regions in their order, in the bytes of the schema", async () => {
+test("a multi-region frame preserves message order and matches the schema", async () => {
   const regionId = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
   const items = fc.array(record({ regionId, message }), { maxLength: 6 });
   await fc.assert(fc.property(items, (value) => {
     const bytes = encodeFrame(value);
-    assert.deepEqual(decodeFrame(bytes), { messages: value, refused: [] });
+    assert.deepEqual(decodeFrame(bytes), { messages: value, rejected: [] });
     const messages = value.map((item) => ({
       regionId: item.regionId,
       message: messageFields(item.message),
@@ -61,7 +61,7 @@ test("a frame keeps the messages of many regions in their order, in the bytes of
   }));
 });
 
-test("a hello and a welcome survive the wire and have the bytes of the schema", async () => {
+test("handshake messages round-trip and match the schema", async () => {
   const name = fc.string({ minLength: 1, maxLength: 20, unit: "grapheme" })
     .filter((text) => text.isWellFormed() && new TextEncoder().encode(text).length <= 128);
   const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
@@ -93,7 +93,7 @@ test("a hello and a welcome survive the wire and have the bytes of the schema", 
   );
 });
 
-test("an empty context is read as no context, with the other fields intact", () => {
+test("an empty context decodes as undefined", () => {
   const empty = new Uint8Array(0);
   const value = createMessage({
     type: "append",
@@ -107,7 +107,7 @@ test("an empty context is read as no context, with the other fields intact", () 
   assert.equal(decoded.entries[0]!.index, 1);
 });
 
-test("a priority of an older peer is read from the deprecated field when the new one is absent", () => {
+test("priority falls back to the deprecated field", () => {
   const read = (fields: Record<string, unknown>) =>
     decodeMessage(encodeBySchema("eraftpb.Message", { msgType: 5, ...fields })).priority;
   assert.equal(read({ deprecatedPriority: 7 }), 7);
@@ -115,7 +115,7 @@ test("a priority of an older peer is read from the deprecated field when the new
   assert.equal(read({ deprecatedPriority: 7, priority: -9 }), -9);
 });
 
-test("a decoded command is a view of its frame, and a copy where the frame is much larger", () => {
+test("a decoded command is a view of its frame unless the frame is much larger", () => {
   const small = createMessage({
     type: "append",
     entries: [createEntry({ index: 1, term: 1, command: new Uint8Array(200).fill(7) })],

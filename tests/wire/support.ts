@@ -1,4 +1,4 @@
-/** Generators of messages, and the schema of `proto/` loaded by protobufjs, which the codec is held to. */
+/** Message generators, and a reference codec that protobufjs builds from `proto/`. */
 
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
@@ -15,7 +15,7 @@ import type {
 } from "../../src/raft/mod.ts";
 import { createMessage } from "../../src/raft/mod.ts";
 
-/** The kinds that travel, with the number and name that eraftpb gives them. */
+/** Network message types with their `eraftpb.MessageType` values. */
 export const KINDS: readonly (readonly [MessageType, number])[] = [
   ["propose", 2],
   ["append", 3],
@@ -33,7 +33,7 @@ export const KINDS: readonly (readonly [MessageType, number])[] = [
   ["pre-vote-response", 18],
 ];
 
-/** The kinds that never leave their process. */
+/** Local-only message types. */
 export const LOCAL_KINDS: readonly MessageType[] = [
   "hup",
   "beat",
@@ -47,27 +47,27 @@ export const LOCAL_KINDS: readonly MessageType[] = [
   "storage-apply-response",
 ];
 
-/** A record of ordinary objects: the codec's have `Object.prototype`, and strict equality sees that. */
+/** Like `fc.record`, but without null prototypes, which would fail strict equality. */
 export function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 
-/** Integers whose varints have every length, with the limits. */
+/** Integers of every varint length, including boundary values. */
 export const uint: fc.Arbitrary<number> = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 2 ** 28 - 1, 2 ** 28, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32),
   fc.integer({ min: 0, max: 53 }).map((bits) => 2 ** bits - 1),
   fc.maxSafeNat(),
 );
 
-/** Bytes of a length that takes one or two bytes to write. */
+/** Byte arrays with a one-byte or two-byte length prefix. */
 export const bytes: fc.Arbitrary<Uint8Array> = fc.oneof(
   fc.uint8Array({ maxLength: 20 }),
   fc.uint8Array({ minLength: 100, maxLength: 300 }),
 );
 
-/** A context: absent, or not empty (an empty one is not written). */
+/** An absent or non-empty context. Empty contexts do not round-trip. */
 export const context: fc.Arbitrary<Uint8Array | undefined> = fc.option(
   fc.uint8Array({ minLength: 1, maxLength: 40 }),
   { nil: undefined },
@@ -129,7 +129,7 @@ export const message: fc.Arbitrary<Message> = record({
   commitTerm: uint,
 }).map(createMessage);
 
-/** The project's schema as protobufjs understands it. */
+/** The peer protocol schema, loaded by protobufjs. */
 export const schema: protobuf.Root = loadSchema();
 
 function loadSchema(): protobuf.Root {
@@ -139,7 +139,7 @@ function loadSchema(): protobuf.Root {
   return root.loadSync("raft_service.proto");
 }
 
-/** Encodes with protobufjs what is left of `value` without zeros and absent fields. */
+/** Verifies and encodes `value` with protobufjs. */
 export function encodeBySchema(type: string, value: Record<string, unknown>): Uint8Array {
   const found = schema.lookupType(type);
   const problem = found.verify(value);
@@ -147,13 +147,13 @@ export function encodeBySchema(type: string, value: Record<string, unknown>): Ui
   return Uint8Array.from(found.encode(value).finish());
 }
 
-/** Decodes with protobufjs into plain objects, integers as decimal text, without absent fields. */
+/** Decodes with protobufjs. 64-bit integers become strings, and absent fields are omitted. */
 export function decodeBySchema(type: string, value: Uint8Array): Record<string, unknown> {
   const found = schema.lookupType(type);
   return found.toObject(found.decode(value), { longs: String });
 }
 
-/** What protobufjs is given for an entry; the names are its camel case of those in the schema. */
+/** Converts an entry to protobufjs input. */
 export function entryFields(entry: RaftLogEntry): Record<string, unknown> {
   return withoutZeros({
     entryType: ENTRY_TYPES.indexOf(entry.type),
@@ -164,12 +164,12 @@ export function entryFields(entry: RaftLogEntry): Record<string, unknown> {
   });
 }
 
-/** What protobufjs is given for a configuration. */
+/** Converts a `ConfState` to protobufjs input. */
 export function confStateFields(state: ConfState): Record<string, unknown> {
   return withoutZeros({ ...state });
 }
 
-/** What protobufjs is given for a snapshot. */
+/** Converts a snapshot to protobufjs input. */
 export function snapshotFields(snapshot: Snapshot): Record<string, unknown> {
   const { confState, index, term, members } = snapshot.metadata;
   return withoutZeros({
@@ -188,7 +188,7 @@ export function snapshotFields(snapshot: Snapshot): Record<string, unknown> {
   });
 }
 
-/** What protobufjs is given for a message. */
+/** Converts a Raft message to protobufjs input. */
 export function messageFields(message: Message): Record<string, unknown> {
   return withoutZeros({
     msgType: KINDS.find(([type]) => type === message.type)![1],
@@ -219,7 +219,7 @@ function withoutZeros(fields: Record<string, unknown>): Record<string, unknown> 
   );
 }
 
-/** The same with every integer as decimal text, as `decodeBySchema` yields them. */
+/** Normalizes a value for comparison with `decodeBySchema`: integers become strings. */
 export function asText(value: unknown): unknown {
   if (typeof value === "number") return String(value);
   if (value instanceof Uint8Array) return [...value];

@@ -32,7 +32,7 @@ export interface CallLimits {
    *
    * @default deadline
    */
-  readonly begunBy?: number;
+  readonly headersDeadline?: number;
 }
 
 /** Options of a server-streaming call. */
@@ -44,7 +44,7 @@ export interface StreamLimits extends CallLimits {
    *
    * @default false
    */
-  readonly mayRest?: boolean;
+  readonly mayIdle?: boolean;
   /** Additional request metadata. */
   readonly metadata?: Readonly<Record<string, string>>;
   /** Cancels the call. */
@@ -171,12 +171,13 @@ export class Channel {
   /** Enforces the deadlines on a monotonic clock; those of grpc-js use the wall clock. */
   #onDeadline(
     call: ClientUnaryCall,
-    { deadline, begunBy = deadline }: CallLimits,
+    { deadline, headersDeadline = deadline }: CallLimits,
     expire: () => void,
   ): void {
     const connection = this.#connection!;
     let hasHeaders = false;
-    const leftMs = () => (hasHeaders ? deadline : Math.min(begunBy, deadline)) - steadyNow();
+    const leftMs = () =>
+      (hasHeaders ? deadline : Math.min(headersDeadline, deadline)) - steadyNow();
     const wait = () => setTimeout(check, Math.min(Math.max(0, leftMs()), TIMER_MS_MAX));
     const check = (): void => {
       if (leftMs() > 0) return void (timer = wait());
@@ -195,12 +196,12 @@ export class Channel {
  */
 function onSilence(
   connection: ClientConnection,
-  { silenceMs, mayRest }: StreamLimits,
+  { silenceMs, mayIdle }: StreamLimits,
   expire: () => void,
 ): () => void {
   let probe: ClientUnaryCall | undefined;
   const check = (): void => {
-    if (!mayRest || probe !== undefined || connection.state !== "ready") return expire();
+    if (!mayIdle || probe !== undefined || connection.state !== "ready") return expire();
     // Any status will do: a lost connection ends the stream by itself.
     probe = connection.probe(() => probe = undefined);
     timer = setTimeout(check, silenceMs);

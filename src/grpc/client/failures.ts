@@ -1,8 +1,9 @@
 /**
  * Classifies the failures that grpc-js reports.
  *
- * grpc-js reports local and remote failures as the same kind of status, so only the text tells them
- * apart. Review the patterns below when upgrading it; `tests/grpc/client/channel_test.ts` exercises them.
+ * grpc-js reports local and remote failures as the same kind of status, so only the text
+ * distinguishes them. Review the patterns below when upgrading grpc-js;
+ * `tests/grpc/client/channel_test.ts` exercises them.
  *
  * @module
  */
@@ -17,13 +18,13 @@ export interface CallFailure {
   /** The server's message, or a description of the transport failure. */
   readonly details: string;
   /** Whether the transport guarantees that the server did not process the call. */
-  readonly neverTaken: boolean;
+  readonly notProcessed: boolean;
   /** Whether the server sent this status. */
   readonly isResponse: boolean;
 }
 
-function localFailure(status: number, details: string, neverTaken = false): CallFailure {
-  return { status, details, neverTaken, isResponse: false };
+function localFailure(status: number, details: string, notProcessed = false): CallFailure {
+  return { status, details, notProcessed, isResponse: false };
 }
 
 /** Failure of a call that was never sent. */
@@ -70,7 +71,7 @@ export function callFailure({ code, details }: StatusObject): CallFailure | unde
   if (!Number.isInteger(code) || MALFORMED.some((pattern) => pattern.test(details))) {
     return localFailure(GrpcStatus.UNKNOWN, `malformed response: ${details || "cannot decode it"}`);
   }
-  return { status: code, details, neverTaken: false, isResponse: true };
+  return { status: code, details, notProcessed: false, isResponse: true };
 }
 
 /** Category of a connection failure. */
@@ -98,34 +99,34 @@ export interface ConnectionProblem {
 
 /** Describes an attempt that has neither succeeded nor failed. */
 export function pendingProblem(isAccepted: boolean): ConnectionProblem {
-  if (!isAccepted) return { kind: "unreachable", text: "the address does not answer" };
-  const text = "it takes the connection and does not answer: its process hangs or is overloaded";
+  if (!isAccepted) return { kind: "unreachable", text: "the address does not respond" };
+  const text = "the server accepts connections but does not respond; it may be hung or overloaded";
   return { kind: "silent", text };
 }
 
 /** Describes a DNS or TCP failure, given the status details from grpc-js. */
 export function dialProblem(details: string): ConnectionProblem {
-  if (details.includes("ECONNREFUSED")) return { kind: "refused", text: "nothing listens there" };
+  if (details.includes("ECONNREFUSED")) return { kind: "refused", text: "connection refused" };
   if (details.includes("ECONNRESET")) return handshakeProblem(undefined);
   if (details.startsWith("Name resolution failed")) {
-    return { kind: "unknown-host", text: "its host name does not resolve" };
+    return { kind: "unknown-host", text: "the host name does not resolve" };
   }
   const cause = /\bE[A-Z]{4,}\b/.exec(details)?.[0] ?? details;
-  return { kind: "unreachable", text: `the address cannot be reached (${cause})` };
+  return { kind: "unreachable", text: `the address is unreachable (${cause})` };
 }
 
 /** Describes a failed TLS or HTTP/2 handshake, given the TLS socket's error, if any. */
 export function handshakeProblem(error: NodeJS.ErrnoException | undefined): ConnectionProblem {
   if (error === undefined || error.code === "ECONNRESET" || error.code === "EPIPE") {
-    const text = "it closes new connections at once: it may speak TLS only, refuse the " +
-      "certificate it is shown, or have as many clients as it takes";
+    const text = "the server closed the connection immediately; it may require TLS, reject the " +
+      "client certificate, or be at its connection limit";
     return { kind: "closed", text };
   }
   if (/certificate_?required/i.test(`${error.code} ${error.message}`)) {
-    return { kind: "tls", text: "it serves only clients that show a certificate" };
+    return { kind: "tls", text: "the server requires a client certificate" };
   }
   if (error.code === "ERR_SSL_WRONG_VERSION_NUMBER") {
-    return { kind: "tls", text: "it speaks no TLS" };
+    return { kind: "tls", text: "the server does not use TLS" };
   }
-  return { kind: "tls", text: `no secure connection: ${error.message.split("\n")[0]}` };
+  return { kind: "tls", text: `TLS handshake failed: ${error.message.split("\n")[0]}` };
 }

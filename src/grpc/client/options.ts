@@ -14,8 +14,8 @@ import type { Socket } from "node:net";
 import { connect, type ConnectionOptions } from "node:tls";
 
 /**
- * Options for a direct, unshared connection without retries. Proxy environment variables and service
- * configs in DNS are ignored.
+ * Options for a direct, unshared connection without retries. Proxy environment variables and
+ * service configs in DNS are ignored.
  */
 export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = {
   "grpc.enable_channelz": 0,
@@ -25,7 +25,7 @@ export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = {
   "grpc.use_local_subchannel_pool": 1,
 };
 
-/** Returns the target for `host:port`. Without the scheme, a host named `unix` would be one. */
+/** Returns the gRPC target for `host:port`. `dns:` stops a host from being parsed as a scheme. */
 export function channelTarget(address: string): string {
   return `dns:${address}`;
 }

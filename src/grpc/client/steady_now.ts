@@ -1,12 +1,12 @@
 /**
- * The clock of deadlines.
+ * Monotonic clock for call deadlines.
  *
  * @module
  */
 
 /**
- * Whole milliseconds since 1970, about, by a clock that nobody sets: a call must not wait for an hour longer
- * because the time of the machine was set back by one meanwhile.
+ * Returns approximate Unix time in whole milliseconds from a monotonic clock, so that system clock
+ * adjustments do not affect deadlines.
  */
 export function steadyNow(): number {
   return Math.round(performance.timeOrigin + performance.now());

@@ -1,5 +1,5 @@
 /**
- * What the connections of each address hold together, so that no address takes all there is.
+ * Tracks resource usage per client IP address, so that one client cannot exhaust the server.
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { isIPv4 } from "node:net";
 import { newShares, type Shares } from "./connection.ts";
 
 /**
- * Who counts as one address: an IPv4 address, and with IPv6 a network of 64 bits, since whoever has one
- * of its addresses has all.
+ * Returns the key for per-client limits: the IPv4 address, or the IPv6 /64 prefix, because one
+ * client typically controls a whole /64.
  */
 export function addressKey(remoteAddress: string): string {
   const mapped = /^::ffff:([\d.]+)$/i.exec(remoteAddress)?.[1];
@@ -22,11 +22,11 @@ export function addressKey(remoteAddress: string): string {
     .join(":");
 }
 
-/** The shares of the addresses that have connections. */
+/** Resource usage of each connected client address. */
 export class Addresses {
   readonly #shares = new Map<string, Shares>();
 
-  /** What an address holds. */
+  /** Returns the usage counters of an address, creating them if needed. */
   sharesOf(remoteAddress: string): Shares {
     const key = addressKey(remoteAddress);
     let shares = this.#shares.get(key);
@@ -34,7 +34,7 @@ export class Addresses {
     return shares;
   }
 
-  /** Forgets an address once it has no connection. */
+  /** Removes an address's counters if it has no connections left. */
   forget(remoteAddress: string): void {
     const key = addressKey(remoteAddress);
     if (this.#shares.get(key)?.connections.used === 0) this.#shares.delete(key);

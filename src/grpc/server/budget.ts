@@ -1,15 +1,15 @@
 /**
- * A budget that many share: of connections, streams or bytes. Nobody can take all of it, so that one
- * client, whatever it does, leaves room for others.
+ * Fair sharing of a limited resource: connections, streams or bytes. No single client can exhaust a
+ * budget.
  *
  * @module
  */
 
-/** What one connection holds of a budget, or all connections of one address together. */
+/** The part of a budget used by one connection, or by all connections from one address. */
 export class Share {
-  /** How much it holds now. */
+  /** Amount currently in use. */
   used = 0;
-  /** The share of the address, for that of a connection. */
+  /** For a connection's share, the parent share of its client address. */
   readonly address: Share | undefined;
 
   constructor(address?: Share) {
@@ -17,8 +17,8 @@ export class Share {
   }
 }
 
-/** Something that waits for room. */
-interface Waiting {
+/** A callback that is waiting for capacity. */
+interface Waiter {
   readonly share: Share;
   readonly amount: number;
   readonly run: () => void;
@@ -26,67 +26,67 @@ interface Waiting {
 }
 
 /**
- * How much more than what is free one address may hold. Alone it gets three quarters of the budget;
- * beside another, each gets three sevenths; and there is always room for the next.
+ * Maximum ratio of one address's usage to the free capacity. One address can use 3/4 of a budget
+ * and two can use 3/7 each, so capacity always remains for a new client.
  */
-const GREED = 3;
+const USED_TO_FREE_RATIO_MAX = 3;
 
-/** A budget. */
+/** A resource limit shared by all connections. */
 export class Budget {
   readonly #total: number;
   readonly #perConnection: number;
   #used = 0;
-  #waiting: Waiting[] = [];
+  #waiting: Waiter[] = [];
 
-  /** @param perConnection the most that one connection holds; a single amount may exceed it */
+  /** @param perConnection Limit per connection. A connection's only allocation may exceed it. */
   constructor(total: number, perConnection: number = total) {
     this.#total = total;
     this.#perConnection = perConnection;
   }
 
-  /** How much is taken. */
+  /** Total amount in use. */
   get used(): number {
     return this.#used;
   }
 
   /** Whether this share may grow by `amount` now. */
-  hasRoom(share: Share, amount: number): boolean {
+  hasCapacity(share: Share, amount: number): boolean {
     if (share.used > 0 && share.used + amount > this.#perConnection) return false;
     const free = this.#total - this.#used;
-    return amount <= free && (share.address ?? share).used < GREED * free;
+    return amount <= free && (share.address ?? share).used < USED_TO_FREE_RATIO_MAX * free;
   }
 
-  /** Takes an amount, whether there is room or not. */
+  /** Charges `amount` to a share, even if that exceeds the budget. */
   take(share: Share, amount: number): void {
     this.#used += amount;
     share.used += amount;
     if (share.address !== undefined) share.address.used += amount;
   }
 
-  /** Gives an amount back, and lets go on who waited for it. */
+  /** Releases `amount` and wakes the waiters that now fit. */
   release(share: Share, amount: number): void {
     this.take(share, -amount);
     if (this.#waiting.length > 0) this.#wake();
   }
 
   /**
-   * Runs `run` once there is room for `amount`: at once when there is. It takes nothing by itself.
+   * Calls `run` once `amount` is available, synchronously if possible. Does not reserve the amount.
    *
-   * @param isOver whether it is of no use any more.
+   * @param isOver Returns true if the wait has been cancelled.
    */
-  whenRoom(share: Share, amount: number, run: () => void, isOver: () => boolean): void {
-    if (this.hasRoom(share, amount)) run();
+  whenCapacity(share: Share, amount: number, run: () => void, isOver: () => boolean): void {
+    if (this.hasCapacity(share, amount)) run();
     else this.#waiting.push({ share, amount, run, isOver });
   }
 
-  /** Each runs before the next is looked at, as it takes what it was let in for. */
+  /** Runs waiters one at a time, rechecking capacity because each may consume some. */
   #wake(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const one of waiting) {
-      if (one.isOver()) continue;
-      if (this.hasRoom(one.share, one.amount)) one.run();
-      else this.#waiting.push(one);
+    for (const waiter of waiting) {
+      if (waiter.isOver()) continue;
+      if (this.hasCapacity(waiter.share, waiter.amount)) waiter.run();
+      else this.#waiting.push(waiter);
     }
   }
 }

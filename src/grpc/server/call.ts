@@ -1,5 +1,5 @@
 /**
- * What a call of either kind has: its headers, its time, its place in the budgets, and an end.
+ * Base class of unary and streaming calls: metadata, deadline, resource accounting and status.
  *
  * @module
  */
@@ -9,14 +9,13 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from
 import { constants } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { CallCounts } from "./call_counts.ts";
-import type { Connection, Timed } from "./connection.ts";
+import type { Connection, TimedCall } from "./connection.ts";
 import { wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "../metadata.ts";
 import type { Call } from "./methods.ts";
 import { MessageReader, type MessageSink } from "./request_reader.ts";
 import { GrpcStatus, type StatusError } from "../status.ts";
 
-/** The headers before a response. */
 const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,
   "content-type": "application/grpc+proto",
@@ -24,30 +23,30 @@ const RESPONSE_HEADERS: OutgoingHttpHeaders = {
 
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
 const WITHOUT_BODY = { endStream: true, sendDate: false };
-/** How requests may be compressed; clients want to know when they were refused. */
+/** Supported request compressions, advertised when a call is rejected. */
 const ENCODINGS: OutgoingHttpHeaders = { "grpc-accept-encoding": "identity,gzip" };
 const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
 
-/** The trailers, or headers, that carry a status. */
+/** Encodes a gRPC status as headers or trailers. */
 function statusHeaders({ code, details }: StatusError): OutgoingHttpHeaders {
   return { "grpc-status": String(code), "grpc-message": encodeStatusMessage(details) };
 }
 
-/** Answers with a status and nothing else. */
+/** Sends a trailers-only response with an error status. */
 export function rejectStream(stream: ServerHttp2Stream, status: StatusError): void {
   stream.on("error", ignore);
   stream.respond({ ...RESPONSE_HEADERS, ...statusHeaders(status), ...ENCODINGS }, WITHOUT_BODY);
   stopReading(stream);
 }
 
-/** How long a client may go on with a request that is answered already, in milliseconds. */
-const LEFTOVERS_MS_MAX = 1_000;
+/** Time for which a client may keep sending after the response, in milliseconds. */
+const DRAIN_MS_MAX = 1_000;
 
 /**
- * The response has left: whatever the client still sends is of no use. As a rule it stops when it sees
- * the response. To ask for that at once would be too early, as it overtakes the response on some runtimes.
+ * Discards the rest of a request after the response was sent, and resets the stream if it is still
+ * open after `afterMs`. An immediate reset would overtake the response on some runtimes.
  */
-export function stopReading(stream: ServerHttp2Stream, afterMs: number = LEFTOVERS_MS_MAX): void {
+export function stopReading(stream: ServerHttp2Stream, afterMs: number = DRAIN_MS_MAX): void {
   if (stream.readableEnded) return;
   stream.resume();
   const stop = (): void => stream.close(constants.NGHTTP2_NO_ERROR);
@@ -55,18 +54,18 @@ export function stopReading(stream: ServerHttp2Stream, afterMs: number = LEFTOVE
   stream.once("close", () => clearTimeout(timer));
 }
 
-/** A call that runs. */
-export abstract class OpenCall implements Call, MessageSink, Timed {
+/** An in-flight gRPC call. */
+export abstract class OpenCall implements Call, MessageSink, TimedCall {
   readonly deadline: number;
   readonly metadata: IncomingHttpHeaders;
   protected readonly stream: ServerHttp2Stream;
   protected readonly connection: Connection;
-  /** Made when a message comes in pieces; most come in one. */
+  /** Created lazily, because most messages arrive in a single chunk. */
   #reader: MessageReader | undefined;
   #isFinished = false;
-  /** For how long it has waited for its client. */
+  /** Time that the call has spent waiting for the client. */
   protected waitedMs = 0;
-  /** Bytes of its requests and responses that the budgets count. */
+  /** Request and response bytes that this call has charged to the server's budgets. */
   protected requestBytes = 0;
   protected responseBytes = 0;
   #status: StatusError | undefined;
@@ -88,13 +87,13 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
     this.deadline = deadline;
     connection.calls.set(this, this);
     stream.on("error", ignore);
-    // A second listener for this event would cost 3 % of a call.
+    // Use a single `close` listener: a second would add 3% to the cost of a call.
     stream.on("close", () => this.#closed());
   }
 
   /**
-   * Whether it is over: the client has gone, or its response is under way. A stream is destroyed some
-   * time before it says that it is closed, and throws when it is answered in between.
+   * Whether the call has finished or the client has disconnected. Also checks `destroyed`, because
+   * responding on a destroyed stream throws even before the stream reports `closed`.
    */
   get isOver(): boolean {
     return this.#isFinished || this.stream.destroyed || this.stream.closed;
@@ -108,11 +107,11 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
     return this.connection.certificate;
   }
 
-  whenRoom(read: () => void): void {
+  whenCapacity(read: () => void): void {
     this.connection.whenResponsesFit(read, () => this.isOver);
   }
 
-  /** Takes what the client has sent. */
+  /** Processes a chunk of request data. */
   protected receive(chunk: Buffer): void {
     if (this.#reader === undefined) {
       const message = wholeMessage(chunk, this.connection.limits.messageBytesMax);
@@ -126,27 +125,27 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
     this.#reader.push(chunk);
   }
 
-  /** Whether a part of a message has arrived. */
+  /** Whether a request message is partially received. */
   protected get isReceiving(): boolean {
     return this.#reader !== undefined && !this.#reader.isAtBoundary;
   }
 
-  /** Whether the client is held back, as a message of its waits for room. */
-  protected get isHeldBack(): boolean {
+  /** Whether reading is paused because the request memory budget is exhausted. */
+  protected get isStalled(): boolean {
     return this.#reader !== undefined && this.#reader.isStalled;
   }
 
   abstract message(bytes: Uint8Array, heldBytes: number): void;
   abstract tick(tickMs: number): void;
 
-  /** Called once when the stream is closed, whoever ended it. */
+  /** Called once when either side closes the stream. */
   protected closed(): void {}
 
-  refuse(status: StatusError): void {
+  reject(status: StatusError): void {
     this.endWith(status);
   }
 
-  /** Begins a response that has a body. */
+  /** Sends the response headers and arranges for trailers to follow the body. */
   protected respond(): void {
     this.stream.respond(RESPONSE_HEADERS, WITH_TRAILERS);
     this.stream.on("wantTrailers", () => {
@@ -155,13 +154,13 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
       );
       const bytes = this.responseBytes;
       this.responseBytes = 0;
-      if (bytes > 0) this.connection.responseLeft(bytes);
-      const { arrivalTimeoutMs } = this.connection.limits;
-      stopReading(this.stream, Math.min(LEFTOVERS_MS_MAX, arrivalTimeoutMs));
+      if (bytes > 0) this.connection.responseWritten(bytes);
+      const { receiveTimeoutMs } = this.connection.limits;
+      stopReading(this.stream, Math.min(DRAIN_MS_MAX, receiveTimeoutMs));
     });
   }
 
-  /** Ends the call: with a status that is not OK, or with undefined. */
+  /** Ends the call with an error status, or with OK if `status` is undefined. */
   protected endWith(status: StatusError | undefined): void {
     if (this.isOver) return;
     this.finish(status?.code ?? GrpcStatus.OK);
@@ -175,7 +174,7 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
     stream.resume();
   }
 
-  /** Nothing more is wanted of the client but that it takes the response. */
+  /** Marks the call as finished, counts its status and releases its request memory. */
   protected finish(code: number): void {
     this.#counts.ended[code]!++;
     this.#isFinished = true;
@@ -196,11 +195,11 @@ export abstract class OpenCall implements Call, MessageSink, Timed {
 }
 
 function ignore(): void {
-  // What fails on a stream ends it, and is seen there.
+  // A stream error also closes the stream, and the `close` handler cleans up.
 }
 
-/** The status of a call whose request did not arrive in time. */
-export function arrivedLate(timeoutMs: number): StatusError {
+/** Returns the status for a request that was not received in time. */
+export function receiveTimeoutStatus(timeoutMs: number): StatusError {
   const details = `grpc: the request did not arrive within ${timeoutMs} ms`;
   return { code: GrpcStatus.DEADLINE_EXCEEDED, details };
 }

@@ -1,36 +1,36 @@
 /**
- * What a server has counted of its calls since it was made.
+ * Cumulative call and traffic counters of the gRPC server.
  *
  * @module
  */
 
 import { GRPC_STATUS_NAMES } from "../status.ts";
 
-/** Counts of one method. */
+/** Call counters for one method. */
 export interface CallCounts {
-  /** Calls that began. */
+  /** Number of calls started. */
   started: number;
-  /** Calls that ended, by the number of their status. */
+  /** Number of completed calls, indexed by gRPC status code. */
   readonly ended: number[];
 }
 
-/** Bytes of messages, and of bodies of HTTP, that came from clients and went to them. */
+/** Client traffic, in bytes of gRPC messages and HTTP bodies. */
 export interface Traffic {
-  /** From clients. */
+  /** Bytes received from clients. */
   receivedBytes: number;
-  /** To clients. */
+  /** Bytes sent to clients. */
   sentBytes: number;
 }
 
-/** What a server has counted. */
+/** Server counters since startup. */
 export interface ServerCounts {
-  /** Calls, by the path of their method. */
+  /** Call counters by method path. */
   readonly calls: ReadonlyMap<string, Readonly<CallCounts>>;
-  /** What was transferred. */
+  /** Bytes received and sent. */
   readonly traffic: Readonly<Traffic>;
 }
 
-/** Counts of a method that nobody has called. */
+/** Returns zeroed call counters. */
 export function newCallCounts(): CallCounts {
   return { started: 0, ended: GRPC_STATUS_NAMES.map(() => 0) };
 }

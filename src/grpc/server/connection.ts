@@ -1,6 +1,5 @@
 /**
- * One connection of a client: what it holds of the budgets, its calls under way, and whether the client
- * is still there.
+ * Server-side state of a client connection: resource usage, in-flight calls and keepalive.
  *
  * @module
  */
@@ -15,10 +14,10 @@ import type { ClientCheck } from "../../tls/mod.ts";
 import { type Budget, Share } from "./budget.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
-import { PacedWrites } from "./write_throttle.ts";
+import { WriteThrottle } from "./write_throttle.ts";
 import type { StatusError } from "../status.ts";
 
-/** What all connections share. */
+/** Server-wide resource budgets. */
 export interface Budgets {
   readonly connections: Budget;
   readonly streams: Budget;
@@ -26,22 +25,22 @@ export interface Budgets {
   readonly responses: Budget;
 }
 
-/** What a connection needs of its server. */
+/** Server state that all connections share. */
 export interface ServerContext {
   readonly limits: CheckedLimits;
   readonly budgets: Budgets;
-  /** Counts what is transferred. */
+  /** Counters of bytes received and sent. */
   readonly traffic: Traffic;
-  /** Told why a connection is ended by a limit. */
-  readonly refused: (reason: string) => void;
-  /** What a call is answered with whose handler failed so. */
+  /** Called with the reason when a connection is closed for exceeding a limit. */
+  readonly onLimitExceeded: (reason: string) => void;
+  /** Maps a handler's error to a gRPC status. */
   readonly statusOf: (error: unknown) => StatusError;
 }
 
-/** What one connection holds of each budget, or all of one address together. */
+/** Usage of each budget by one connection or one client address. */
 export type Shares = Readonly<Record<keyof Budgets, Share>>;
 
-/** The shares of an address, or of a connection of that address. */
+/** Creates usage counters for an address, or for a connection if `address` is given. */
 export function newShares(address?: Shares): Shares {
   return {
     connections: new Share(address?.connections),
@@ -51,59 +50,59 @@ export function newShares(address?: Shares): Shares {
   };
 }
 
-/** A call on a connection, which must go on in time. */
-export interface Timed {
-  /** Called each tick of the server; the call ends itself when its time is up. */
+/** A call whose timeouts are driven by the server's periodic tick. */
+export interface TimedCall {
+  /** Advances the call's timeouts, and ends the call if one has expired. */
   tick(tickMs: number): void;
-  /** Ends it with a status, unless it is over. */
-  refuse(status: StatusError): void;
+  /** Fails the call with `status`, unless it has already ended. */
+  reject(status: StatusError): void;
 }
 
-/** So many bytes may have left before the client must confirm that it has them. */
+/** Bytes that may be sent before the server confirms their receipt with a ping. */
 const UNCONFIRMED_BYTES_MAX = 64 * 1024;
 
-/** A connection. */
+/** An accepted client connection. */
 export class Connection {
   readonly limits: CheckedLimits;
-  /** The client: its address and port. */
+  /** Client address and port. */
   readonly peer: string;
-  /** What is under way on it. */
-  readonly calls = new ChurnMap<Timed, Timed>();
-  /** What it holds. */
+  /** In-flight calls. */
+  readonly calls = new ChurnMap<TimedCall, TimedCall>();
+  /** This connection's usage of the server's budgets. */
   readonly shares: Shares;
-  /** The certificate that the client showed, in DER. */
+  /** DER-encoded client certificate. */
   certificate: Uint8Array | undefined;
-  /** Why its client is not to be served; undefined when it is. */
-  refusal: string | undefined;
-  /** What a call is answered with whose handler failed so. */
+  /** Reason why the client certificate was rejected, if it was. */
+  rejection: string | undefined;
+  /** Maps a handler's error to a gRPC status. */
   readonly statusOf: (error: unknown) => StatusError;
   readonly #budgets: Budgets;
   readonly #traffic: Traffic;
-  readonly #refused: (reason: string) => void;
+  readonly #onLimitExceeded: (reason: string) => void;
   #socket: Socket;
   #session: ServerHttp2Session | undefined;
-  #writes: PacedWrites | undefined;
-  /** For how long it has had nothing to do; counts while it speaks no HTTP/2. */
+  #writes: WriteThrottle | undefined;
+  /** Time without an active request. Not tracked for HTTP/2 connections. */
   #idleMs = 0;
   #isHttp1 = false;
   #http1Requests = 0;
-  /** For how long nothing has come from the client. */
+  /** Time since data was last received from the client. */
   #silentMs = 0;
   #bytesRead = 0;
-  /** For how long a response to a ping is awaited. */
+  /** Age of the outstanding ping, if any. */
   #pingMs: number | undefined;
-  /** Bytes that have left, and of which the client has not said that it has them. */
+  /** Sent bytes whose receipt no ping has confirmed yet. */
   #unconfirmedBytes = 0;
-  /** Those of them that the budget still counts. */
+  /** Unconfirmed bytes that are still charged to the response budget. */
   #heldBytes = 0;
   #resets = 0;
 
   constructor(socket: Socket, address: Shares, server: ServerContext) {
-    const { limits, budgets, traffic, refused, statusOf } = server;
+    const { limits, budgets, traffic, onLimitExceeded, statusOf } = server;
     this.#traffic = traffic;
     this.#socket = socket;
     this.#budgets = budgets;
-    this.#refused = refused;
+    this.#onLimitExceeded = onLimitExceeded;
     this.peer = peerOf(socket);
     this.limits = limits;
     this.statusOf = statusOf;
@@ -111,34 +110,36 @@ export class Connection {
     budgets.connections.take(this.shares.connections, 1);
   }
 
-  /** It speaks TLS over this socket; its client shows who it is. */
-  secured(socket: Socket, check: ClientCheck | undefined): void {
+  /** Switches to the TLS socket after the handshake and checks the client certificate. */
+  attachTls(socket: Socket, check: ClientCheck | undefined): void {
     this.#socket = socket;
     if (check === undefined) return;
     const certificate = (socket as Partial<TLSSocket> & Socket).getPeerCertificate?.()?.raw;
     this.certificate = certificate;
-    this.refusal = certificate === undefined ? "no certificate was shown" : check(certificate);
+    this.rejection = certificate === undefined
+      ? "no client certificate was presented"
+      : check(certificate);
   }
 
-  /** It speaks HTTP/1. */
-  speaksHttp1(): void {
+  /** Marks the connection as HTTP/1. */
+  startHttp1(): void {
     this.#isHttp1 = true;
     this.#idleMs = 0;
   }
 
-  /** It speaks HTTP/2. */
-  speaksHttp2(session: ServerHttp2Session): void {
+  /** Attaches the connection's HTTP/2 session. */
+  startHttp2(session: ServerHttp2Session): void {
     this.#session = session;
-    this.#writes = PacedWrites.of(this.#socket);
+    this.#writes = WriteThrottle.of(this.#socket);
   }
 
-  /** Lets a write to a stream end once its client had room for it. */
-  paceWrites(stream: ServerHttp2Stream): void {
-    this.#writes?.pace(stream);
+  /** Makes writes to `stream` complete only after HTTP/2 flow control has let them through. */
+  throttleWrites(stream: ServerHttp2Stream): void {
+    this.#writes?.throttle(stream);
   }
 
-  /** Has a request of HTTP/1 to answer, until `response` closes. */
-  answerHttp1(response: ServerResponse): void {
+  /** Suspends the idle timeout until an HTTP/1 response closes. */
+  trackHttp1Response(response: ServerResponse): void {
     this.#http1Requests++;
     response.once("close", () => {
       this.#http1Requests--;
@@ -146,72 +147,72 @@ export class Connection {
     });
   }
 
-  /** Takes a place for a stream, to be released when it closes; false when there is none. */
+  /** Acquires a stream slot, or returns false if none is available. See `releaseStream`. */
   takeStream(): boolean {
     const { streams } = this.#budgets;
-    if (!streams.hasRoom(this.shares.streams, 1)) return false;
+    if (!streams.hasCapacity(this.shares.streams, 1)) return false;
     streams.take(this.shares.streams, 1);
     return true;
   }
 
-  /** Gives the place of a stream back, which has closed. */
+  /** Releases the slot of a closed stream. */
   releaseStream({ rstCode }: ServerHttp2Stream): void {
     this.#budgets.streams.release(this.shares.streams, 1);
     if (rstCode !== constants.NGHTTP2_NO_ERROR) this.#countReset();
   }
 
-  /** Runs `run` once a request of so many bytes may arrive. */
+  /** Calls `run` once the request budget has capacity for `bytes`. */
   whenRequestFits(bytes: number, run: () => void, isOver: () => boolean): void {
-    this.#budgets.requests.whenRoom(this.shares.requests, bytes, run, isOver);
+    this.#budgets.requests.whenCapacity(this.shares.requests, bytes, run, isOver);
   }
 
-  /** Whether a request of so many bytes may arrive now. */
+  /** Whether the request budget has capacity for `bytes`. */
   requestFits(bytes: number): boolean {
-    return this.#budgets.requests.hasRoom(this.shares.requests, bytes);
+    return this.#budgets.requests.hasCapacity(this.shares.requests, bytes);
   }
 
-  /** Counts a request that arrives or is served. */
+  /** Charges received bytes to the request budget. */
   takeRequest(bytes: number): void {
     this.#traffic.receivedBytes += bytes;
     this.#budgets.requests.take(this.shares.requests, bytes);
   }
 
-  /** Counts it no longer. */
+  /** Returns bytes to the request budget. */
   releaseRequest(bytes: number): void {
     this.#budgets.requests.release(this.shares.requests, bytes);
   }
 
-  /** Runs `run` once the client has taken enough of the responses before. */
+  /** Calls `run` once the response budget has capacity. */
   whenResponsesFit(run: () => void, isOver: () => boolean): void {
-    this.#budgets.responses.whenRoom(this.shares.responses, 1, run, isOver);
+    this.#budgets.responses.whenCapacity(this.shares.responses, 1, run, isOver);
   }
 
-  /** Whether it may have more responses under way. */
-  hasRoomForResponses(): boolean {
-    return this.#budgets.responses.hasRoom(this.shares.responses, 1);
+  /** Whether the response budget has capacity. */
+  hasResponseCapacity(): boolean {
+    return this.#budgets.responses.hasCapacity(this.shares.responses, 1);
   }
 
-  /** Counts a response that the client has not taken. */
+  /** Charges outgoing bytes to the response budget and counts them as traffic. */
   takeResponse(bytes: number): void {
     this.#traffic.sentBytes += bytes;
     this.holdResponse(bytes);
   }
 
-  /** Counts what a response is made from. */
+  /** Charges working memory to the response budget without counting it as traffic. */
   holdResponse(bytes: number): void {
     this.#budgets.responses.take(this.shares.responses, bytes);
   }
 
-  /** Counts it no longer: the client has it, or it was given up. */
+  /** Returns bytes to the response budget after delivery or cancellation. */
   releaseResponse(bytes: number): void {
     this.#budgets.responses.release(this.shares.responses, bytes);
   }
 
   /**
-   * A response has left. Some runtimes say so when it is merely in a buffer of their own; so now and then
-   * the client is asked with a ping, which it answers once it has read all before.
+   * Accounts for a completed write. Some runtimes report completion while the data is still
+   * buffered, so large amounts stay charged until the client acknowledges a subsequent ping.
    */
-  responseLeft(bytes: number): void {
+  responseWritten(bytes: number): void {
     this.#unconfirmedBytes += bytes;
     if (this.#unconfirmedBytes <= UNCONFIRMED_BYTES_MAX) return this.releaseResponse(bytes);
     this.#heldBytes += bytes;
@@ -219,16 +220,16 @@ export class Connection {
   }
 
   /**
-   * Its client has given up a call. Each costs the server more than the client, so that a flood of them
-   * is an attack; many at once are not, as where a server was slow for a while.
+   * Counts a stream reset and closes the connection on a reset flood. Bursts are allowed, because
+   * clients legitimately cancel many calls when the server is slow.
    */
   #countReset(): void {
     this.#resets++;
     const { resetsMax } = this.limits;
-    if (this.#resets > resetsMax) this.#refuse(`gave up more than ${resetsMax} calls at once`);
+    if (this.#resets > resetsMax) this.#reject(`cancelled more than ${resetsMax} calls in a burst`);
   }
 
-  /** Looks after it once a tick: so many milliseconds have passed while this process ran. */
+  /** Advances the timeouts of the connection and its calls by one server tick. */
   tick(tickMs: number): void {
     this.#resets = Math.max(0, this.#resets - this.limits.resetsPerSecondMax * tickMs / 1000);
     for (const call of this.calls.values()) call.tick(tickMs);
@@ -239,23 +240,23 @@ export class Connection {
   #tickIdle(tickMs: number): void {
     if (this.#http1Requests > 0) return;
     this.#idleMs += tickMs;
-    const { firstByteTimeoutMs, arrivalTimeoutMs } = this.limits;
-    if (this.#idleMs >= (this.#isHttp1 ? arrivalTimeoutMs : firstByteTimeoutMs)) this.destroy();
+    const { firstByteTimeoutMs, receiveTimeoutMs } = this.limits;
+    if (this.#idleMs >= (this.#isHttp1 ? receiveTimeoutMs : firstByteTimeoutMs)) this.destroy();
   }
 
   #tickSession(tickMs: number): void {
     const { bytesRead } = this.#socket;
     this.#silentMs = bytesRead === this.#bytesRead ? this.#silentMs + tickMs : 0;
     this.#bytesRead = bytesRead;
-    const { keepaliveMs, keepaliveTimeoutMs, takingTimeoutMs } = this.limits;
+    const { keepaliveMs, keepaliveTimeoutMs, sendTimeoutMs } = this.limits;
     if (this.#pingMs === undefined) {
       if (this.#silentMs >= keepaliveMs) this.#ping();
       return;
     }
     this.#pingMs += tickMs;
     if (Math.min(this.#pingMs, this.#silentMs) >= keepaliveTimeoutMs) this.destroy();
-    else if (this.#pingMs >= takingTimeoutMs) {
-      this.#refuse(`did not take its answers within ${takingTimeoutMs} ms`);
+    else if (this.#pingMs >= sendTimeoutMs) {
+      this.#reject(`did not read its responses within ${sendTimeoutMs} ms`);
     }
   }
 
@@ -263,16 +264,16 @@ export class Connection {
     const unconfirmed = this.#unconfirmedBytes;
     const held = this.#heldBytes;
     this.#pingMs = 0;
-    // Not from within a callback of a stream: Deno is still at work on its data then.
+    // Defer the ping: during a stream callback, Deno is still processing the session's data.
     setImmediate(() => {
       if (this.#session!.destroyed) return;
       this.#session!.ping((error) => {
-        if (error === null || error === undefined) this.#pingAnswered(unconfirmed, held);
+        if (error === null || error === undefined) this.#onPingAck(unconfirmed, held);
       });
     });
   }
 
-  #pingAnswered(unconfirmed: number, held: number): void {
+  #onPingAck(unconfirmed: number, held: number): void {
     this.#pingMs = undefined;
     this.#silentMs = 0;
     this.#unconfirmedBytes -= unconfirmed;
@@ -281,29 +282,29 @@ export class Connection {
     if (this.#heldBytes > 0) this.#ping();
   }
 
-  #refuse(what: string): void {
-    this.#refused(`the connection of ${this.peer} is closed: its client ${what}`);
+  #reject(violation: string): void {
+    this.#onLimitExceeded(`closed the connection from ${this.peer}: the client ${violation}`);
     this.destroy();
   }
 
-  /** Lets calls under way end, and takes no new ones. */
+  /** Closes the connection gracefully: in-flight calls finish, and no new calls start. */
   close(): void {
     if (this.#session === undefined) this.destroy();
     else this.#session.close();
   }
 
-  /** Ends all calls under way with a status. */
+  /** Fails all in-flight calls with `status`. */
   rejectCalls(status: StatusError): void {
-    for (const call of this.calls.values()) call.refuse(status);
+    for (const call of this.calls.values()) call.reject(status);
   }
 
-  /** Ends it at once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     this.#session?.destroy();
     this.#socket.destroy();
   }
 
-  /** Gives back what it holds: it is closed. */
+  /** Releases the resources of the closed connection. */
   release(): void {
     this.releaseResponse(this.#heldBytes);
     this.#heldBytes = 0;
@@ -311,7 +312,7 @@ export class Connection {
   }
 }
 
-/** The address and port of the other side. */
+/** Returns a socket's remote `address:port`. */
 export function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress}:${remotePort}`;
 }

@@ -1,18 +1,18 @@
 /**
- * Messages as gRPC sends them on a stream, of either side.
+ * Length-prefixed message framing of gRPC.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
 
-/** Before each message: whether it is compressed, and its length. */
+/** Size of the gRPC message prefix: a compression flag and a 4-byte length. */
 export const PREFIX_BYTES = 5;
 
 /**
- * A message as it is sent: its prefix and a copy of its bytes.
+ * Returns a copy of `message` with the gRPC prefix.
  *
- * @param restBytes how many bytes of the message follow, which are sent as they are.
+ * @param restBytes Length of the rest of the message, if the caller sends it separately.
  */
 export function frameOf(message: Uint8Array, restBytes = 0): Buffer {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);

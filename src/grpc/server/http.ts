@@ -1,6 +1,5 @@
 /**
- * Requests of HTTP that are not gRPC, on the same port: by HTTP/1 as a rule, by HTTP/2 where the client
- * prefers it, as over TLS.
+ * Serves non-gRPC requests on the gRPC port, over HTTP/1 or HTTP/2.
  *
  * @module
  */
@@ -18,10 +17,10 @@ import {
   type HttpResponse,
   textResponse,
 } from "./http_messages.ts";
-import { rejectForeign } from "./http_origin.ts";
+import { rejectCrossSite } from "./http_origin.ts";
 import { readTimeoutMs } from "../metadata.ts";
 
-/** A request with the way back, of either version of HTTP. */
+/** A request and its response stream, independent of the HTTP version. */
 interface Exchange {
   readonly method: string;
   readonly path: string;
@@ -32,24 +31,24 @@ interface Exchange {
   readonly begin: (status: number, headers: Readonly<Record<string, string | number>>) => void;
 }
 
-/** Answers requests of either version of HTTP. */
-export class HttpSide {
+/** Adapts HTTP/1 and HTTP/2 requests to an `HttpHandler`. */
+export class HttpAdapter {
   readonly #handler: HttpHandler;
   readonly #isSecure: boolean;
   readonly #isKnown: (name: string) => boolean;
 
-  /** @param isKnown whether the server is known by this name, in lower case. */
+  /** @param isKnown Returns whether a lowercase host name belongs to this server. */
   constructor(handler: HttpHandler, isSecure: boolean, isKnown: (name: string) => boolean) {
     this.#handler = handler;
     this.#isSecure = isSecure;
     this.#isKnown = isKnown;
   }
 
-  /** Serves a request of HTTP/1. */
+  /** Serves an HTTP/1 request. */
   serve(request: IncomingMessage, response: ServerResponse, connection: Connection): void {
     const { method = "", url = "", headers } = request;
     const begin: Exchange["begin"] = (status, more) => {
-      // What was not read of the request stands in the way of the next one.
+      // A connection with an unread request body cannot be reused.
       const close = request.complete ? {} : { connection: "close" };
       response.writeHead(status, { ...more, ...close });
     };
@@ -57,14 +56,14 @@ export class HttpSide {
     void this.#serve(exchange, connection);
   }
 
-  /** Serves a request of HTTP/2. */
+  /** Serves an HTTP/2 request. */
   serveStream(
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
     connection: Connection,
   ): void {
     const { ":method": method = "", ":path": path = "" } = headers;
-    connection.paceWrites(stream);
+    connection.throttleWrites(stream);
     const begin: Exchange["begin"] = (status, more) => {
       stream.respond({ ":status": status, ...more });
       stream.once("finish", () => stopReading(stream));
@@ -85,7 +84,7 @@ export class HttpSide {
       else sendWhole(sink, body, connection);
     } else {
       begin(status, { ...headers });
-      await sendParts(sink, body, connection);
+      await sendChunks(sink, body, connection);
     }
   }
 
@@ -94,9 +93,9 @@ export class HttpSide {
     connection: Connection,
     signal: AbortSignal,
   ): Promise<HttpResponse> {
-    const refusal = rejectForeign(headers, this.#isSecure, this.#isKnown);
-    if (refusal !== undefined) return refusal;
-    // HTTP/1 allows a whole URL as well, as for a proxy.
+    const rejection = rejectCrossSite(headers, this.#isSecure, this.#isKnown);
+    if (rejection !== undefined) return rejection;
+    // HTTP/1 also allows an absolute URL as the request target.
     const url = path.startsWith("/") ? `http://localhost${path}` : path;
     const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
     if (!URL.canParse(url) || timeoutMs === undefined) return textResponse(400, "Bad Request\n");
@@ -121,7 +120,7 @@ export class HttpSide {
         connection.holdResponse(bytes);
         signal.addEventListener("abort", () => connection.releaseResponse(bytes));
       },
-      whenRoom: (read) => connection.whenResponsesFit(read, () => signal.aborted),
+      whenCapacity: (read) => connection.whenResponsesFit(read, () => signal.aborted),
     };
     try {
       return await this.#handler(request);
@@ -131,7 +130,7 @@ export class HttpSide {
   }
 }
 
-/** The metadata of a call: the headers, which are named `grpc-metadata-…` where HTTP would not take them. */
+/** Converts HTTP headers to gRPC metadata by stripping any `grpc-metadata-` prefix. */
 function metadataOf(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   const entries = Object.entries(headers);
   return Object.fromEntries(
@@ -139,16 +138,16 @@ function metadataOf(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   );
 }
 
-/** Bytes are a third longer in base64. */
+/** Size overhead of base64 in JSON bodies. */
 const BODY_BYTES_PER_MESSAGE_BYTE = 4 / 3;
 
-/** Reads a body within the limits of a message; else what to answer. */
+/** Reads a request body. Returns an error response if it exceeds a size or time limit. */
 function readBody(
   source: Readable,
   connection: Connection,
   signal: AbortSignal,
 ): Promise<Uint8Array | HttpResponse> {
-  const { messageBytesMax, arrivalTimeoutMs } = connection.limits;
+  const { messageBytesMax, receiveTimeoutMs } = connection.limits;
   const bytesMax = messageBytesMax * BODY_BYTES_PER_MESSAGE_BYTE;
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -156,11 +155,11 @@ function readBody(
   return new Promise((resolve) => {
     const end = (outcome: Uint8Array | HttpResponse): void => {
       clearTimeout(timer);
-      source.off("data", take);
+      source.off("data", onData);
       source.resume();
       resolve(outcome);
     };
-    const take = (chunk: Buffer): void => {
+    const onData = (chunk: Buffer): void => {
       if (bytes + chunk.length > bytesMax) {
         return end(textResponse(413, "Payload Too Large\n"));
       }
@@ -171,19 +170,19 @@ function readBody(
       bytes += chunk.length;
       chunks.push(chunk);
     };
-    const timer = setTimeout(() => end(textResponse(408, "Request Timeout\n")), arrivalTimeoutMs);
-    source.on("data", take);
+    const timer = setTimeout(() => end(textResponse(408, "Request Timeout\n")), receiveTimeoutMs);
+    source.on("data", onData);
     source.once("end", () => end(Buffer.concat(chunks)));
-    // After the end this changes nothing; before it, the body is not whole.
+    // `close` before `end` means that the body was truncated.
     source.once("close", () => end(textResponse(400, "Bad Request\n")));
   });
 }
 
-/** Sends a whole body, which the client must take in time. */
+/** Sends a complete body. Aborts the response if the client does not read it in time. */
 function sendWhole(sink: Writable, body: string | Uint8Array, connection: Connection): void {
   const bytes = Buffer.byteLength(body);
   connection.takeResponse(bytes);
-  const timer = setTimeout(() => sink.destroy(), connection.limits.takingTimeoutMs);
+  const timer = setTimeout(() => sink.destroy(), connection.limits.sendTimeoutMs);
   sink.once("close", () => {
     clearTimeout(timer);
     connection.releaseResponse(bytes);
@@ -191,8 +190,8 @@ function sendWhole(sink: Writable, body: string | Uint8Array, connection: Connec
   sink.end(body);
 }
 
-/** Sends parts as the client takes them. */
-async function sendParts(
+/** Streams a response body with backpressure. */
+async function sendChunks(
   sink: Writable,
   parts: AsyncIterable<string | Uint8Array>,
   connection: Connection,
@@ -202,17 +201,17 @@ async function sendParts(
       if (sink.destroyed) return;
       const bytes = Buffer.byteLength(part);
       connection.takeResponse(bytes);
-      if (!sink.write(part)) await drained(sink, connection.limits.takingTimeoutMs);
+      if (!sink.write(part)) await drained(sink, connection.limits.sendTimeoutMs);
       connection.releaseResponse(bytes);
     }
     sink.end();
   } catch {
-    // The status has left: all that can be told is that the body is not whole.
+    // The status was already sent, so aborting is the only way to signal the error.
     sink.destroy();
   }
 }
 
-/** Resolves when there is room again, or when the client has not made any in time and is given up. */
+/** Resolves when `sink` drains or closes. Destroys `sink` after `timeoutMs`. */
 function drained(sink: Writable, timeoutMs: number): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

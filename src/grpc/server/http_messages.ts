@@ -1,39 +1,39 @@
 /**
- * Requests and responses of HTTP, as handlers see them, whichever version carries them.
+ * Request and response types for HTTP handlers, independent of the HTTP version.
  *
  * @module
  */
 
 import type { Call } from "./methods.ts";
 
-/** A request: a call like those of gRPC, so that the same handlers can serve both. */
+/** An HTTP request. Extends `Call`, so that gRPC handlers can also serve HTTP. */
 export interface HttpRequest extends Call {
-  /** Such as `"GET"`. */
+  /** HTTP method, such as `"GET"`. */
   readonly method: string;
-  /** The path and what follows it; the host says nothing. */
+  /** Request URL. Only the path and query are meaningful. */
   readonly url: URL;
-  /** The whole body. */
+  /** Complete request body. */
   readonly body: Uint8Array;
-  /** Aborted when the client has its response, or is gone. */
+  /** Aborted when the response is complete or the client disconnects. */
   readonly signal: AbortSignal;
-  /** Counts bytes that the response is made from, until then: others wait while there is too much. */
+  /** Charges `bytes` of working memory to the server's response budget until the request ends. */
   hold(bytes: number): void;
 }
 
-/** A response. */
+/** An HTTP response. */
 export interface HttpResponse {
-  /** Such as 200. */
+  /** HTTP status code. */
   readonly status: number;
-  /** The headers, by their names in lower case. */
+  /** Response headers, with lowercase names. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** The whole body, or its parts as they come about; these are asked for as the client takes them. */
+  /** Complete body, or chunks that are pulled as fast as the client reads them. */
   readonly body: string | Uint8Array | AsyncIterable<string | Uint8Array>;
 }
 
-/** Answers requests. What it throws is answered with 500. */
+/** Handles an HTTP request. A thrown error results in status 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 
-/** Text as the response to a request. */
+/** Creates a plain-text response. */
 export function textResponse(status: number, text: string): HttpResponse {
   const headers = {
     "content-type": "text/plain; charset=utf-8",

@@ -1,55 +1,112 @@
 /**
- * What clients may take of a server: connections, streams, bytes and time. What holds in sum is in
- * `docs/limits.md`.
+ * Server limits on connections, streams, memory and time. See `docs/limits.md`.
  *
  * @module
  */
 
 import { checkInteger } from "../../raft/mod.ts";
 
-/** The limits of a server. Each is a positive integer. */
+/** Resource limits of the gRPC server. Each must be a positive integer. */
 export interface GrpcServerLimits {
-  /** Most connections; beyond it new ones are closed at once. Default 4,096. */
+  /**
+   * Maximum open connections. Further connections are closed immediately.
+   *
+   * @default 4096
+   */
   readonly connectionsMax?: number;
   /**
-   * Most calls and streams under way on one connection, as the server announces it; clients keep
-   * further ones waiting. Default 4,096.
+   * Maximum concurrent calls per connection, advertised in the HTTP/2 settings. Clients queue
+   * further calls.
+   *
+   * @default 4096
    */
   readonly streamsPerConnectionMax?: number;
-  /** Most calls and streams under way; beyond it `RESOURCE_EXHAUSTED`. Default 16,384. */
+  /**
+   * Maximum concurrent calls. Further calls fail with `RESOURCE_EXHAUSTED`.
+   *
+   * @default 16384
+   */
   readonly streamsMax?: number;
-  /** Bytes of the longest message of a client; beyond it `RESOURCE_EXHAUSTED`. Default 2 MiB. */
+  /**
+   * Maximum request message size in bytes. Larger messages fail with `RESOURCE_EXHAUSTED`.
+   *
+   * @default 2 MiB
+   */
   readonly messageBytesMax?: number;
-  /** Bytes of requests that arrive or are served; beyond it clients are held back. Default 64 MiB. */
+  /**
+   * Total bytes of in-flight requests above which the server applies backpressure.
+   *
+   * @default 64 MiB
+   */
   readonly requestsBytesMax?: number;
-  /** The same of one connection. Default 16 MiB. */
+  /**
+   * Maximum bytes of in-flight requests per connection.
+   *
+   * @default 16 MiB
+   */
   readonly requestsBytesPerConnectionMax?: number;
-  /** Bytes of responses that clients have not taken; beyond it reads wait. Default 128 MiB. */
+  /**
+   * Total bytes of undelivered responses above which read requests wait.
+   *
+   * @default 128 MiB
+   */
   readonly responsesBytesMax?: number;
-  /** The same of one connection. Default 16 MiB. */
+  /**
+   * Maximum bytes of undelivered responses per connection.
+   *
+   * @default 16 MiB
+   */
   readonly responsesBytesPerConnectionMax?: number;
-  /** Calls that a client may give up at once on one connection. Default 20,000. */
+  /**
+   * Maximum burst of cancelled calls (stream resets) before a connection is closed.
+   *
+   * @default 20000
+   */
   readonly resetsMax?: number;
-  /** How many of them are forgotten each second. Default 1,000. */
+  /**
+   * Sustained number of stream resets allowed per second and connection.
+   *
+   * @default 1000
+   */
   readonly resetsPerSecondMax?: number;
-  /** How long a new connection may be silent, in milliseconds. Default 5,000. */
+  /**
+   * Timeout for the first bytes on a new connection, in milliseconds.
+   *
+   * @default 5000
+   */
   readonly firstByteTimeoutMs?: number;
-  /** How long a request may take to arrive, in milliseconds. Default 30,000. */
-  readonly arrivalTimeoutMs?: number;
-  /** How long a client may take to receive a response, in milliseconds. Default 60,000. */
-  readonly takingTimeoutMs?: number;
-  /** How often a client is asked whether it is still there, in milliseconds. Default 30,000. */
+  /**
+   * Timeout for receiving a request, in milliseconds.
+   *
+   * @default 30000
+   */
+  readonly receiveTimeoutMs?: number;
+  /**
+   * Timeout for the client to read a response, in milliseconds.
+   *
+   * @default 60000
+   */
+  readonly sendTimeoutMs?: number;
+  /**
+   * Idle time before the server sends a keepalive ping, in milliseconds.
+   *
+   * @default 30000
+   */
   readonly keepaliveMs?: number;
-  /** How long it may take to say so, in milliseconds. Default 20,000. */
+  /**
+   * Timeout for the acknowledgement of a keepalive ping, in milliseconds.
+   *
+   * @default 20000
+   */
   readonly keepaliveTimeoutMs?: number;
 }
 
-/** The limits with their defaults. */
+/** Validated server limits with defaults applied. */
 export type CheckedLimits = Required<GrpcServerLimits>;
 
 const MIB = 2 ** 20;
 
-/** What holds unless it is said otherwise. */
+/** Default server limits. */
 export const GRPC_SERVER_LIMITS: CheckedLimits = {
   connectionsMax: 4_096,
   streamsPerConnectionMax: 4_096,
@@ -62,13 +119,17 @@ export const GRPC_SERVER_LIMITS: CheckedLimits = {
   resetsMax: 20_000,
   resetsPerSecondMax: 1_000,
   firstByteTimeoutMs: 5_000,
-  arrivalTimeoutMs: 30_000,
-  takingTimeoutMs: 60_000,
+  receiveTimeoutMs: 30_000,
+  sendTimeoutMs: 60_000,
   keepaliveMs: 30_000,
   keepaliveTimeoutMs: 20_000,
 };
 
-/** Fills in defaults. @throws ConfigError when a limit is not a positive integer */
+/**
+ * Validates limits and applies defaults.
+ *
+ * @throws ConfigError if a limit is not a positive integer.
+ */
 export function checkLimits(limits: GrpcServerLimits): CheckedLimits {
   const checked: Record<keyof CheckedLimits, number> = { ...GRPC_SERVER_LIMITS };
   for (const [name, value] of Object.entries(limits) as [keyof CheckedLimits, number][]) {

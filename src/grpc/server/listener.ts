@@ -1,6 +1,6 @@
 /**
- * Accepts connections, in plaintext or over TLS, and finds out which version of HTTP each speaks: over TLS
- * it is agreed on, in plaintext the first bytes tell.
+ * Accepts connections and detects their HTTP version: by ALPN with TLS, or by the HTTP/2 preface in
+ * plaintext.
  *
  * @module
  */
@@ -18,34 +18,38 @@ import {
   serverContext,
 } from "../../tls/mod.ts";
 
-/** How a server serves over TLS. */
+/** Server TLS options. */
 export interface ServerTls {
   /**
-   * The certificate it shows; from a source, such as `CertificateFiles`, new connections use what is
-   * current.
+   * Server certificates. With a source such as `CertificateFiles`, new connections use the most
+   * recently loaded certificates.
    */
   readonly certificates: Certificates | CertificateSource;
   /**
-   * Whether clients must show a certificate of the authority in `certificates`, which must be there
-   * then. Default `"required"`; with `"none"` whoever reaches the server is served.
+   * Whether clients must present a certificate. `"required"` needs a CA in `certificates` to verify
+   * it; `"none"` accepts any client.
+   *
+   * @default "required"
    */
   readonly clientCertificates?: ClientCertificates;
   /**
-   * Says why a certificate, in DER, is not that of a client to serve. All calls of its connection are
-   * answered with that, which tells more than a connection that breaks. Default: all are served.
+   * Checks a DER-encoded client certificate and returns a reason to reject it, if any. All calls on
+   * the connection then fail with that reason, which is easier to diagnose than a disconnect.
+   *
+   * @default accepts every verified certificate
    */
   readonly checkClient?: ClientCheck;
 }
 
-/** What becomes of connections. */
+/** Receives a listener's connections. */
 export interface SocketSink {
-  /** A connection was made; false when it must be closed. */
+  /** Called for each TCP connection. Returns false to close it. */
   accepted(socket: Socket): boolean;
-  /** It speaks this version of HTTP. Over TLS the socket is another one, with the same peer. */
-  speaks(socket: Socket, version: 1 | 2): void;
+  /** Called once the HTTP version is known. With TLS, `socket` wraps the accepted TCP socket. */
+  serveConnection(socket: Socket, version: 1 | 2): void;
 }
 
-/** How each connection of HTTP/2 begins. */
+/** Start of the HTTP/2 connection preface. */
 const PREFACE = Buffer.from("PRI * HTTP/2.0");
 
 /** Accepts connections on one address. */
@@ -54,14 +58,13 @@ export class Listener {
   readonly #unsubscribe: () => void;
 
   /**
-   * @param handshakeTimeoutMs how long the handshake of TLS may take.
-   * @throws CertificateError when the certificates do not fit together, or clients must show one and
-   *   there is no authority to check it against.
+   * @throws CertificateError if the certificates are invalid, or if client certificates are
+   * required without a CA.
    */
   constructor(tls: ServerTls | "insecure", handshakeTimeoutMs: number, sink: SocketSink) {
     if (tls === "insecure") {
       this.#server = createServer((socket) => {
-        if (accept(socket, sink)) findVersion(socket, sink);
+        if (accept(socket, sink)) detectVersion(socket, sink);
       });
       this.#unsubscribe = () => {};
       return;
@@ -79,7 +82,7 @@ export class Listener {
     server.on("connection", (socket: Socket) => accept(socket, sink));
     server.on("secureConnection", (socket) => {
       socket.on("error", ignore);
-      sink.speaks(socket, socket.alpnProtocol === "h2" ? 2 : 1);
+      sink.serveConnection(socket, socket.alpnProtocol === "h2" ? 2 : 1);
     });
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     this.#unsubscribe = source.subscribe(() => {
@@ -88,7 +91,7 @@ export class Listener {
     this.#server = server;
   }
 
-  /** Listens on `host:port`, and returns the port in use. Rejects with the error of the system. */
+  /** Listens on `host:port` and returns the bound port. Rejects with the system error. */
   listen(address: string): Promise<number> {
     const colon = address.lastIndexOf(":");
     const host = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
@@ -104,7 +107,7 @@ export class Listener {
     });
   }
 
-  /** Accepts no more. */
+  /** Stops accepting connections. */
   close(): void {
     this.#unsubscribe();
     this.#server.close();
@@ -119,11 +122,11 @@ function accept(socket: Socket, sink: SocketSink): boolean {
 }
 
 function ignore(): void {
-  // The connection closes, and is forgotten then.
+  // A socket error also closes the socket, and the `close` handler cleans up.
 }
 
-/** Reads what tells the version, and hands the connection on as if nobody had read it. */
-function findVersion(socket: Socket, sink: SocketSink): void {
+/** Peeks at a plaintext connection's first bytes to detect its HTTP version. */
+function detectVersion(socket: Socket, sink: SocketSink): void {
   let begin: Buffer = Buffer.alloc(0);
   const read = (chunk: Buffer): void => {
     begin = begin.length === 0 ? chunk : Buffer.concat([begin, chunk]);
@@ -133,8 +136,9 @@ function findVersion(socket: Socket, sink: SocketSink): void {
     socket.off("data", read);
     socket.pause();
     socket.unshift(begin);
-    sink.speaks(socket, isPreface ? 2 : 1);
-    // HTTP/2 of Node and Deno reads below the socket, which must stay paused; that of Bun does not.
+    sink.serveConnection(socket, isPreface ? 2 : 1);
+    // Node and Deno read HTTP/2 from the native handle, so the socket must stay paused. Bun reads
+    // from the socket itself.
     if (!isPreface || process.versions.bun !== undefined) socket.resume();
   };
   socket.on("data", read);

@@ -1,7 +1,5 @@
 /**
- * What a method is made of: how its messages are read and written, and the function that serves it.
- * A method either takes one message and answers with one, or is a stream: of requests, of
- * responses, or of both.
+ * Types for defining unary and streaming gRPC methods: codecs, handlers and call context.
  *
  * @module
  */
@@ -9,71 +7,71 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { StatusError } from "../status.ts";
 
-/** What a handler knows of a call besides its request. */
+/** Per-call context passed to a handler. */
 export interface Call {
-  /** When the client gives it up, as of `Date.now()`; `Infinity` when it does not say. */
+  /** The client's deadline in Unix milliseconds; `Infinity` if it set none. */
   readonly deadline: number;
-  /** The client: its address and port. */
+  /** Client address and port. */
   readonly peer: string;
-  /** The headers of the call: what gRPC names its metadata, and HTTP/2's own. */
+  /** gRPC metadata and HTTP/2 headers of the request. */
   readonly metadata: IncomingHttpHeaders;
-  /** The certificate that the client showed, in DER; undefined when none was asked for. */
+  /** DER-encoded client certificate; undefined if the server did not request one. */
   readonly certificate: Uint8Array | undefined;
-  /** Whether nobody waits for a response any more, or it is under way. */
+  /** Whether the call was cancelled or already has its final response. */
   readonly isOver: boolean;
   /**
-   * Runs `read`, which makes a response that may be large, once the client has taken enough of those
-   * before: at once as a rule. It is never run when the call ends before.
+   * Defers `read`, which builds a potentially large response, while too many response bytes are
+   * undelivered. Usually calls it synchronously, and never if the call ends while waiting.
    */
-  whenRoom(read: () => void): void;
+  whenCapacity(read: () => void): void;
   /**
-   * Answers with one message that is made while it is sent, so that it may be larger than the memory. Whoever
-   * made the call is answered then, and no other response is sent. Undefined where all of it is needed at once.
+   * Responds with a single message that is generated incrementally, so it need not fit in memory.
+   * This completes the call. Undefined if the caller needs the whole response in memory.
    *
-   * @param bytes the length of all parts together, less than 4 GiB.
-   * @param parts each is asked for once the client has taken the one before, and copied. An error breaks
-   *   off the call.
+   * @param bytes Total message length, less than 4 GiB.
+   * @param parts Chunks of the message, pulled and copied as the client reads. A thrown error
+   * aborts the call.
    */
-  sendParts?(bytes: number, parts: Iterable<Uint8Array>): void;
+  sendChunks?(bytes: number, parts: Iterable<Uint8Array>): void;
 }
 
-/** Takes the outcome of a call: a status that is not OK, or a response. */
+/** Completes a unary call with an error status or a response. */
 export type Respond<Response> = (error: StatusError | null, response?: Response) => void;
 
-/** How messages become bytes and back. */
+/** Request decoder and response encoder of a method. */
 export interface Codec<Request, Response, Bytes = Uint8Array> {
   /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRejection`. */
   readonly decode: (bytes: Uint8Array) => Request;
-  /** Writes a response. The bytes are copied before anything else is encoded. */
+  /** Encodes a response. May reuse its buffer: the result is copied before the next call. */
   readonly encode: (response: Response) => Bytes;
 }
 
 /**
- * A method that takes one message and answers with one. It may encode a response in parts: all but the
- * first are sent without a copy, and must not change.
+ * A unary method. `encode` may return several chunks; all but the first are sent without copying
+ * and must not be modified.
  */
 export interface UnaryMethod<Request, Response>
   extends Codec<Request, Response, Uint8Array | readonly Uint8Array[]> {
   readonly kind: "unary";
-  /** Serves a call, and answers once. A callback, as a promise would cost each call more. */
+  /** Handles a call and invokes `respond` once. Uses a callback to avoid a promise per call. */
   readonly handle: (request: Request, call: Call, respond: Respond<Response>) => void;
 }
 
-/** A call in which at least one side is a stream. */
+/** A client-streaming, server-streaming or bidirectional call. */
 export interface StreamCall<Request, Response> extends Call {
   /**
-   * The requests in their order. It ends when the client has sent its last one and when the call
-   * ends. The client is held back while no request is asked for.
+   * Incoming requests, until the client half-closes or the call ends. Unconsumed requests apply
+   * backpressure to the client.
    */
   readonly requests: AsyncIterable<Request>;
   /**
-   * Aborted when the call ends before its handler does: the client has gone, or gave it up. The reason is a
-   * `CallRejection` where the server has ended it, as when it closes.
+   * Aborted when the call ends, for example on cancellation or disconnect. The reason is a
+   * `CallRejection` if the server ended the call, as on shutdown.
    */
   readonly signal: AbortSignal;
   /**
-   * Sends a response. Where its client has no room for more it returns a promise of when it has, or
-   * of the end of the call: whoever waits for it needs memory for one response only.
+   * Sends a response. Under backpressure, returns a promise that resolves when sending may continue
+   * or the call ends. Await it to keep memory bounded.
    */
   send(response: Response): Promise<void> | undefined;
 }
@@ -82,8 +80,8 @@ export interface StreamCall<Request, Response> extends Call {
 export interface StreamMethod<Request, Response> extends Codec<Request, Response> {
   readonly kind: "stream";
   /**
-   * Serves a call. It ends with OK when the promise resolves, and with the status of the
-   * `CallRejection` when it rejects with one.
+   * Handles a call. Resolving ends the call with OK; rejecting with a `CallRejection` ends it with
+   * that error's status.
    */
   readonly handle: (call: StreamCall<Request, Response>) => Promise<void>;
 }
@@ -91,8 +89,8 @@ export interface StreamMethod<Request, Response> extends Codec<Request, Response
 // deno-lint-ignore no-explicit-any
 type AnyMessage = any;
 
-/** A method of either kind. */
+/** A unary or streaming method. */
 export type Method = UnaryMethod<AnyMessage, AnyMessage> | StreamMethod<AnyMessage, AnyMessage>;
 
-/** The methods that a server serves, by their paths: `/package.Service/Method`. */
+/** Methods by path, in the form `/package.Service/Method`. */
 export type Methods = ReadonlyMap<string, Method>;

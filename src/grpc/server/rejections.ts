@@ -1,56 +1,57 @@
 /**
- * Tells the log when a limit refuses somebody: at once, and then once a minute, however many there are.
+ * Rate-limited logging of exceeded limits: the first rejection immediately, then one summary per
+ * minute.
  *
  * @module
  */
 
 import type { Logger } from "../../raft/mod.ts";
 
-/** The least time between two lines, in milliseconds. */
+/** Minimum interval between log lines for the same limit, in milliseconds. */
 const PAUSE_MS = 60_000;
 
-/** What was refused for one reason. */
+/** Logging state for one limit. */
 interface Rejected {
-  /** How long ago the last line was written. */
+  /** Time since the last log line. */
   sinceMs: number;
-  /** How many came after it. */
-  more: number;
+  /** Rejections since the last log line. */
+  suppressed: number;
   last: string;
 }
 
-/** Rejections by their reasons. */
+/** Logs rejections, throttled separately for each limit. */
 export class RejectionLog {
   readonly #logger: Logger;
-  readonly #refused = new Map<string, Rejected>();
+  readonly #rejected = new Map<string, Rejected>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  /** Somebody was refused. @param limit the reason: few in number, unlike the text. */
+  /** Records a rejection. `limit` is the throttling key and must have low cardinality. */
   add(limit: string, text: string): void {
-    const refused = this.#refused.get(limit);
-    if (refused !== undefined) {
-      refused.more++;
-      refused.last = text;
+    const rejected = this.#rejected.get(limit);
+    if (rejected !== undefined) {
+      rejected.suppressed++;
+      rejected.last = text;
       return;
     }
-    this.#refused.set(limit, { sinceMs: 0, more: 0, last: text });
+    this.#rejected.set(limit, { sinceMs: 0, suppressed: 0, last: text });
     this.#logger.warn(text);
   }
 
-  /** So much time has passed. */
+  /** Advances time and logs the summaries that are due. */
   tick(tickMs: number): void {
-    for (const [limit, refused] of this.#refused) {
-      refused.sinceMs += tickMs;
-      if (refused.sinceMs < PAUSE_MS) continue;
-      if (refused.more === 0) {
-        this.#refused.delete(limit);
+    for (const [limit, rejected] of this.#rejected) {
+      rejected.sinceMs += tickMs;
+      if (rejected.sinceMs < PAUSE_MS) continue;
+      if (rejected.suppressed === 0) {
+        this.#rejected.delete(limit);
         continue;
       }
-      this.#logger.warn(`${refused.last}; ${refused.more} times in the last minute`);
-      refused.sinceMs = 0;
-      refused.more = 0;
+      this.#logger.warn(`${rejected.last}; ${rejected.suppressed} times in the last minute`);
+      rejected.sinceMs = 0;
+      rejected.suppressed = 0;
     }
   }
 }

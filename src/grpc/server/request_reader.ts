@@ -1,6 +1,5 @@
 /**
- * Cuts what a client sends on a stream into messages. Before each stand five bytes: whether it is
- * compressed, and its length.
+ * Splits a request stream into length-prefixed gRPC messages and decompresses them.
  *
  * @module
  */
@@ -12,14 +11,14 @@ import type { Connection } from "./connection.ts";
 import { PREFIX_BYTES } from "./frame.ts";
 import { GrpcStatus, type StatusError } from "../status.ts";
 
-/** Takes what was read. */
+/** Receives the messages of a `MessageReader`. */
 export interface MessageSink {
-  /** Whether the call is over, so that nothing more is wanted. */
+  /** Whether the call has ended, so that reading can stop. */
   readonly isOver: boolean;
-  /** A whole message; `heldBytes` of the budget are its own, until they are released. */
+  /** Receives a complete message. The sink must later release `heldBytes` of request budget. */
   message(bytes: Uint8Array, heldBytes: number): void;
-  /** What the client sends cannot be read on. */
-  refuse(status: StatusError): void;
+  /** Fails the call because the request stream is invalid. */
+  reject(status: StatusError): void;
 }
 
 /** Reads the messages of one call. */
@@ -28,13 +27,13 @@ export class MessageReader {
   readonly #connection: Connection;
   readonly #isGzip: boolean;
   readonly #sink: MessageSink;
-  /** What has arrived of a prefix. */
+  /** Partially received length prefix. */
   #prefix: Buffer | undefined;
-  /** A message of which a part has arrived. */
+  /** Partially received message. */
   #message: Buffer | undefined;
   #messageBytes = 0;
   #isCompressed = false;
-  /** What arrived while a message waits for room. */
+  /** Chunks received while waiting for request budget. */
   #stalled: Buffer[] | undefined;
 
   constructor(
@@ -49,13 +48,13 @@ export class MessageReader {
     this.#sink = sink;
   }
 
-  /** Whether it stands between two messages. */
+  /** Whether the reader is at a message boundary. */
   get isAtBoundary(): boolean {
     return this.#message === undefined && this.#prefix === undefined &&
       this.#stalled === undefined;
   }
 
-  /** Takes what has arrived. */
+  /** Processes a chunk of request data. */
   push(chunk: Buffer): void {
     if (this.#stalled !== undefined) {
       this.#stalled.push(chunk);
@@ -67,7 +66,7 @@ export class MessageReader {
     }
   }
 
-  /** Returns what it leaves for later. */
+  /** Starts reading a message. Returns the unconsumed bytes. */
   #begin(chunk: Buffer): Buffer | undefined {
     const bytes = this.#prefix === undefined ? chunk : Buffer.concat([this.#prefix, chunk]);
     if (bytes.length < PREFIX_BYTES) {
@@ -78,9 +77,9 @@ export class MessageReader {
     const length = bytes.readUInt32BE(1);
     const { messageBytesMax } = this.#connection.limits;
     if (length > messageBytesMax) {
-      // The words of gRPC for Go, which people search for.
+      // Same wording as grpc-go, so that users can search for the error.
       const details = `grpc: received message larger than max (${length} vs. ${messageBytesMax})`;
-      this.#sink.refuse({ code: GrpcStatus.RESOURCE_EXHAUSTED, details });
+      this.#sink.reject({ code: GrpcStatus.RESOURCE_EXHAUSTED, details });
       return undefined;
     }
     this.#isCompressed = bytes[0] !== 0;
@@ -90,11 +89,11 @@ export class MessageReader {
       this.#deliver(bytes.subarray(PREFIX_BYTES, end));
       return bytes.subarray(end);
     }
-    return this.#makeRoom(length, bytes.subarray(PREFIX_BYTES));
+    return this.#allocate(length, bytes.subarray(PREFIX_BYTES));
   }
 
-  /** Goes on with `rest` at once where there is room for the message; else holds the client back. */
-  #makeRoom(length: number, rest: Buffer): Buffer | undefined {
+  /** Allocates the message buffer and returns `rest`, or pauses the stream until memory is free. */
+  #allocate(length: number, rest: Buffer): Buffer | undefined {
     let isWaiting = false;
     this.#connection.whenRequestFits(length, () => {
       this.#connection.takeRequest(length);
@@ -124,12 +123,12 @@ export class MessageReader {
     return chunk.subarray(copied);
   }
 
-  /** Whether the client is held back, as a message of its waits for room. */
+  /** Whether reading is paused because the request memory budget is exhausted. */
   get isStalled(): boolean {
     return this.#stalled !== undefined;
   }
 
-  /** Gives up what has not arrived whole, and returns how many bytes it held of the budget. */
+  /** Discards a partial message and returns the bytes that it had charged to the budget. */
   drop(): number {
     const heldBytes = this.#message?.length ?? 0;
     this.#message = undefined;
@@ -142,13 +141,13 @@ export class MessageReader {
     if (plain instanceof Uint8Array) this.#sink.message(plain, bytes.length);
     else {
       this.#connection.releaseRequest(bytes.length);
-      this.#sink.refuse(plain);
+      this.#sink.reject(plain);
     }
   }
 
   #decompress(bytes: Buffer): Uint8Array | StatusError {
     if (!this.#isGzip) {
-      const details = "grpc: a message is compressed, and no grpc-encoding says how";
+      const details = "grpc: received a compressed message, but grpc-encoding names no compression";
       return { code: GrpcStatus.INTERNAL, details };
     }
     const { messageBytesMax } = this.#connection.limits;
@@ -156,10 +155,10 @@ export class MessageReader {
       return gunzipSync(bytes, { maxOutputLength: messageBytesMax });
     } catch (error) {
       if ((error as { code?: string }).code === "ERR_BUFFER_TOO_LARGE") {
-        const details = `grpc: a message unpacks to more than ${messageBytesMax} bytes`;
+        const details = `grpc: decompressed message exceeds ${messageBytesMax} bytes`;
         return { code: GrpcStatus.RESOURCE_EXHAUSTED, details };
       }
-      return { code: GrpcStatus.INTERNAL, details: "grpc: a message cannot be decompressed" };
+      return { code: GrpcStatus.INTERNAL, details: "grpc: cannot decompress the message" };
     }
   }
 }

@@ -1,6 +1,5 @@
 /**
- * `GrpcServer`: serves gRPC, and other requests of HTTP, on one port. HTTP/2 is the runtime's; what gRPC
- * adds to it is in this room.
+ * The gRPC server: connection admission, call dispatch and graceful shutdown.
  *
  * @module
  */
@@ -21,9 +20,9 @@ import { Budget } from "./budget.ts";
 import { rejectStream } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
 import { Connection, peerOf, type ServerContext } from "./connection.ts";
-import { HttpSide } from "./http.ts";
+import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
-import { joinWrites } from "./write_coalescing.ts";
+import { coalesceWrites } from "./write_coalescing.ts";
 import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits.ts";
 import { Listener, type ServerTls, type SocketSink } from "./listener.ts";
 import { readTimeoutMs } from "../metadata.ts";
@@ -33,31 +32,48 @@ import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
 
-/** What a `GrpcServer` is made of. */
+/** Options for `GrpcServer`. */
 export interface GrpcServerOptions {
-  /** Certificates, or plaintext, which must be asked for. */
+  /** TLS options, or `"insecure"` for plaintext. */
   readonly tls: ServerTls | "insecure";
-  /** The methods of gRPC. */
+  /** gRPC methods to serve. */
   readonly methods: Methods;
-  /** Answers other requests of HTTP. Default: with 404. */
+  /**
+   * Handler for non-gRPC requests.
+   *
+   * @default responds with 404
+   */
   readonly http?: HttpHandler;
-  /** Whether a name, in lower case, is one of this server; see {@linkcode HttpSide}. Default: none. */
+  /**
+   * Returns whether a lowercase host name belongs to this server. Used to prevent DNS rebinding.
+   *
+   * @default () => false
+   */
   readonly isKnownAs?: (name: string) => boolean;
   /**
-   * What a call is answered with whose handler threw this, unless it is a `CallRejection`. Default:
-   * `INTERNAL`, and nothing of the error.
+   * Maps a handler error other than `CallRejection` to a gRPC status.
+   *
+   * @default `INTERNAL`, without details of the error
    */
   readonly statusOf?: (error: unknown) => StatusError;
-  /** What clients may take. */
+  /**
+   * Resource limits.
+   *
+   * @default GRPC_SERVER_LIMITS
+   */
   readonly limits?: GrpcServerLimits;
-  /** Where to log. Default: nowhere. */
+  /**
+   * Receives warnings about exceeded limits.
+   *
+   * @default no logging
+   */
   readonly logger?: Logger;
 }
 
-/** How long the last status of calls may take to arrive when the server closes, in milliseconds. */
+/** Time allowed at shutdown for final call statuses to reach clients, in milliseconds. */
 const LAST_STATUS_MS = 200;
 
-/** The longest tick, in milliseconds; a shorter limit on time has shorter ones. */
+/** Maximum interval between timeout checks, in milliseconds. */
 const TICK_MS_MAX = 1_000;
 
 /** Serves gRPC and HTTP on one port. */
@@ -65,12 +81,12 @@ export class GrpcServer implements SocketSink {
   readonly #tls: ServerTls | "insecure";
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
   readonly #context: ServerContext;
-  readonly #refusals: RejectionLog;
+  readonly #rejections: RejectionLog;
   readonly #addresses = new Addresses();
-  /** By address and port: over TLS one connection has two sockets. */
+  /** Keyed by remote address and port, which a connection's TCP and TLS sockets share. */
   readonly #connections = new Map<string, Connection>();
   readonly #listener: Listener;
-  readonly #http: HttpSide;
+  readonly #http: HttpAdapter;
   readonly #http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tickMs: number;
@@ -79,9 +95,10 @@ export class GrpcServer implements SocketSink {
   #allClosed: (() => void) | undefined;
 
   /**
-   * Checks the options; `listen` listens.
+   * Creates a server without listening yet.
    *
-   * @throws ConfigError when a limit is invalid; CertificateError when a certificate is.
+   * @throws ConfigError if a limit is invalid.
+   * @throws CertificateError if a certificate is invalid.
    */
   constructor(options: GrpcServerOptions) {
     const { tls, methods, http = notFound, isKnownAs = () => false } = options;
@@ -90,7 +107,7 @@ export class GrpcServer implements SocketSink {
     this.#methods = new Map(
       [...methods].map(([path, method]) => [path, { method, counts: newCallCounts() }]),
     );
-    this.#refusals = new RejectionLog(options.logger ?? SILENT_LOGGER);
+    this.#rejections = new RejectionLog(options.logger ?? SILENT_LOGGER);
     const { statusOf = () => CALL_FAILED } = options;
     this.#context = {
       limits,
@@ -100,7 +117,7 @@ export class GrpcServer implements SocketSink {
         requests: new Budget(limits.requestsBytesMax, limits.requestsBytesPerConnectionMax),
         responses: new Budget(limits.responsesBytesMax, limits.responsesBytesPerConnectionMax),
       },
-      refused: (reason) => this.#refusals.add("connection", reason),
+      onLimitExceeded: (reason) => this.#rejections.add("connection", reason),
       traffic: { receivedBytes: 0, sentBytes: 0 },
       statusOf: (error) => error instanceof CallRejection ? error.status : statusOf(error),
     };
@@ -109,55 +126,56 @@ export class GrpcServer implements SocketSink {
       Math.ceil(
         Math.min(
           limits.firstByteTimeoutMs,
-          limits.arrivalTimeoutMs,
-          limits.takingTimeoutMs,
+          limits.receiveTimeoutMs,
+          limits.sendTimeoutMs,
           limits.keepaliveMs,
           limits.keepaliveTimeoutMs,
         ) / 4,
       ),
     );
     this.#listener = new Listener(tls, limits.firstByteTimeoutMs, this);
-    this.#http = new HttpSide(http, tls !== "insecure", isKnownAs);
+    this.#http = new HttpAdapter(http, tls !== "insecure", isKnownAs);
     this.#http1 = createHttp1Server((request, response) => {
       const connection = this.#connections.get(peerOf(request.socket));
-      if (connection === undefined || connection.refusal !== undefined) {
+      if (connection === undefined || connection.rejection !== undefined) {
         return void request.socket.destroy();
       }
-      connection.answerHttp1(response);
+      connection.trackHttp1Response(response);
       this.#http.serve(request, response, connection);
     });
-    // It is given its connections. Deno ends them after a response unless it listens (denoland/deno#35609).
+    // The HTTP/1 server is handed its sockets and never listens. Deno would therefore close them
+    // after each response (denoland/deno#35609).
     Object.defineProperty(this.#http1, "listening", { value: true });
     this.#http2 = createHttp2Server(http2Options(limits));
     this.#http2.on("sessionError", () => {});
   }
 
-  /** What it has counted since it was made. */
+  /** Returns the cumulative call and traffic counters. */
   counts(): ServerCounts {
     const calls = [...this.#methods].map(([path, { counts }]) => [path, counts] as const);
     return { calls: new Map(calls), traffic: this.#context.traffic };
   }
 
-  /** Listens on `host:port`, and returns the port in use. Rejects with the error of the system. */
+  /** Listens on `host:port` and returns the bound port. Rejects with the system error. */
   async listen(address: string): Promise<number> {
     const port = await this.#listener.listen(address);
     this.#timer = setInterval(() => this.#tick(), this.#tickMs);
     return port;
   }
 
-  /** Decides on a new connection. */
+  /** Admits a new connection, or returns false if it must be closed. */
   accepted(socket: Socket): boolean {
     const { remoteAddress } = socket;
-    // It may be gone already.
+    // A socket that has already disconnected has no remote address.
     if (remoteAddress === undefined || this.#closing !== undefined) return false;
     const { budgets: { connections }, limits } = this.#context;
     const address = this.#addresses.sharesOf(remoteAddress);
-    if (!connections.hasRoom(address.connections, 1)) {
+    if (!connections.hasCapacity(address.connections, 1)) {
       const { used } = address.connections;
       const left = limits.connectionsMax - connections.used;
-      const text = `a connection of ${remoteAddress} is refused: it has ${used} of at most ` +
-        `${limits.connectionsMax}, and the ${left} left are for others`;
-      this.#refusals.add("connections", text);
+      const text = `rejected a connection from ${remoteAddress}: this address uses ${used} of ` +
+        `${limits.connectionsMax} connections, and the remaining ${left} are reserved for others`;
+      this.#rejections.add("connections", text);
       return false;
     }
     const connection = new Connection(socket, address, this.#context);
@@ -166,35 +184,36 @@ export class GrpcServer implements SocketSink {
     return true;
   }
 
-  /** Begins to serve a connection. */
-  speaks(socket: Socket, version: 1 | 2): void {
+  /** Hands a connection to the HTTP/1 or HTTP/2 server. */
+  serveConnection(socket: Socket, version: 1 | 2): void {
     const connection = this.#connections.get(peerOf(socket));
     if (connection === undefined) return void socket.destroy();
-    if (this.#tls !== "insecure") connection.secured(socket, this.#tls.checkClient);
+    if (this.#tls !== "insecure") connection.attachTls(socket, this.#tls.checkClient);
     if (version === 1) {
-      connection.speaksHttp1();
+      connection.startHttp1();
       this.#http1.emit("connection", socket);
       return;
     }
     this.#http2.once("session", (session: ServerHttp2Session) => {
-      connection.speaksHttp2(session);
+      connection.startHttp2(session);
       session.on("stream", (stream, headers) => {
         this.#serve(stream as ServerHttp2Stream, headers, connection);
       });
     });
-    joinWrites(socket, () => this.#http2.emit("connection", socket));
+    coalesceWrites(socket, () => this.#http2.emit("connection", socket));
   }
 
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, connection: Connection): void {
-    const { refusal } = connection;
-    if (refusal !== undefined) {
-      return rejectStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: refusal });
+    const { rejection } = connection;
+    if (rejection !== undefined) {
+      return rejectStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: rejection });
     }
     if (!connection.takeStream()) {
       const { budgets: { streams }, limits } = this.#context;
-      const text = `a call of ${connection.peer} is refused: ${streams.used} are under way, and ` +
-        `at most ${limits.streamsMax} may be`;
-      this.#refusals.add("streams", text);
+      const text =
+        `rejected a call from ${connection.peer}: ${streams.used} calls are in flight, ` +
+        `and the server limit is ${limits.streamsMax}`;
+      this.#rejections.add("streams", text);
       return rejectStream(stream, TOO_MANY_CALLS);
     }
     if (!headers["content-type"]?.startsWith("application/grpc")) {
@@ -221,11 +240,11 @@ export class GrpcServer implements SocketSink {
 
   #tick(): void {
     for (const connection of this.#connections.values()) connection.tick(this.#tickMs);
-    this.#refusals.tick(this.#tickMs);
+    this.#rejections.tick(this.#tickMs);
   }
 
   #forget(connection: Connection, remoteAddress: string): void {
-    // The port of a client may be in use again before we hear that its last connection has closed.
+    // A new connection may reuse the client's port before the old socket's `close` event fires.
     if (this.#connections.get(connection.peer) === connection) {
       this.#connections.delete(connection.peer);
     }
@@ -235,8 +254,8 @@ export class GrpcServer implements SocketSink {
   }
 
   /**
-   * Stops listening and lets calls under way end, for at most `graceMs`; connections that are still open
-   * then are cut. Idempotent.
+   * Stops listening, waits up to `graceMs` for in-flight calls, then closes all connections.
+   * Idempotent.
    */
   close(graceMs: number): Promise<void> {
     this.#closing ??= this.#close(graceMs);
@@ -247,7 +266,7 @@ export class GrpcServer implements SocketSink {
     this.#listener.close();
     for (const connection of this.#connections.values()) connection.close();
     await this.#allClosedWithin(graceMs);
-    // Clients try again elsewhere then, which not all do after a stream that was cut.
+    // Send UNAVAILABLE so that clients fail over. Not all clients retry after a stream reset.
     for (const connection of this.#connections.values()) connection.rejectCalls(STOPPED);
     await this.#allClosedWithin(LAST_STATUS_MS);
     for (const connection of this.#connections.values()) connection.destroy();
@@ -266,12 +285,14 @@ export class GrpcServer implements SocketSink {
   }
 }
 
-/** Gives back the place of a stream that is no call; a call does so itself. */
+/**
+ * Releases a stream's slot on close. Only for streams without an `OpenCall`, which does the same.
+ */
 function releaseOnClose(stream: ServerHttp2Stream, connection: Connection): void {
   stream.on("close", () => connection.releaseStream(stream));
 }
 
-/** Refuses a call that has taken a place. */
+/** Rejects a call that has already acquired a stream slot. */
 function rejectCall(
   stream: ServerHttp2Stream,
   connection: Connection,
@@ -298,7 +319,7 @@ const MALFORMED_TIMEOUT: StatusError = {
 
 const TOO_MANY_CALLS: StatusError = {
   code: GrpcStatus.RESOURCE_EXHAUSTED,
-  details: "grpc: too many calls are under way",
+  details: "grpc: too many concurrent calls",
 };
 
 function unknownEncoding(encoding: string): StatusError {
@@ -313,8 +334,8 @@ function notFound() {
 function http2Options(limits: CheckedLimits) {
   return {
     settings: { maxConcurrentStreams: limits.streamsPerConnectionMax },
-    // What follows are limits of Node that close a whole connection; ours hold instead. Node frees a
-    // stream that was given up a little late, and counts the next one as refused.
+    // Raise Node's limits, which close the whole connection, so that this server's limits apply
+    // instead. Node frees cancelled streams late and counts their successors as rejected.
     maxSessionRejectedStreams: 2 ** 32 - 1,
     maxSessionMemory: Number.MAX_SAFE_INTEGER,
     streamResetBurst: 2 * limits.resetsMax,

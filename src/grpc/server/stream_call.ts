@@ -1,5 +1,5 @@
 /**
- * A call in which requests, responses or both are streams.
+ * Streaming gRPC calls, with backpressure in both directions.
  *
  * @module
  */
@@ -7,40 +7,40 @@
 import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
-import { arrivedLate, OpenCall } from "./call.ts";
+import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
 import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 
-/** The longest that a timer waits, in milliseconds. */
+/** Maximum delay of `setTimeout`, in milliseconds. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Bytes that may be kept for a client on one stream, before whoever sends more should wait. */
+/** Buffered bytes per stream above which `send` signals backpressure. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 
-/** What a runtime keeps beside the bytes of each message that waits, about. */
+/** Approximate memory overhead of each buffered write, in bytes. */
 const WRITE_BYTES = 400;
 
-/** A request that nobody has asked for yet. */
+/** A request that the handler has not consumed yet. */
 interface Queued {
   readonly request: unknown;
   readonly heldBytes: number;
 }
 
-/** A streaming call that runs. */
+/** An in-flight streaming call. */
 export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unknown> {
   readonly #method: StreamMethod<unknown, unknown>;
   readonly #aborted = new AbortController();
   readonly #timer: ReturnType<typeof setTimeout> | undefined;
   readonly #queue: Queued[] = [];
   #hasAllRequests = false;
-  /** The bytes of the request that the handler has. */
-  #handedBytes = 0;
+  /** Size of the request that the handler is processing. */
+  #currentRequestBytes = 0;
   /** Wakes the handler that waits for a request. */
   #wake: (() => void) | undefined;
-  /** Wakes those who wait for room. */
+  /** Resolvers of `send` calls that are blocked by backpressure. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(
@@ -53,7 +53,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   ) {
     super(stream, headers, connection, deadline, counts);
     this.#method = method;
-    connection.paceWrites(stream);
+    connection.throttleWrites(stream);
     if (this.deadline - Date.now() <= TIMER_MS_MAX) {
       this.#timer = setTimeout(() => this.#end(DEADLINE_EXCEEDED), this.deadline - Date.now());
     }
@@ -80,22 +80,22 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   }
 
   async #next(): Promise<IteratorResult<unknown, undefined>> {
-    this.#releaseHanded();
+    this.#releaseCurrentRequest();
     while (this.#queue.length === 0) {
       if (this.#hasAllRequests || this.isOver) return { done: true, value: undefined };
       this.stream.resume();
       await new Promise<void>((resolve) => this.#wake = resolve);
     }
     const { request, heldBytes } = this.#queue.shift()!;
-    this.#handedBytes = heldBytes;
+    this.#currentRequestBytes = heldBytes;
     return { done: false, value: request };
   }
 
-  #releaseHanded(): void {
+  #releaseCurrentRequest(): void {
     if (this.isOver) return;
-    this.requestBytes -= this.#handedBytes;
-    this.connection.releaseRequest(this.#handedBytes);
-    this.#handedBytes = 0;
+    this.requestBytes -= this.#currentRequestBytes;
+    this.connection.releaseRequest(this.#currentRequestBytes);
+    this.#currentRequestBytes = 0;
   }
 
   message(bytes: Uint8Array, heldBytes: number): void {
@@ -104,10 +104,10 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     try {
       this.#queue.push({ request: this.#method.decode(bytes), heldBytes });
     } catch (error) {
-      const details = `grpc: the request cannot be read: ${(error as Error).message}`;
+      const details = `grpc: cannot decode the request: ${(error as Error).message}`;
       return this.#end({ code: GrpcStatus.INTERNAL, details });
     }
-    // Whoever has not asked for this one holds the client back.
+    // Apply backpressure unless the handler is already waiting for a request.
     if (this.#wake === undefined) this.stream.pause();
     else this.#wakeUp();
   }
@@ -130,66 +130,65 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.connection.takeResponse(frame.length);
     this.connection.holdResponse(WRITE_BYTES);
     this.responseBytes += frame.length + WRITE_BYTES;
-    this.stream.write(frame, () => this.#left(frame.length));
-    if (this.responseBytes <= this.#roomBytes()) return undefined;
+    this.stream.write(frame, () => this.#onWritten(frame.length));
+    if (this.responseBytes <= this.#highWaterMark()) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  #left(bytes: number): void {
+  #onWritten(bytes: number): void {
     this.waitedMs = 0;
-    // What was under way when the call ended is counted no longer.
+    // If the call has ended, its response bytes were already released.
     if (this.responseBytes === 0) return;
     this.responseBytes -= bytes + WRITE_BYTES;
     this.connection.releaseResponse(WRITE_BYTES);
-    this.connection.responseLeft(bytes);
-    if (this.responseBytes <= this.#roomBytes() / 2) this.#goOn();
+    this.connection.responseWritten(bytes);
+    if (this.responseBytes <= this.#highWaterMark() / 2) this.#wakeSenders();
   }
 
-  /** How much may wait for the client; nothing beyond one response while the budget is used up. */
-  #roomBytes(): number {
-    return this.connection.hasRoomForResponses() ? UNSENT_BYTES_MAX : 0;
+  /** Returns the stream's buffer limit in bytes: 0 while the response budget is exhausted. */
+  #highWaterMark(): number {
+    return this.connection.hasResponseCapacity() ? UNSENT_BYTES_MAX : 0;
   }
 
-  /** Lets those go on who wait for room. */
-  #goOn(): void {
+  #wakeSenders(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Only a message that is under way depends on the client: between messages either side may rest. */
+  /** Enforces timeouts while a message is in transit. A stream may idle between messages. */
   tick(tickMs: number): void {
-    const { arrivalTimeoutMs, takingTimeoutMs } = this.connection.limits;
-    const isArriving = this.isReceiving && !this.isHeldBack && this.#queue.length === 0;
+    const { receiveTimeoutMs, sendTimeoutMs } = this.connection.limits;
+    const isArriving = this.isReceiving && !this.isStalled && this.#queue.length === 0;
     if (!this.isOver && this.responseBytes === 0 && !isArriving) {
       this.waitedMs = 0;
       return;
     }
     this.waitedMs += tickMs;
     if (this.isOver || this.responseBytes > 0) {
-      if (this.waitedMs >= takingTimeoutMs) this.stream.destroy();
-    } else if (this.waitedMs >= arrivalTimeoutMs) this.#end(arrivedLate(arrivalTimeoutMs));
+      if (this.waitedMs >= sendTimeoutMs) this.stream.destroy();
+    } else if (this.waitedMs >= receiveTimeoutMs) this.#end(receiveTimeoutStatus(receiveTimeoutMs));
   }
 
-  override refuse(status: StatusError): void {
+  override reject(status: StatusError): void {
     this.#end(status, new CallRejection(status));
   }
 
-  /** @param reason why the handler is told to stop, where that matters to it. */
+  /** Ends the call and aborts the handler's signal with `reason`. */
   #end(status: StatusError | undefined, reason?: CallRejection): void {
     this.endWith(status);
     this.#aborted.abort(reason);
     this.#wakeUp();
-    this.#goOn();
+    this.#wakeSenders();
   }
 
   protected override closed(): void {
     clearTimeout(this.#timer);
     this.#aborted.abort();
     this.#wakeUp();
-    this.#goOn();
+    this.#wakeSenders();
   }
 }
 
 const DEADLINE_EXCEEDED: StatusError = {
   code: GrpcStatus.DEADLINE_EXCEEDED,
-  details: "grpc: the call took longer than its client allows",
+  details: "grpc: deadline exceeded",
 };

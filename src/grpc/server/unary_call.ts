@@ -1,6 +1,5 @@
 /**
- * A call with one request and one response. Most calls are of this kind, so it makes no promise and no
- * timer of its own.
+ * Unary gRPC calls. This is the hot path, so it avoids per-call promises and timers.
  *
  * @module
  */
@@ -8,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { setImmediate } from "node:timers/promises";
-import { arrivedLate, OpenCall } from "./call.ts";
+import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { UnaryMethod } from "./methods.ts";
@@ -19,7 +18,7 @@ function internal(details: string): StatusError {
   return { code: GrpcStatus.INTERNAL, details: `grpc: ${details}` };
 }
 
-/** A unary call that runs. */
+/** An in-flight unary call. */
 export class UnaryCall extends OpenCall {
   readonly #method: UnaryMethod<unknown, unknown>;
   #request: Uint8Array | undefined;
@@ -42,13 +41,13 @@ export class UnaryCall extends OpenCall {
   message(bytes: Uint8Array, heldBytes: number): void {
     this.requestBytes += heldBytes;
     if (this.#request === undefined) this.#request = bytes;
-    else this.endWith(internal("this method takes one message: found more"));
+    else this.endWith(internal("a unary method received more than one request message"));
   }
 
   #serve(): void {
     if (this.isOver) return;
     if (this.#request === undefined || this.isReceiving) {
-      return this.endWith(internal("the request ended before its message"));
+      return this.endWith(internal("the request ended without a complete message"));
     }
     this.#isServed = true;
     let request: unknown;
@@ -56,7 +55,7 @@ export class UnaryCall extends OpenCall {
       request = this.#method.decode(this.#request);
     } catch (error) {
       if (error instanceof CallRejection) return this.endWith(error.status);
-      return this.endWith(internal(`the request cannot be read: ${(error as Error).message}`));
+      return this.endWith(internal(`cannot decode the request: ${(error as Error).message}`));
     }
     this.#request = undefined;
     try {
@@ -75,7 +74,7 @@ export class UnaryCall extends OpenCall {
     try {
       message = this.#method.encode(response);
     } catch (error) {
-      return this.endWith(internal(`the response cannot be written: ${(error as Error).message}`));
+      return this.endWith(internal(`cannot encode the response: ${(error as Error).message}`));
     }
     const parts = message instanceof Uint8Array ? [message] : message;
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);
@@ -91,27 +90,27 @@ export class UnaryCall extends OpenCall {
     this.stream.end(next);
   }
 
-  sendParts(bytes: number, parts: Iterable<Uint8Array>): void {
+  sendChunks(bytes: number, parts: Iterable<Uint8Array>): void {
     if (this.isOver) return;
     this.finish(GrpcStatus.OK);
-    this.connection.paceWrites(this.stream);
+    this.connection.throttleWrites(this.stream);
     this.respond();
-    // A status would come too late: the client has half of a message.
-    this.#sendParts(bytes, parts).catch((error) => this.stream.destroy(error));
+    // An error status cannot follow a partial message, so reset the stream instead.
+    this.#sendChunks(bytes, parts).catch((error) => this.stream.destroy(error));
   }
 
-  async #sendParts(bytes: number, parts: Iterable<Uint8Array>): Promise<void> {
+  async #sendChunks(bytes: number, parts: Iterable<Uint8Array>): Promise<void> {
     await this.#send(frameOf(new Uint8Array(), bytes));
     for (const part of parts) {
       if (this.stream.destroyed) return;
       if (part.length > 0) await this.#send(Buffer.from(part));
-      // Others have their turn.
+      // Yield to the event loop so that other calls can run.
       await setImmediate();
     }
     this.stream.end();
   }
 
-  /** Sends a part of the response. Resolves once the client had room for it. */
+  /** Writes a response chunk. Resolves once flow control has let it through. */
   #send(part: Buffer): Promise<void> {
     this.responseBytes = part.length;
     this.connection.takeResponse(part.length);
@@ -119,21 +118,21 @@ export class UnaryCall extends OpenCall {
       this.stream.write(part, () => {
         resolve();
         this.waitedMs = 0;
-        // What was under way when the stream closed is counted no longer.
+        // If the stream has closed, its response bytes were already released.
         if (this.responseBytes === 0) return;
         this.responseBytes = 0;
-        this.connection.responseLeft(part.length);
+        this.connection.responseWritten(part.length);
       });
     });
   }
 
-  /** Only a request that arrives and a response that leaves depend on the client. */
+  /** Enforces the timeouts for receiving and sending. Time spent in the handler is not counted. */
   tick(tickMs: number): void {
-    if (!this.isOver && (this.#isServed || this.isHeldBack)) return;
+    if (!this.isOver && (this.#isServed || this.isStalled)) return;
     this.waitedMs += tickMs;
-    const { arrivalTimeoutMs, takingTimeoutMs } = this.connection.limits;
+    const { receiveTimeoutMs, sendTimeoutMs } = this.connection.limits;
     if (!this.isOver) {
-      if (this.waitedMs >= arrivalTimeoutMs) this.endWith(arrivedLate(arrivalTimeoutMs));
-    } else if (this.waitedMs >= takingTimeoutMs) this.stream.destroy();
+      if (this.waitedMs >= receiveTimeoutMs) this.endWith(receiveTimeoutStatus(receiveTimeoutMs));
+    } else if (this.waitedMs >= sendTimeoutMs) this.stream.destroy();
   }
 }

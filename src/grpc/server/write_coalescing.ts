@@ -1,7 +1,7 @@
 /**
- * Writes the frames of HTTP/2 of one turn of the event loop to the socket as one piece. Node does so by
- * itself. Deno (2.9.3) writes each frame alone, three for a response, and Bun (1.4.5) each response, which
- * takes a third of the processor time of a call.
+ * Coalesces the HTTP/2 frames of one event loop iteration into a single socket write, as Node does
+ * natively. Deno 2.9.3 writes each frame separately (three per response) and Bun 1.4.5 each
+ * response, which takes a third of a call's CPU time.
  *
  * @module
  */
@@ -13,8 +13,8 @@ import { setImmediate } from "node:timers";
 
 const { deno, bun } = process.versions;
 
-/** Runs `begin`, which begins HTTP/2 on `socket`; from then on what is written there is joined. */
-export function joinWrites(socket: Socket, begin: () => void): void {
+/** Enables write coalescing on `socket` and calls `begin`, which must start the HTTP/2 session. */
+export function coalesceWrites(socket: Socket, begin: () => void): void {
   if (deno === undefined && bun === undefined) return begin();
   const write = socket.write.bind(socket) as (frames: Uint8Array) => boolean;
   let isCorked = false;
@@ -34,7 +34,7 @@ export function joinWrites(socket: Socket, begin: () => void): void {
     return write(frames as Uint8Array);
   };
   if (bun === undefined) return begin();
-  // Bun writes past the socket where it finds the handle.
+  // Hide the native handle, or Bun would write to it directly and bypass `socket.write`.
   const handled = socket as { _handle?: unknown };
   const { _handle } = handled;
   handled._handle = undefined;

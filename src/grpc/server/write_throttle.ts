@@ -1,9 +1,9 @@
 /**
- * Writing to a stream no faster than its client takes it, on Deno as well.
+ * Write backpressure for HTTP/2 streams on Deno before 2.9.4.
  *
- * Node and Bun say that a write is done once the client had room for it. Deno before 2.9.4 says so at
- * once, and what there is no room for collects in memory. But it hands each frame of HTTP/2 to the socket
- * by itself. So we see there how much of each stream has left, and end its writes then.
+ * Node and Bun complete a write once flow control lets it through. Older Deno versions buffer the
+ * data and complete the write immediately. They pass each frame to the socket separately, so this
+ * module counts outgoing DATA frames and delays write callbacks until the data is sent.
  *
  * @module
  */
@@ -15,38 +15,38 @@ import process from "node:process";
 
 const ENDS_WRITES_EARLY = /^2\.([0-8]\.|9\.[0-3]$)/.test(process.versions.deno ?? "");
 
-/** The header of a frame has its type in byte 3, and the stream's id from byte 5 on (RFC 9113 §4.1). */
+/** HTTP/2 frame header size. The type is at offset 3, the stream ID at 5 (RFC 9113 §4.1). */
 const FRAME_HEADER_BYTES = 9;
 const DATA_FRAME = 0;
 
 type WriteCallback = (error?: Error | null) => void;
 
-/** What was written to a stream and has not left. */
+/** Data written to a stream that has not reached the socket yet. */
 interface Unsent {
   bytes: number;
-  /** Ends the write under way. */
+  /** Callback of the pending write. */
   end: WriteCallback | undefined;
 }
 
-/** Ends the writes to streams of one connection once they have left. */
-export class PacedWrites {
+/** Delays the write callbacks of a connection's streams until the data reaches the socket. */
+export class WriteThrottle {
   readonly #streams = new Map<number, Unsent>();
 
-  /** For the socket of a connection of HTTP/2; undefined where the runtime does so by itself. */
-  static of(socket: Socket): PacedWrites | undefined {
-    return ENDS_WRITES_EARLY ? new PacedWrites(socket) : undefined;
+  /** Creates a throttle for an HTTP/2 socket, or returns undefined if the runtime needs none. */
+  static of(socket: Socket): WriteThrottle | undefined {
+    return ENDS_WRITES_EARLY ? new WriteThrottle(socket) : undefined;
   }
 
   private constructor(socket: Socket) {
     const write = socket.write.bind(socket) as (frame: Uint8Array) => boolean;
     socket.write = (frame: Uint8Array | string) => {
-      this.#left(frame as Uint8Array);
+      this.#onFrameSent(frame as Uint8Array);
       return write(frame as Uint8Array);
     };
   }
 
-  /** From now on a write to `stream` ends once its client had room for it. */
-  pace(stream: ServerHttp2Stream): void {
+  /** Enables write backpressure on `stream`. */
+  throttle(stream: ServerHttp2Stream): void {
     const id = stream.id!;
     const unsent: Unsent = { bytes: 0, end: undefined };
     this.#streams.set(id, unsent);
@@ -62,14 +62,14 @@ export class PacedWrites {
     };
   }
 
-  #left(frame: Uint8Array): void {
+  #onFrameSent(frame: Uint8Array): void {
     if (this.#streams.size === 0 || frame[3] !== DATA_FRAME) return;
     const id = new DataView(frame.buffer, frame.byteOffset).getUint32(5);
     const unsent = this.#streams.get(id);
     if (unsent === undefined) return;
     unsent.bytes -= frame.length - FRAME_HEADER_BYTES;
     if (unsent.bytes > 0 || unsent.end === undefined) return;
-    // Not at once, as Deno is still at work on its frames.
+    // Defer the callback, because Deno is still processing frames.
     queueMicrotask(unsent.end);
     unsent.end = undefined;
   }

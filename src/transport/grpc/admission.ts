@@ -1,5 +1,5 @@
 /**
- * Whom a node lets open a stream to it: the checks of a hello.
+ * Validates the handshake of inbound peer streams.
  *
  * @module
  */
@@ -12,20 +12,20 @@ import type { Context } from "./context.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
 
-/** Why a stream is refused, and where that is counted. */
+/** Reason for rejecting a stream, and the counter to increment. */
 export interface StreamRejection {
   readonly counter: keyof TransportCounters;
   readonly reason: string;
-  /** What the dialer is told of it, where that is less. */
-  readonly told?: string;
+  /** Less detailed reason to send to an unauthenticated peer. */
+  readonly publicReason?: string;
 }
 
 /**
- * Why a stream that opens like this is refused; undefined when it is not. The certificate comes first: who
- * has none of this cluster learns nothing of it, its name included.
+ * Returns the reason to reject a handshake, or undefined if it is valid. The certificate is checked
+ * before the cluster ID, so that an outsider cannot learn the cluster's name.
  *
- * @param identity what the dialer has to name: the cluster as this node knows it to be founded.
- * @param certificate what its dialer has shown, where TLS has checked its authority and dates.
+ * @param identity Expected cluster identity.
+ * @param certificate The peer's certificate, already verified by TLS.
  */
 export function rejectionOf(
   hello: Hello,
@@ -39,8 +39,8 @@ export function rejectionOf(
       reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
     };
   }
-  const stranger = certificateRejection(hello.fromNode, options, certificate);
-  if (stranger !== undefined) return stranger;
+  const rejection = certificateRejection(hello.fromNode, options, certificate);
+  if (rejection !== undefined) return rejection;
   if (hello.clusterId !== options.clusterId) {
     return {
       counter: "rejectedCluster",
@@ -50,31 +50,31 @@ export function rejectionOf(
   if (hello.toNode !== options.nodeId) {
     return {
       counter: "rejectedTarget",
-      reason: `this is node ${options.nodeId}: node ${hello.toNode} was meant`,
+      reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${options.nodeId}`,
     };
   }
   if (hello.fromNode < 1 || hello.fromNode === options.nodeId) {
     return {
       counter: "rejectedHandshake",
-      reason: `a stream cannot come from node ${hello.fromNode}`,
+      reason: `invalid sender node ID ${hello.fromNode}`,
     };
   }
   return identityRejection(hello, identity);
 }
 
-/** Two clusters may have one name, but each was founded once. */
+/** Compares cluster identities, which distinguish separately bootstrapped clusters of one name. */
 function identityRejection(hello: Hello, identity: string): StreamRejection | undefined {
   if (hello.identity === identity) return undefined;
   const reason = identity === ""
-    ? "this node takes no part in its cluster yet"
+    ? "this node has not bootstrapped or joined a cluster yet"
     : hello.identity === ""
-    ? `node ${hello.fromNode} takes no part in its cluster yet`
-    : `node ${hello.fromNode} is of another cluster that is called ${quoted(hello.clusterId)} ` +
-      `too: it was founded as ${hello.identity}, this one as ${identity}`;
+    ? `node ${hello.fromNode} has not bootstrapped or joined a cluster yet`
+    : `node ${hello.fromNode} belongs to another cluster named ${quoted(hello.clusterId)}: ` +
+      `its identity is ${hello.identity}, expected ${identity}`;
   return { counter: "rejectedCluster", reason };
 }
 
-/** A node may speak for itself alone: its certificate must carry its name. */
+/** Prevents impersonation: a peer's certificate must have the name of the node it claims to be. */
 function certificateRejection(
   fromNode: number,
   { tls }: CheckedOptions,
@@ -84,44 +84,46 @@ function certificateRejection(
   const name = tls.peerName(fromNode);
   if (certificate !== undefined && certificateHasName(certificate, name)) return undefined;
   const found = certificate === undefined
-    ? "none was shown"
+    ? "no certificate was presented"
     : `it has ${certificateNames(certificate)}`;
   return {
     counter: "rejectedCertificate",
     reason: `the certificate of node ${fromNode} must carry the name ${name}: ${found}`,
-    told: `the certificate is not that of node ${fromNode} here`,
+    publicReason: `the certificate is not valid for node ${fromNode} of this cluster`,
   };
 }
 
-/** Counts and logs a refusal. */
-export function noteRejection(
+/** Counts and logs a rejection. */
+export function recordRejection(
   context: Context,
   counter: keyof TransportCounters,
-  who: string,
+  sender: string,
   reason: string,
 ): void {
   context.counters[counter]++;
-  context.log.warn(`${counter}:${who}`, `Rejected what ${who} sent: ${reason}`);
+  context.log.warn(`${counter}:${sender}`, `Rejected peer traffic from ${sender}: ${reason}`);
 }
 
-/** Ends a stream that cannot be accepted, which is counted and logged. */
+/** Fails a stream with `FAILED_PRECONDITION`, and counts and logs the rejection. */
 export function rejectStream(
   context: Context,
   call: ServerStream,
-  { counter, reason, told = reason }: StreamRejection,
+  { counter, reason, publicReason = reason }: StreamRejection,
 ): void {
   if (!call.writable) return;
-  noteRejection(context, counter, nameOf(undefined, call.getPeer()), reason);
-  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: told });
+  recordRejection(context, counter, nameOf(undefined, call.getPeer()), reason);
+  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: publicReason });
 }
 
 /** Accepts the stream of a node. Sending the welcome lifts the limits of `call_limits.ts`. */
 export function acceptStream(context: Context, call: ServerStream, nodeId: number): void {
-  context.places.identify(call.getPeer(), nodeId);
+  context.slots.identify(call.getPeer(), nodeId);
   call.write(encodeReply({ welcome: context.welcome() }));
 }
 
-/** The node when it is known, else the host it calls from: a port would make every call another. */
+/**
+ * Names a peer in logs by node ID, or else by host. Omits the port so that repeats are throttled.
+ */
 export function nameOf(nodeId: number | undefined, peer: string): string {
   return nodeId === undefined ? peer.replace(/:\d+$/, "") : `node ${nodeId}`;
 }

@@ -1,17 +1,17 @@
 /**
- * How long to wait before connecting again.
+ * Reconnection backoff.
  *
  * @module
  */
 
-/** Delays that double from failure to failure, half fixed and half random, up to a limit. */
+/** Capped exponential backoff, with jitter between 50% and 100% of the delay. */
 export class Backoff {
   private readonly delayMsMin: number;
   private readonly delayMsMax: number;
   private readonly random: () => number;
   private delayMs: number;
 
-  /** @param random yields a number from 0 up to, not including, 1. */
+  /** @param random Returns a random number in [0, 1). */
   constructor(delayMsMin: number, delayMsMax: number, random: () => number) {
     this.delayMsMin = delayMsMin;
     this.delayMsMax = delayMsMax;
@@ -19,17 +19,17 @@ export class Backoff {
     this.delayMs = delayMsMin;
   }
 
-  /** A connection was lost that had lasted `lastedMs`: a lasting one starts the delays anew. */
+  /** Records a lost connection. Resets the backoff if it lasted at least the maximum delay. */
   lost(lastedMs: number): void {
     if (lastedMs >= this.delayMsMax) this.reset();
   }
 
-  /** Starts the delays anew. */
+  /** Resets the delay to its minimum. */
   reset(): void {
     this.delayMs = this.delayMsMin;
   }
 
-  /** The delay before the next attempt, in milliseconds; the one after it is twice as long. */
+  /** Returns the next delay in milliseconds and doubles the backoff. */
   next(): number {
     const delayMs = this.delayMs;
     this.delayMs = Math.min(this.delayMsMax, delayMs * 2);

@@ -1,94 +1,93 @@
 /**
- * The places for connections of other nodes. Whoever reaches the port can take one, without a
- * certificate, and keep it by saying nothing. So a connection must soon show that a node is behind it,
- * and while places are scarce the least deserving connection loses its own, never the newest as such:
- * a member that was restarted always gets in.
+ * Limits inbound peer connections. An unauthenticated client could hold a slot by staying silent,
+ * so connections must complete the handshake within a timeout. At the limit, the lowest-ranked
+ * connection is evicted instead of the newest, so that a restarted member can always connect.
  *
  * @module
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
 
-/** The part of a socket that counts here. */
+/** The subset of `net.Socket` that connection tracking needs. */
 export interface AcceptedSocket {
   readonly remoteAddress?: string;
   readonly remotePort?: number;
-  /** Bytes that came over it; one runtime always says 0. */
+  /** Bytes received. Always 0 on some runtimes. */
   readonly bytesRead?: number;
   destroy(): unknown;
   once(event: "close", listener: () => void): unknown;
 }
 
-/** A connection. */
-interface Place {
+/** A tracked inbound connection. */
+interface Slot {
   socket: AcceptedSocket;
-  /** The node behind it, once it has shown that. */
+  /** The peer's node ID, once it has completed the handshake. */
   nodeId: number | undefined;
   readonly timer: ReturnType<typeof setTimeout>;
 }
 
-/** What the places are made of. */
-export interface ConnectionPlacesOptions {
-  /** Most connections. */
+/** Limits on inbound peer connections. */
+export interface ConnectionSlotsOptions {
+  /** Maximum number of inbound connections. */
   readonly connectionsMax: number;
-  /** How long a connection may take to show that a node is behind it, in milliseconds. */
+  /** Time allowed to complete the handshake, in milliseconds. */
   readonly identifyMs: number;
-  /** Whether a node is known here; others lose their places first. */
+  /** Returns whether a node is a known peer. Unknown nodes are evicted before known nodes. */
   readonly isKnown: (nodeId: number) => boolean;
 }
 
-/** The connections that other nodes have opened to this one. */
-export class ConnectionPlaces {
-  readonly #options: ConnectionPlacesOptions;
-  /** By the remote address and port, the oldest first. */
-  readonly #places = new Map<string, Place>();
+/** Tracks and evicts inbound peer connections. */
+export class ConnectionSlots {
+  readonly #options: ConnectionSlotsOptions;
+  /** Connections by remote `address:port`, oldest first. */
+  readonly #slots = new Map<string, Slot>();
 
-  constructor(options: ConnectionPlacesOptions) {
+  constructor(options: ConnectionSlotsOptions) {
     this.#options = options;
   }
 
-  /** A connection was accepted. */
-  take(socket: AcceptedSocket): void {
+  /** Tracks a new connection, and evicts a connection if the limit is exceeded. */
+  add(socket: AcceptedSocket): void {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
-    const timer = setTimeout(() => place.socket.destroy(), this.#options.identifyMs);
-    const place: Place = { socket, nodeId: undefined, timer };
-    this.#places.set(peer, place);
+    const timer = setTimeout(() => slot.socket.destroy(), this.#options.identifyMs);
+    const slot: Slot = { socket, nodeId: undefined, timer };
+    this.#slots.set(peer, slot);
     socket.once("close", () => {
       clearTimeout(timer);
-      if (this.#places.get(peer) === place) this.#places.delete(peer);
+      if (this.#slots.get(peer) === slot) this.#slots.delete(peer);
     });
-    if (this.#places.size > this.#options.connectionsMax) this.#evict();
+    if (this.#slots.size > this.#options.connectionsMax) this.#evict();
   }
 
   /**
-   * HTTP/2 begins over `socket`, which is another one than before when TLS lies between. Only that one may
-   * be destroyed then, as a workaround for Deno 2.9.3.
+   * Replaces the tracked socket with the socket that carries HTTP/2. With TLS, the TLS socket owns
+   * the TCP socket, so the connection is closed through it.
    */
-  speaks(socket: AcceptedSocket): void {
-    const place = this.#places.get(`${socket.remoteAddress}:${socket.remotePort}`);
-    if (place === undefined) socket.destroy();
-    else place.socket = socket;
+  replaceSocket(socket: AcceptedSocket): void {
+    const slot = this.#slots.get(`${socket.remoteAddress}:${socket.remotePort}`);
+    if (slot === undefined) socket.destroy();
+    else slot.socket = socket;
   }
 
-  /** A node has opened a stream or made a request over the connection of `peer`, `address:port`. */
+  /** Records that the connection from `peer` (`address:port`) completed a handshake as `nodeId`. */
   identify(peer: string, nodeId: number): void {
-    const place = this.#places.get(peer);
-    if (place === undefined) return;
-    clearTimeout(place.timer);
-    place.nodeId = nodeId;
+    const slot = this.#slots.get(peer);
+    if (slot === undefined) return;
+    clearTimeout(slot.timer);
+    slot.nodeId = nodeId;
   }
 
-  /** Ends all of them. */
+  /** Closes all connections. */
   close(): void {
-    for (const { socket } of [...this.#places.values()]) socket.destroy();
+    for (const { socket } of [...this.#slots.values()]) socket.destroy();
   }
 
-  /** Ends the oldest connection of the address, or node, that has most among the least deserving. */
+  /** Within the lowest rank, closes the oldest connection of the host or node that has the most. */
   #evict(): void {
     const groups = new Map<string, { rank: number; peers: string[] }>();
-    for (const [peer, place] of this.#places) {
-      const { nodeId } = place;
-      const rank = this.#rankOf(place);
+    for (const [peer, slot] of this.#slots) {
+      const { nodeId } = slot;
+      const rank = this.#rankOf(slot);
       const name = nodeId === undefined
         ? `${rank} ${peer.slice(0, peer.lastIndexOf(":"))}`
         : `node ${nodeId}`;
@@ -96,17 +95,17 @@ export class ConnectionPlaces {
       if (group === undefined) groups.set(name, { rank, peers: [peer] });
       else group.peers.push(peer);
     }
-    const [first] = [...groups.values()].sort((one, other) =>
-      one.rank - other.rank || other.peers.length - one.peers.length
+    const [first] = [...groups.values()].sort((a, b) =>
+      a.rank - b.rank || b.peers.length - a.peers.length
     );
     const [oldest] = first.peers;
-    const { socket } = this.#places.get(oldest)!;
-    this.#places.delete(oldest);
+    const { socket } = this.#slots.get(oldest)!;
+    this.#slots.delete(oldest);
     socket.destroy();
   }
 
-  /** How much a connection deserves its place: silent, about to show its node, of a stranger, of a member. */
-  #rankOf({ nodeId, socket }: Place): number {
+  /** Returns the eviction rank, lowest first: silent, in handshake, unknown node, known node. */
+  #rankOf({ nodeId, socket }: Slot): number {
     if (nodeId !== undefined) return this.#options.isKnown(nodeId) ? 3 : 2;
     return (socket.bytesRead ?? 0) > 0 ? 1 : 0;
   }

@@ -1,6 +1,6 @@
 /**
- * What the parts of one gRPC transport share: its options, its counters, its log, and the
- * moment after an event-loop tick when what was queued leaves and reports reach the handler.
+ * Shared state of a gRPC transport: options, counters and log. Also defers flushes and handler
+ * notifications to the end of the event loop iteration.
  *
  * @module
  */
@@ -8,49 +8,49 @@
 import { setImmediate } from "node:timers";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
-import { EpisodeLog } from "../throttled_log.ts";
+import { ThrottledLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../../wire/mod.ts";
-import { ConnectionPlaces } from "./connections.ts";
+import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 
-/** What has something to hand over after an event-loop tick. */
+/** An object with buffered output that can be flushed later. */
 export interface Flushable {
   flush(): void;
 }
 
-/** Shared by the transport, its links to other nodes and the streams it accepted. */
+/** State shared by a transport and its inbound and outbound streams. */
 export class Context {
   readonly options: CheckedOptions;
   readonly counters: TransportCounters = new TransportCounters();
-  readonly log: EpisodeLog;
-  /** The connections of other nodes. */
-  readonly places: ConnectionPlaces;
-  /** Names the cluster as it was founded; "" while this node takes no part. */
+  readonly log: ThrottledLog;
+  /** Inbound peer connections. */
+  readonly slots: ConnectionSlots;
+  /** Cluster identity; empty until this node has bootstrapped or joined. */
   identity = "";
-  /** Set by `start`, and unset by `close`: nothing is reported before and after. */
+  /** The transport handler. Only set between `start` and `close`. */
   handler: TransportHandler | undefined;
   private readonly waiting = new Set<Flushable>();
   private reports: ((handler: TransportHandler) => void)[] = [];
   private scheduled = false;
 
-  /** @param isKnown whether a node was made known to the transport. */
+  /** @param isKnown Returns whether a node was registered with `addNode`. */
   constructor(options: CheckedOptions, isKnown: (nodeId: number) => boolean) {
     this.options = options;
-    this.places = new ConnectionPlaces({
+    this.slots = new ConnectionSlots({
       connectionsMax: options.connectionsMax,
-      // Later than a silent stream is refused, whose dialer is told why.
+      // Longer than the stream handshake timeout, so that the peer receives an error status first.
       identifyMs: 2 * options.connectTimeoutMs,
       isKnown,
     });
-    this.log = new EpisodeLog(options.logger, options.nowMs);
+    this.log = new ThrottledLog(options.logger, options.nowMs);
   }
 
-  /** What this node understands beyond the protocol's version. */
+  /** Optional protocol features that this node supports. */
   get features(): readonly string[] {
     return this.handler?.features ?? [];
   }
 
-  /** What opens every call to another node. */
+  /** Builds the handshake request for an outbound call. */
   hello(toNode: number): Hello {
     const { clusterId, nodeId: fromNode } = this.options;
     const { identity, features } = this;
@@ -58,7 +58,7 @@ export class Context {
     return { protocolVersion, clusterId, fromNode, toNode, features, identity };
   }
 
-  /** What a stream to this node is accepted with. */
+  /** Builds the handshake response for an inbound stream. */
   welcome(): Welcome {
     const { nodeId, messageBytesMax, windowBytes } = this.options;
     return {
@@ -70,19 +70,19 @@ export class Context {
     };
   }
 
-  /** Flushes `link` once, after this event-loop tick, however often it is asked to. */
+  /** Schedules a flush of `link`. Requests in the same event loop iteration are coalesced. */
   flushLater(link: Flushable): void {
     this.waiting.add(link);
     this.schedule();
   }
 
-  /** Reports, once this call has ended, that a node cannot be reached. */
+  /** Asynchronously notifies the handler that a node is unreachable. */
   reportUnreachable(nodeId: number): void {
     this.counters.unreachableReports++;
     this.report((handler) => handler.unreachable(nodeId));
   }
 
-  /** Reports, once this call has ended, which proposals never left. */
+  /** Asynchronously notifies the handler of the proposals among unsent messages. */
   reportUnsent(nodeId: number, items: readonly RegionMessage[]): void {
     for (const item of items) {
       if (item.message.type !== "propose") continue;
@@ -90,9 +90,9 @@ export class Context {
     }
   }
 
-  /** Hands messages to the handler now. */
+  /** Synchronously delivers messages to the handler. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    this.tell((handler) => handler.receive(fromNodeId, batch));
+    this.callHandler((handler) => handler.receive(fromNodeId, batch));
   }
 
   private report(call: (handler: TransportHandler) => void): void {
@@ -103,27 +103,27 @@ export class Context {
   private schedule(): void {
     if (this.scheduled) return;
     this.scheduled = true;
-    setImmediate(() => this.settle());
+    setImmediate(() => this.runDeferred());
   }
 
-  private settle(): void {
+  private runDeferred(): void {
     this.scheduled = false;
     const links = [...this.waiting];
     this.waiting.clear();
     for (const link of links) link.flush();
     const reports = this.reports;
     this.reports = [];
-    for (const call of reports) this.tell(call);
+    for (const call of reports) this.callHandler(call);
   }
 
-  private tell(call: (handler: TransportHandler) => void): void {
+  private callHandler(call: (handler: TransportHandler) => void): void {
     if (this.handler === undefined) return;
     try {
       call(this.handler);
     } catch (error) {
       this.counters.handlerErrors++;
       const text = error instanceof Error ? error.stack ?? error.message : String(error);
-      this.log.warn("handler", `The transport's handler failed; its call is skipped: ${text}`);
+      this.log.warn("handler", `A transport handler callback threw an error: ${text}`);
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The streams that other nodes open to this one: the handshake, then frames. Whatever cannot be
- * accepted is refused, counted and logged once, and the node goes on.
+ * Inbound Raft message streams: handshake, decoding and acknowledgements. Invalid input is
+ * rejected, counted and logged without stopping the node.
  *
  * @module
  */
@@ -9,22 +9,22 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
-import { acceptStream, nameOf, noteRejection, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, nameOf, recordRejection, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
-/** Accepts streams, one from each node. */
+/** Manages inbound message streams, at most one per peer. */
 export class IncomingStreams {
   private readonly context: Context;
   private readonly onAccepted: (nodeId: number) => void;
-  /** The accepted stream of each node; a later one takes the place of an earlier one. */
+  /** Active stream by node ID. A new stream replaces the previous stream. */
   private readonly streams = new Map<number, IncomingStream>();
-  /** What waits until this node takes part in its cluster. */
+  /** Handshakes deferred until this node has a cluster identity. */
   private readonly waiting = new Map<IncomingStream, () => void>();
-  /** Which node has a connection, by its remote address. */
+  /** Node IDs by remote address. */
   private readonly nodeOfPeer = new Map<string, number>();
 
-  /** @param onAccepted told of each node whose stream was accepted. */
+  /** @param onAccepted Called with the peer's node ID after each successful handshake. */
   constructor(context: Context, onAccepted: (nodeId: number) => void) {
     this.context = context;
     this.onAccepted = onAccepted;
@@ -35,7 +35,7 @@ export class IncomingStreams {
     new IncomingStream(this.context, call, this);
   }
 
-  /** This node takes part from now on. */
+  /** Resumes deferred handshakes now that the cluster identity is set. */
   identified(): void {
     for (const proceed of [...this.waiting.values()]) proceed();
     this.waiting.clear();
@@ -46,13 +46,13 @@ export class IncomingStreams {
     this.waiting.set(stream, proceed);
   }
 
-  /** A call was ended with `status`, before a frame came through. */
-  refused(peer: string, status: StatusError): void {
+  /** Counts and logs a call that `call_limits.ts` rejected. */
+  rejected(peer: string, status: StatusError): void {
     const nodeId = this.nodeOfPeer.get(peer);
     const counter = status.code === GrpcStatus.RESOURCE_EXHAUSTED
       ? "rejectedOversized"
       : "rejectedMalformed";
-    noteRejection(this.context, counter, nameOf(nodeId, peer), status.details);
+    recordRejection(this.context, counter, nameOf(nodeId, peer), status.details);
   }
 
   /** @internal */
@@ -76,32 +76,32 @@ export class IncomingStreams {
 class IncomingStream {
   private readonly context: Context;
   private readonly call: ServerStream;
-  private readonly all: IncomingStreams;
+  private readonly owner: IncomingStreams;
   private readonly peer: string;
-  /** The node at the other end, once its opening was accepted. */
+  /** The peer's node ID, once the handshake has succeeded. */
   private nodeId: number | undefined;
-  /** Bytes of frames this node is done with, and how many of them it has confirmed. */
+  /** Bytes of frames processed. `confirmedBytes` of them have been acknowledged. */
   private receivedBytes = 0;
   private confirmedBytes = 0;
   private readonly timer: ReturnType<typeof setTimeout>;
-  /** Why it is refused unless it is accepted in time. */
-  private late: string;
+  /** Rejection reason to send if the handshake times out. */
+  private timeoutReason: string;
 
-  constructor(context: Context, call: ServerStream, all: IncomingStreams) {
+  constructor(context: Context, call: ServerStream, owner: IncomingStreams) {
     this.context = context;
     this.call = call;
-    this.all = all;
+    this.owner = owner;
     this.peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
-    this.late = `no hello within ${connectTimeoutMs} ms`;
-    this.timer = setTimeout(() => this.refuse(this.late), connectTimeoutMs);
+    this.timeoutReason = `no hello within ${connectTimeoutMs} ms`;
+    this.timer = setTimeout(() => this.reject(this.timeoutReason), connectTimeoutMs);
     call.on("data", (frame) => this.frame(frame));
     call.on("end", () => call.end());
-    // Emitted however the call ends.
+    // grpc-js emits `cancelled` whenever a call ends, even on success.
     call.once("cancelled", () => this.finish());
   }
 
-  /** Ends the stream because its node opened another one. */
+  /** Ends the stream because the same node opened a newer stream. */
   replace(): void {
     failStream(this.call, {
       code: GrpcStatus.ABORTED,
@@ -120,29 +120,30 @@ class IncomingStream {
     try {
       hello = decodeHello(bytes);
     } catch (error) {
-      return this.refuse((error as Error).message);
+      return this.reject((error as Error).message);
     }
-    this.judge(hello);
+    this.checkHello(hello);
   }
 
-  private judge(hello: Hello): void {
+  private checkHello(hello: Hello): void {
     if (!this.call.writable) return;
     const { options, identity } = this.context;
-    // Founders take part one shortly after the other: whoever is first need not try again.
+    // Initial members finish bootstrap at slightly different times. Defer the handshake, so that a
+    // faster peer need not reconnect.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const refusal = rejectionOf(hello, options, expected, peerCertificate(this.call));
-    if (refusal !== undefined) return rejectStream(this.context, this.call, refusal);
+    const rejection = rejectionOf(hello, options, expected, peerCertificate(this.call));
+    if (rejection !== undefined) return rejectStream(this.context, this.call, rejection);
     if (!waits) return this.accept(hello.fromNode);
-    this.late = "this node takes no part in its cluster yet";
-    this.all.wait(this, () => this.judge(hello));
+    this.timeoutReason = "this node has not bootstrapped or joined a cluster yet";
+    this.owner.wait(this, () => this.checkHello(hello));
   }
 
   private accept(nodeId: number): void {
     clearTimeout(this.timer);
     this.nodeId = nodeId;
     acceptStream(this.context, this.call, nodeId);
-    this.all.accepted(this, nodeId, this.peer);
+    this.owner.accepted(this, nodeId, this.peer);
   }
 
   private deliver(nodeId: number, bytes: Uint8Array): void {
@@ -150,8 +151,8 @@ class IncomingStream {
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
     try {
-      const { messages, refused } = decodeFrame(bytes, options);
-      for (const error of refused) this.rejectMessage(error);
+      const { messages, rejected } = decodeFrame(bytes, options);
+      for (const error of rejected) this.rejectMessage(error);
       counters.messagesReceived += messages.length;
       if (messages.length > 0) this.context.receive(nodeId, messages);
       this.confirm(bytes.length);
@@ -162,7 +163,7 @@ class IncomingStream {
     }
   }
 
-  /** Says how far this node has come, before the window closes. */
+  /** Acknowledges received bytes after each quarter of the flow-control window. */
   private confirm(frameBytes: number): void {
     this.receivedBytes += frameBytes;
     const due = (this.receivedBytes - this.confirmedBytes) * 4 >= this.context.options.windowBytes;
@@ -172,17 +173,17 @@ class IncomingStream {
   }
 
   private rejectMessage(error: WireError): void {
-    const who = nameOf(this.nodeId, this.peer);
-    noteRejection(this.context, rejectionCounter(error.code), who, error.message);
+    const sender = nameOf(this.nodeId, this.peer);
+    recordRejection(this.context, rejectionCounter(error.code), sender, error.message);
   }
 
-  /** Refuses a stream without a readable opening, or without one in time. */
-  private refuse(reason: string): void {
+  /** Rejects a stream whose handshake is malformed or timed out. */
+  private reject(reason: string): void {
     rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
   }
 
   private finish(): void {
     clearTimeout(this.timer);
-    this.all.ended(this, this.nodeId, this.peer);
+    this.owner.ended(this, this.nodeId, this.peer);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The transport over gRPC: {@linkcode GrpcTransport}, its options and their defaults.
+ * The gRPC peer transport: {@linkcode GrpcTransport} and its options.
  *
  * @example
  * ```ts

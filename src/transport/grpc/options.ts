@@ -1,5 +1,5 @@
 /**
- * The options of the gRPC transport: what they mean, their limits and defaults.
+ * Options of the gRPC transport, with validation and defaults.
  *
  * @module
  */
@@ -17,23 +17,23 @@ import {
 } from "../../tls/mod.ts";
 import { checkAddress } from "../address.ts";
 
-/** Mutual TLS between nodes: each shows a certificate, and checks that of the other. */
+/** Options for mutual TLS between nodes. */
 export interface TlsOptions {
   /**
-   * This node's certificate, used to listen and to connect, and the authority that all nodes'
-   * certificates come from, which is required. From a source, such as `CertificateFiles`, new
-   * connections use what is current; open ones stay.
+   * This node's certificate for inbound and outbound connections, and the required CA for verifying
+   * peers. With a source such as `CertificateFiles`, rotation affects only new connections.
    */
   readonly certificates: Certificates | CertificateSource;
   /**
-   * The name that a node's certificate must carry, exactly, as a subject alternative name of type DNS:
-   * both when this node connects to it and when it connects to this one. Default
-   * `node-<nodeId>.<clusterId>.flaredb` in lower case.
+   * Returns the exact DNS subject alternative name required in a node's certificate, on both
+   * inbound and outbound connections.
+   *
+   * @default `node-<nodeId>.<clusterId>.flaredb`
    */
   readonly peerName?: (nodeId: number) => string;
 }
 
-/** TLS with its defaults. */
+/** Validated TLS options with defaults applied. */
 export interface CheckedTls {
   readonly source: CertificateSource;
   readonly peerName: (nodeId: number) => string;
@@ -41,90 +41,143 @@ export interface CheckedTls {
 
 /** The options of a `GrpcTransport`. */
 export interface GrpcTransportOptions {
-  /** The cluster: from 1 to 128 bytes of UTF-8, the same on all its nodes; others are refused. */
+  /** Cluster name: 1 to 128 bytes of UTF-8. Peers with a different name are rejected. */
   readonly clusterId: string;
-  /** This node: an integer from 1. */
+  /** This node's ID: a positive integer. */
   readonly nodeId: number;
-  /** Where to listen, `host:port`; port 0 takes a free one, see `address()`. */
+  /** Listen address as `host:port`. Port 0 selects a free port, which `address()` reports. */
   readonly listen: string;
   /** Mutual TLS between all nodes. Required unless `insecure`. */
   readonly tls?: TlsOptions;
-  /** Talk without encryption and without knowing who calls. Must be asked for. Default false. */
+  /**
+   * Uses plaintext without peer authentication.
+   *
+   * @default false
+   */
   readonly insecure?: boolean;
   /**
-   * Most bytes of one message, sent or received, as an `eraftpb.Message`: from 1 KiB to 1 GiB. Must
-   * hold the largest entry, and a snapshot that travels in a message; streamed ones may have any
-   * size. A receiver needs about three times as much memory while one arrives. Default 64 MiB.
+   * Maximum encoded size of a sent or received Raft message, from 1 KiB to 1 GiB. Must fit the
+   * largest entry or inline snapshot; streamed snapshots are exempt. Receiving a message takes
+   * about three times its size in memory.
+   *
+   * @default 64 MiB
    */
   readonly messageBytesMax?: number;
   /**
-   * Messages that leave together share a frame up to this many bytes; a larger message travels
-   * alone. Larger frames cost less and keep messages behind them waiting longer. From 1 KiB to
-   * 64 MiB. Default 1 MiB.
+   * Maximum size of a message batch, from 1 KiB to 64 MiB. A larger message is sent alone. Larger
+   * frames reduce overhead but delay the messages behind them.
+   *
+   * @default 1 MiB
    */
   readonly frameBytesMax?: number;
   /**
-   * Most bytes of messages that wait for one node; beyond it the newest are dropped. An empty queue
-   * takes any one message. From 1. Default twice `messageBytesMax`, so that the largest message finds
-   * room behind others.
+   * Maximum bytes queued per peer, at least 1. Further messages are dropped, but an empty queue
+   * always accepts one message.
+   *
+   * @default 2 * messageBytesMax
    */
   readonly queueBytesMax?: number;
-  /** Most messages that wait for one node; beyond it the newest are dropped. From 1. Default 16,384. */
+  /**
+   * Maximum messages queued per peer, at least 1. Further messages are dropped.
+   *
+   * @default 16384
+   */
   readonly queueMessagesMax?: number;
   /**
-   * Bytes that a node may have under way to this one before this one is done with some of them; its
-   * messages collect in its queue meanwhile. Bounds what a slow receiver holds, beside one frame. At
-   * least the delay to other nodes times the rate wanted: the default is 80 MB/s at 50 ms. For each
-   * snapshot that is streamed the same holds again, on both sides. From 1 KiB. Default 4 MiB.
+   * Flow-control window: maximum unacknowledged bytes per peer stream (plus one frame) and per
+   * snapshot transfer. At least 1 KiB. It should cover the bandwidth-delay product: the default
+   * allows 80 MB/s at a 50 ms round trip.
+   *
+   * @default 4 MiB
    */
   readonly windowBytes?: number;
-  /** Most bytes in one piece of a streamed snapshot, from 1 KiB to 1 MiB. Default 256 KiB. */
+  /**
+   * Maximum size of a snapshot chunk, from 1 KiB to 1 MiB.
+   *
+   * @default 256 KiB
+   */
   readonly snapshotChunkBytes?: number;
   /**
-   * Most bytes a second of each snapshot that is streamed to another node. It goes slower where that
-   * would take more than a fifth of this process's event loop, and while others keep that busy. From
-   * 64 KiB. Default 32 MiB.
+   * Rate limit per outgoing snapshot in bytes per second, at least 64 KiB. A transfer also slows
+   * down to use at most 20% of the event loop, and when the event loop is busy.
+   *
+   * @default 32 MiB
    */
   readonly snapshotBytesPerSecondMax?: number;
   /**
-   * How long the transfer of a snapshot may get no further before both sides give it up, broken
-   * connections included, in milliseconds. Must exceed what a sync of the receiver's disk takes.
-   * Default 60,000.
+   * Time without progress, including reconnections, after which both sides abort a snapshot
+   * transfer, in milliseconds. Must exceed the receiver's fsync latency.
+   *
+   * @default 60000
    */
   readonly snapshotStallMs?: number;
   /**
-   * Most connections of other nodes. Beyond it one is closed that has not shown which node is behind it,
-   * or else one of a node that is not known here. A node has one for its messages, one for each snapshot
-   * it sends, and those that broke and are not noticed yet. From 2. Default 256.
+   * Maximum inbound connections, at least 2. Above it, connections without a handshake are evicted
+   * first, then those of unknown nodes. Allow one per peer, one per incoming snapshot, and some for
+   * dead connections that have not been detected yet.
+   *
+   * @default 256
    */
   readonly connectionsMax?: number;
-  /** The first delay before connecting again, in milliseconds; doubled at each failure. Default 50. */
+  /**
+   * Initial reconnection delay in milliseconds. Doubles after each failure.
+   *
+   * @default 50
+   */
   readonly backoffMs?: number;
   /**
-   * The longest delay before connecting again, in milliseconds. A connection that lasted as long
-   * resets the delay. Default 2,000.
+   * Maximum reconnection delay in milliseconds. A connection that lasts this long resets the
+   * backoff.
+   *
+   * @default 2000
    */
   readonly backoffMsMax?: number;
   /**
-   * How long a connection may take to be accepted, handshake included, in milliseconds. One that was
-   * accepted and says nothing is closed after twice that time. Default 5,000.
+   * Timeout for connecting, including the handshake, in milliseconds. An inbound connection without
+   * a handshake is closed after twice this time.
+   *
+   * @default 5000
    */
   readonly connectTimeoutMs?: number;
-  /** A silent connection is probed this often, in milliseconds. From 1,000. Default 10,000. */
+  /**
+   * Interval between keepalive pings in milliseconds, at least 1000.
+   *
+   * @default 10000
+   */
   readonly keepaliveMs?: number;
-  /** How long the response to a probe may take, in milliseconds. Default 5,000. */
+  /**
+   * Timeout for the acknowledgement of a keepalive ping, in milliseconds.
+   *
+   * @default 5000
+   */
   readonly keepaliveTimeoutMs?: number;
-  /** How long `close` waits for what was sent to leave, in milliseconds. Default 250. */
+  /**
+   * Maximum time that `close` spends sending queued messages, in milliseconds.
+   *
+   * @default 250
+   */
   readonly drainMs?: number;
-  /** Spreads the delays of many nodes: a number from 0 up to, not including, 1. Default `Math.random`. */
+  /**
+   * Source of backoff jitter. Returns a number in [0, 1).
+   *
+   * @default Math.random
+   */
   readonly random?: () => number;
-  /** A clock in milliseconds that never goes back. Default `performance.now`. */
+  /**
+   * Monotonic clock in milliseconds.
+   *
+   * @default performance.now
+   */
   readonly nowMs?: () => number;
-  /** Where to log. Default: nowhere. */
+  /**
+   * Receives connection events and warnings.
+   *
+   * @default no logging
+   */
   readonly logger?: Logger;
 }
 
-/** The options with every default filled in. */
+/** Validated transport options with defaults applied. */
 export type CheckedOptions = Required<Omit<GrpcTransportOptions, "tls" | "insecure">> & {
   readonly tls: CheckedTls | undefined;
 };
@@ -132,13 +185,10 @@ export type CheckedOptions = Required<Omit<GrpcTransportOptions, "tls" | "insecu
 /** The version of the protocol in `proto/raft_service.proto`. */
 export const PROTOCOL_VERSION = 1;
 
-/** Most bytes that a frame of one message adds to it: 64. */
+/** Maximum framing overhead of a single-message frame, in bytes. */
 export const FRAME_OVERHEAD_BYTES = 64;
 
-/**
- * The largest frame that is received: what this side announces, with the overhead of a frame. The
- * dialer keeps its frames below what the listener announced.
- */
+/** Returns the maximum inbound frame size: the advertised message limit plus framing overhead. */
 export function receiveBytesMax({ messageBytesMax }: CheckedOptions): number {
   return messageBytesMax + FRAME_OVERHEAD_BYTES;
 }
@@ -150,10 +200,10 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const ANY = Number.MAX_SAFE_INTEGER;
 
 /**
- * Checks the options and fills in the defaults.
+ * Validates the options and applies defaults.
  *
- * @throws ConfigError naming the option, what it must be and what it is. CertificateError when the
- *   certificates cannot be used.
+ * @throws ConfigError if an option is invalid.
+ * @throws CertificateError if the certificates are invalid.
  */
 export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
   type Name = keyof GrpcTransportOptions;
@@ -197,10 +247,10 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
 
 function checkSecurity({ tls, insecure }: GrpcTransportOptions): void {
   if (tls === undefined && insecure !== true) {
-    throw new ConfigError("tls must be given, or insecure must be true: neither is");
+    throw new ConfigError("tls is not set: provide certificates, or set insecure to true");
   }
   if (tls !== undefined && insecure === true) {
-    throw new ConfigError("insecure must not be true when tls is given: both are");
+    throw new ConfigError("insecure cannot be combined with tls: set only one");
   }
 }
 
@@ -209,7 +259,7 @@ function checkTls(tls: TlsOptions, { clusterId, nodeId }: CheckedOptions): Check
   const certificates = source.current();
   if (certificates.ca === undefined) {
     throw new CertificateError(
-      "An authority must be given, to check the certificates of other nodes",
+      "A CA certificate is required to verify peer certificates",
     );
   }
   checkCertificates(certificates);
@@ -227,7 +277,7 @@ function checkName(clusterId: string): void {
   const bytes = typeof clusterId === "string" ? new TextEncoder().encode(clusterId).length : 0;
   if (bytes < 1 || bytes > 128) {
     throw new ConfigError(
-      `clusterId must be text of 1 to 128 bytes: current value is ${String(clusterId)}`,
+      `clusterId must be a string of 1 to 128 bytes: current value is ${String(clusterId)}`,
     );
   }
 }

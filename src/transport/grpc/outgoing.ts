@@ -1,8 +1,7 @@
 /**
- * The way to one other node: a queue, and the stream that carries it. The stream is opened as soon as
- * this node takes part in its cluster, or has something to send, and kept open: so each node soon hears
- * of one that was started again. While it cannot be opened messages are dropped at once, for Raft
- * repeats what matters and old messages are worth little.
+ * The outbound link to one peer: a send queue and a long-lived stream. The stream opens as soon as
+ * this node has a cluster identity or a message to send. During reconnection backoff, messages are
+ * dropped instead of queued, because Raft retransmits what it still needs.
  *
  * @module
  */
@@ -27,41 +26,41 @@ import { PROTOCOL_VERSION } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
 
 /**
- * An attempt to connect that has lasted so long, in milliseconds, may be lost: to a machine that was
- * off the network repeats it after 1, 2 and 4 seconds.
+ * Age in milliseconds at which a connection attempt is restarted when the peer turns out to be up.
+ * TCP would only retransmit a lost SYN after 1, 2 and 4 seconds.
  */
 const STALE_ATTEMPT_MS = 500;
 
 type State = "idle" | "connecting" | "connected" | "backoff" | "draining" | "closed";
 type Timer = ReturnType<typeof setTimeout>;
 
-/** What one node sends to another. */
+/** Queues and sends Raft messages to one peer, reconnecting as needed. */
 export class OutgoingLink {
   private readonly context: Context;
   private readonly nodeId: number;
   private readonly address: string;
   private readonly queue: SendQueue;
   private state: State = "idle";
-  /** The attempt to connect, and the connection it became. */
+  /** Client of the current connection or connection attempt. */
   private client: PeerClient | undefined;
   private call: ClientStream | undefined;
   private timer: Timer | undefined;
   private readonly backoff: Backoff;
-  /** When the attempt or the connection began. */
+  /** Start time of the current connection or connection attempt. */
   private sinceMs = 0;
-  /** Whether an attempt was given up for a newer one since the node was connected last. */
-  private hurried = false;
-  /** The largest message the receiver takes. */
+  /** Whether a stale attempt has been restarted since the last successful connection. */
+  private hasRestartedAttempt = false;
+  /** Maximum message size that both sides accept. */
   private messageBytesMax: number;
-  /** What the node has said to understand, when it was connected last. */
+  /** Features that the peer advertised in its latest handshake. */
   features: readonly string[] | undefined;
-  /** Bytes that may be under way before the receiver confirms some. */
+  /** The peer's flow-control window: maximum unacknowledged bytes. */
   private windowBytes = Infinity;
   private sentBytes = 0;
   private confirmedBytes = 0;
-  /** Frames handed to the connection and not yet taken by it: meanwhile messages collect in a larger one. */
-  private untakenFrames = 0;
-  /** Whether the node's trouble has been reported and goes on. */
+  /** Number of incomplete writes. While a write is pending, messages batch up in the queue. */
+  private pendingWrites = 0;
+  /** Whether the current outage has been reported to the handler. */
   private downReported = false;
   private fullReported = false;
   private onDrained: (() => void) | undefined;
@@ -76,56 +75,56 @@ export class OutgoingLink {
     this.backoff = new Backoff(backoffMs, backoffMsMax, random);
   }
 
-  /** Connects, unless it does or did already. */
+  /** Starts connecting if the link has not been opened yet. */
   open(): void {
     if (this.state === "idle") this.connect();
   }
 
-  /** Sends messages at once, or as soon as the connection takes them. */
+  /** Queues messages, and flushes them immediately if the link is connected. */
   send(batch: readonly RegionMessage[]): void {
     this.open();
     for (const item of batch) this.enqueue(item);
     if (this.state === "connected") this.flush();
   }
 
-  /** The node was heard from: there is no reason to wait any longer before connecting to it. */
+  /** Skips the backoff delay, because an inbound connection has shown that the peer is up. */
   wake(): void {
     this.backoff.reset();
-    const isStale = this.state === "connecting" && !this.hurried &&
+    const isStale = this.state === "connecting" && !this.hasRestartedAttempt &&
       this.context.options.nowMs() - this.sinceMs >= STALE_ATTEMPT_MS;
     if (isStale) {
-      // Once, or two nodes on a slow network could do so to each other for ever.
-      this.hurried = true;
+      // Restart only once, or two nodes on a slow network could restart each other forever.
+      this.hasRestartedAttempt = true;
       this.release();
     }
     if (isStale || this.state === "backoff") this.connect();
   }
 
-  /** Hands what waits to the connection, as long as it takes it. */
+  /** Writes queued messages as far as flow control allows. */
   flush(): void {
     if (this.state !== "connected" && this.state !== "draining") return;
     const limit = Math.min(this.context.options.frameBytesMax, this.messageBytesMax);
     while (
       this.queue.length > 0 && this.sentBytes - this.confirmedBytes < this.windowBytes &&
-      this.untakenFrames === 0
+      this.pendingWrites === 0
     ) {
       this.write(this.queue.takeFrame(limit));
     }
-    if (this.queue.relaxed) this.fullReported = false;
-    if (this.state === "draining" && this.queue.length === 0 && this.untakenFrames === 0) {
+    if (this.queue.isBelowLowWaterMark) this.fullReported = false;
+    if (this.state === "draining" && this.queue.length === 0 && this.pendingWrites === 0) {
       this.call?.end();
     }
   }
 
-  /** Closes at once; what waits is dropped. */
+  /** Closes the link immediately and drops queued messages. */
   close(): void {
     this.state = "closed";
     this.release();
-    this.dropWaiting();
+    this.dropQueued();
     this.onDrained?.();
   }
 
-  /** Sends what waits, for at most `drainMs`, then closes. */
+  /** Sends queued messages for up to `drainMs`, then closes the link. */
   drain(drainMs: number): Promise<void> {
     if (this.state !== "connected" || drainMs === 0) {
       this.close();
@@ -145,7 +144,7 @@ export class OutgoingLink {
       messageBytes = messageWireSize(item.message);
       frameItemSize(item.regionId, messageBytes);
     } catch (error) {
-      this.drop(item, "droppedUnencodable", `it cannot be encoded: ${(error as Error).message}`);
+      this.drop(item, "droppedUnencodable", `encoding failed: ${(error as Error).message}`);
       return;
     }
     if (messageBytes > this.messageBytesMax) {
@@ -154,14 +153,14 @@ export class OutgoingLink {
       this.context.counters.droppedUnreachable++;
       this.context.reportUnsent(this.nodeId, [item]);
     } else if (!this.queue.push(item, messageBytes)) {
-      this.drop(item, "droppedQueueFull", "its queue is full");
+      this.drop(item, "droppedQueueFull", "the send queue is full");
       if (!this.fullReported) this.context.reportUnreachable(this.nodeId);
       this.fullReported = true;
     }
   }
 
   private dropOversized(item: RegionMessage): void {
-    this.drop(item, "droppedOversized", `it has more than ${this.messageBytesMax} bytes`);
+    this.drop(item, "droppedOversized", `its size exceeds ${this.messageBytesMax} bytes`);
   }
 
   private drop(item: RegionMessage, counter: keyof TransportCounters, reason: string): void {
@@ -169,8 +168,8 @@ export class OutgoingLink {
     this.context.reportUnsent(this.nodeId, [item]);
     this.context.log.warn(
       `${counter}:${this.nodeId}`,
-      `A message of type ${item.message.type} in region ${item.regionId} for node ${this.nodeId} ` +
-        `is dropped as ${reason}`,
+      `Dropped ${item.message.type} message for node ${this.nodeId} ` +
+        `in region ${item.regionId}: ${reason}`,
     );
   }
 
@@ -182,7 +181,7 @@ export class OutgoingLink {
     this.client = new PeerClient(options, this.nodeId, this.address);
     this.call = this.client.openStream(RAFT_SERVICE.deliver, {
       message: (bytes) => this.reply(bytes),
-      ended: ({ details }) => this.fail(details || "it ended the stream"),
+      ended: ({ details }) => this.fail(details || "the peer closed the stream"),
     });
     this.call.write(encodeHello(this.context.hello(this.nodeId)));
     this.timer = setTimeout(() => {
@@ -196,15 +195,15 @@ export class OutgoingLink {
       if (welcome !== undefined && this.state === "connecting") this.welcome(welcome);
       if (receivedBytes > 0) this.confirm(receivedBytes);
     } catch (error) {
-      this.fail(`its response cannot be read: ${(error as Error).message}`);
+      this.fail(`cannot decode the peer's response: ${(error as Error).message}`);
     }
   }
 
   private welcome(welcome: Welcome): void {
     const { options, counters, log } = this.context;
     if (welcome.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.nodeId) {
-      const found = `version ${welcome.protocolVersion} of node ${welcome.node}`;
-      this.fail(`it answered as ${found}`);
+      const found = `node ${welcome.node} with protocol version ${welcome.protocolVersion}`;
+      this.fail(`unexpected handshake response from ${found}`);
       return;
     }
     this.messageBytesMax = Math.min(options.messageBytesMax, welcome.messageBytesMax || Infinity);
@@ -214,10 +213,10 @@ export class OutgoingLink {
     clearTimeout(this.timer);
     this.state = "connected";
     this.sinceMs = options.nowMs();
-    this.hurried = false;
+    this.hasRestartedAttempt = false;
     this.downReported = false;
     counters.connectionsOpened++;
-    log.healed(`down:${this.nodeId}`, `Node ${this.nodeId} at ${this.address} is reachable again`);
+    log.resolve(`down:${this.nodeId}`, `Node ${this.nodeId} at ${this.address} is reachable again`);
     this.context.flushLater(this);
   }
 
@@ -229,35 +228,38 @@ export class OutgoingLink {
     } catch (error) {
       counters.droppedUnencodable += frame.items.length;
       this.context.reportUnsent(this.nodeId, frame.items);
-      log.warn(`write:${this.nodeId}`, `A frame is dropped: ${(error as Error).message}`);
+      log.warn(
+        `write:${this.nodeId}`,
+        `Dropped a batch of Raft messages: ${(error as Error).message}`,
+      );
       return;
     }
     counters.framesSent++;
     counters.messagesSent += frame.items.length;
     counters.bytesSent += bytes.length;
     this.sentBytes += bytes.length;
-    this.untakenFrames++;
+    this.pendingWrites++;
     const end = this.sentBytes;
     const call = this.call!;
     call.write(bytes, () => {
-      if (this.call === call) this.taken(end);
+      if (this.call === call) this.onWritten(end);
     });
   }
 
-  /** The connection has taken a frame; that must do where the receiver confirms nothing. */
-  private taken(end: number): void {
-    this.untakenFrames--;
+  /** Handles a completed write, which counts as acknowledged if the peer disabled flow control. */
+  private onWritten(end: number): void {
+    this.pendingWrites--;
     if (this.windowBytes === Infinity) this.confirm(end);
     if (this.queue.length > 0 || this.state === "draining") this.context.flushLater(this);
   }
 
-  /** The receiver is done with this many bytes of this connection. */
+  /** Advances the flow-control window to the peer's cumulative acknowledgement. */
   private confirm(receivedBytes: number): void {
     this.confirmedBytes = Math.min(this.sentBytes, Math.max(this.confirmedBytes, receivedBytes));
     if (this.queue.length > 0) this.context.flushLater(this);
   }
 
-  /** The attempt failed, or the connection it became broke. */
+  /** Handles a failed attempt or lost connection, and schedules a reconnection. */
   private fail(reason: string): void {
     if (this.state === "draining") {
       this.close();
@@ -270,7 +272,7 @@ export class OutgoingLink {
     if (lost) this.backoff.lost(options.nowMs() - this.sinceMs);
     this.state = "backoff";
     this.release();
-    this.dropWaiting();
+    this.dropQueued();
     if (!this.downReported) this.context.reportUnreachable(this.nodeId);
     this.downReported = true;
     log.warn(
@@ -281,7 +283,7 @@ export class OutgoingLink {
     this.timer = setTimeout(() => this.connect(), this.backoff.next());
   }
 
-  /** Gives up the attempt or connection. */
+  /** Closes the current connection and resets flow control. */
   private release(): void {
     clearTimeout(this.timer);
     this.client?.close();
@@ -289,10 +291,10 @@ export class OutgoingLink {
     this.call = undefined;
     this.sentBytes = 0;
     this.confirmedBytes = 0;
-    this.untakenFrames = 0;
+    this.pendingWrites = 0;
   }
 
-  private dropWaiting(): void {
+  private dropQueued(): void {
     const items = this.queue.clear();
     this.context.counters.droppedUnreachable += items.length;
     this.context.reportUnsent(this.nodeId, items);

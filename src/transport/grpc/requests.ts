@@ -1,6 +1,6 @@
 /**
- * Requests between nodes over gRPC: each is one unary call on a connection of its own, opened with
- * the hello of every stream, and so checked like one.
+ * Non-Raft requests between nodes. Each is a unary gRPC call on a dedicated connection, with the
+ * same handshake checks as a stream.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import {
   encodeAskResponse,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { nameOf, noteRejection, rejectionOf } from "./admission.ts";
+import { nameOf, recordRejection, rejectionOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
@@ -25,14 +25,18 @@ import { errorMessage } from "../../base/error_message.ts";
 /** Sends requests to other nodes. */
 export class RequestClient {
   readonly #context: Context;
-  /** Gives up what is under way. */
+  /** Cancellation functions of the in-flight requests. */
   readonly #open = new Set<() => void>();
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  /** Sends a request to a node. @throws NoResponseError by rejection */
+  /**
+   * Sends a request to a node.
+   *
+   * @throws NoResponseError if the request fails or times out.
+   */
   async request(
     nodeId: number,
     address: string,
@@ -48,9 +52,9 @@ export class RequestClient {
     }
   }
 
-  /** Gives up what is under way. */
+  /** Cancels all in-flight requests. */
   close(): void {
-    for (const giveUp of [...this.#open]) giveUp();
+    for (const cancel of [...this.#open]) cancel();
   }
 
   #call(
@@ -71,14 +75,15 @@ export class RequestClient {
         reject(new NoResponseError(nodeId, reason, client.hasConnected && !wasRejected));
       };
       const timer = setTimeout(
-        () => fail(client.hasConnected ? "no response came in time" : "no connection came in time"),
+        () =>
+          fail(client.hasConnected ? "timed out waiting for the response" : "timed out connecting"),
         deadlineMs,
       );
-      const cancel = (): void => fail("this node ends");
+      const cancel = (): void => fail("the local node is shutting down");
       this.#open.add(cancel);
       client.ask(request, (error, response) => {
         if (error) {
-          return fail(error.details || `status ${error.code}`, NEVER_ANSWERED.has(error.code));
+          return fail(error.details || `status ${error.code}`, NOT_PROCESSED.has(error.code));
         }
         release();
         resolve(response!);
@@ -95,8 +100,8 @@ export class RequestClient {
   }
 }
 
-/** The statuses of a node that certainly did not begin to answer. */
-const NEVER_ANSWERED: ReadonlySet<number> = new Set([
+/** Statuses that guarantee that the peer's handler did not run. */
+const NOT_PROCESSED: ReadonlySet<number> = new Set([
   GrpcStatus.FAILED_PRECONDITION,
   GrpcStatus.UNIMPLEMENTED,
 ]);
@@ -115,46 +120,50 @@ export function serveRequest(
   );
 }
 
-/** @throws CallRejection by rejection */
+/**
+ * Validates the handshake and runs the request handler.
+ *
+ * @throws CallRejection if either fails.
+ */
 async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const { hello, body } = open(context, call);
   const { handler, counters, log } = context;
-  if (handler === undefined) throw refusal(GrpcStatus.UNAVAILABLE, "the node ends");
+  if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
   if (handler.respond === undefined) {
-    throw refusal(GrpcStatus.FAILED_PRECONDITION, "it answers nothing");
+    throw rejection(GrpcStatus.FAILED_PRECONDITION, "the node has no request handler");
   }
   try {
     return await handler.respond(hello.fromNode, body);
   } catch (error) {
     counters.handlerErrors++;
     const text = errorMessage(error);
-    log.warn("answer", `A request of node ${hello.fromNode} could not be answered: ${text}`);
-    throw refusal(GrpcStatus.UNKNOWN, text);
+    log.warn("respond", `Failed to handle a request from node ${hello.fromNode}: ${text}`);
+    throw rejection(GrpcStatus.UNKNOWN, text);
   }
 }
 
 function open(context: Context, call: AskCall): AskRequest {
   const peer = call.getPeer();
-  const who = nameOf(undefined, peer);
+  const sender = nameOf(undefined, peer);
   let request: AskRequest;
   try {
     request = decodeAskRequest(call.request);
   } catch (error) {
     const { message } = error as Error;
-    noteRejection(context, "rejectedHandshake", who, message);
-    throw refusal(GrpcStatus.FAILED_PRECONDITION, message);
+    recordRejection(context, "rejectedHandshake", sender, message);
+    throw rejection(GrpcStatus.FAILED_PRECONDITION, message);
   }
-  // Who takes no part yet has no identity to name, and asks what it needs to take part.
+  // A node without a cluster identity may send requests, which it needs to bootstrap or join.
   const identity = request.hello.identity && context.identity;
-  const refused = rejectionOf(request.hello, context.options, identity, peerCertificate(call));
-  if (refused === undefined) {
-    context.places.identify(peer, request.hello.fromNode);
+  const rejected = rejectionOf(request.hello, context.options, identity, peerCertificate(call));
+  if (rejected === undefined) {
+    context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
-  noteRejection(context, refused.counter, who, refused.reason);
-  throw refusal(GrpcStatus.FAILED_PRECONDITION, refused.told ?? refused.reason);
+  recordRejection(context, rejected.counter, sender, rejected.reason);
+  throw rejection(GrpcStatus.FAILED_PRECONDITION, rejected.publicReason ?? rejected.reason);
 }
 
-function refusal(code: StatusError["code"], details: string): CallRejection {
+function rejection(code: StatusError["code"], details: string): CallRejection {
   return new CallRejection({ code, details });
 }

@@ -42,7 +42,7 @@ export class PeerServer {
 
   /** @throws CertificateError if the certificates cannot be used. */
   constructor(context: Context, handlers: RaftHandlers, onRejected: LimitListener) {
-    const { options, places } = context;
+    const { options, slots } = context;
     this.#context = context;
     this.#server = new Server({
       "grpc.enable_channelz": 0,
@@ -61,12 +61,12 @@ export class PeerServer {
     const tls = options.tls === undefined ? "insecure" : { certificates: options.tls.source };
     this.#listener = new Listener(tls, options.connectTimeoutMs, {
       accepted(socket) {
-        places.take(socket);
+        slots.add(socket);
         return true;
       },
-      speaks(socket, httpVersion) {
+      serveConnection(socket, httpVersion) {
         if (httpVersion === 1) return void socket.destroy();
-        places.speaks(socket);
+        slots.replaceSocket(socket);
         injector.injectConnection(socket);
       },
     });
@@ -80,7 +80,7 @@ export class PeerServer {
   /** Stops listening and closes all connections. */
   close(): void {
     this.#listener.close();
-    this.#context.places.close();
+    this.#context.slots.close();
     this.#server.forceShutdown();
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The snapshots that other nodes stream to this one. A transfer outlives its connections: when one
- * breaks, what is stored waits a while for the sender to go on over another.
+ * Receives streamed snapshots. After a lost connection, partial data is kept for `snapshotStallMs`
+ * so that the sender can resume.
  *
  * @module
  */
@@ -19,23 +19,23 @@ import {
 import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
-import { acceptStream, nameOf, noteRejection, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, nameOf, recordRejection, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
-/** A transfer, over all its connections. */
+/** An incoming snapshot transfer, which may span several connections. */
 interface Transfer {
   readonly key: string;
   readonly intake: SnapshotIntake;
-  /** The connection it goes over now. */
+  /** Current stream; undefined while the sender is disconnected. */
   stream: SnapshotStream | undefined;
-  /** While there is none: when it is given up. */
+  /** Aborts the transfer if the sender does not reconnect. */
   timer: Timer | undefined;
 }
 
-/** Accepts the streams of snapshots. */
+/** Manages incoming snapshot transfers. */
 export class SnapshotReceiver {
   private readonly context: Context;
   private readonly transfers = new Map<string, Transfer>();
@@ -49,12 +49,18 @@ export class SnapshotReceiver {
     new SnapshotStream(this.context, call, this);
   }
 
-  /** Gives up all transfers. */
+  /** Aborts all transfers. */
   close(): void {
-    for (const transfer of [...this.transfers.values()]) this.drop(transfer, "the node stops");
+    for (const transfer of [...this.transfers.values()]) {
+      this.drop(transfer, "the node is shutting down");
+    }
   }
 
-  /** @internal The transfer that a stream begins or goes on with; as text, why there is none. */
+  /**
+   * Attaches a stream to a new or resumed transfer. Returns the transfer or a rejection reason.
+   *
+   * @internal
+   */
   attach(stream: SnapshotStream, nodeId: number, begin: SnapshotBegin): Transfer | string {
     const key = `${nodeId}/${Buffer.from(begin.transferId).toString("hex")}`;
     const known = this.transfers.get(key);
@@ -65,25 +71,33 @@ export class SnapshotReceiver {
       this.context.counters.snapshotsResumed++;
       return known;
     }
-    const sink = this.ask(nodeId, begin);
+    const sink = this.openSink(nodeId, begin);
     if (typeof sink === "string") return sink;
     const transfer = { key, intake: new SnapshotIntake(sink), stream, timer: undefined };
     this.transfers.set(key, transfer);
     return transfer;
   }
 
-  /** @internal The connection of a transfer is gone. */
+  /**
+   * Starts the reconnection timeout of a transfer whose stream has closed.
+   *
+   * @internal
+   */
   detached(transfer: Transfer, stream: SnapshotStream): void {
     if (transfer.stream !== stream || this.transfers.get(transfer.key) !== transfer) return;
     transfer.stream = undefined;
     const { snapshotStallMs } = this.context.options;
     transfer.timer = setTimeout(
-      () => this.drop(transfer, `its sender was not heard from for ${snapshotStallMs} ms`),
+      () => this.drop(transfer, `the sender did not reconnect within ${snapshotStallMs} ms`),
       snapshotStallMs,
     );
   }
 
-  /** @internal Forgets a transfer; what was not done is given up. */
+  /**
+   * Removes a transfer, aborting it if it is incomplete.
+   *
+   * @internal
+   */
   drop(transfer: Transfer, reason: string): void {
     if (!this.transfers.delete(transfer.key)) return;
     clearTimeout(transfer.timer);
@@ -91,55 +105,55 @@ export class SnapshotReceiver {
       this.context.counters.snapshotsRejected++;
       transfer.intake.abort(reason);
     }
-    transfer.stream?.refuse(reason);
+    transfer.stream?.reject(reason);
   }
 
-  private ask(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
+  private openSink(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
     const { handler, log, counters } = this.context;
     try {
       return handler?.receiveSnapshot?.(nodeId, { regionId, message }) ??
-        "it takes no snapshots";
+        "the receiver does not accept snapshots";
     } catch (error) {
       counters.handlerErrors++;
-      log.warn("handler", `The transport's handler failed at a snapshot: ${error}`);
-      return "its handler failed";
+      log.warn("handler", `The transport handler's receiveSnapshot threw an error: ${error}`);
+      return "the receiver's snapshot handler failed";
     }
   }
 }
 
-/** One connection of a transfer. */
+/** One `SendSnapshot` call of a transfer. */
 class SnapshotStream {
   private readonly context: Context;
   private readonly call: ServerStream;
-  private readonly all: SnapshotReceiver;
+  private readonly receiver: SnapshotReceiver;
   private readonly peer: string;
   private readonly timer: Timer;
   private nodeId: number | undefined;
   private transfer: Transfer | undefined;
 
-  constructor(context: Context, call: ServerStream, all: SnapshotReceiver) {
+  constructor(context: Context, call: ServerStream, receiver: SnapshotReceiver) {
     this.context = context;
     this.call = call;
-    this.all = all;
+    this.receiver = receiver;
     this.peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
-    const late = `no opening within ${connectTimeoutMs} ms`;
-    this.timer = setTimeout(() => this.rejectOpening(late), connectTimeoutMs);
+    const timeoutReason = `snapshot handshake timed out after ${connectTimeoutMs} ms`;
+    this.timer = setTimeout(() => this.rejectHandshake(timeoutReason), connectTimeoutMs);
     // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
     call.on("data", (bytes) => this.frame(bytes));
     call.on("end", () => call.end());
-    // Emitted however the call ends.
+    // grpc-js emits `cancelled` whenever a call ends, even on success.
     call.once("cancelled", () => this.finish());
   }
 
-  /** Ends it because its transfer goes on over another. */
+  /** Ends the stream because its transfer resumed on a newer stream. */
   replace(): void {
     this.transfer = undefined;
     this.end(GrpcStatus.UNAVAILABLE, "replaced by a newer stream of the same transfer");
   }
 
-  /** Ends it because the snapshot is not wanted, or no longer. */
-  refuse(reason: string): void {
+  /** Ends the stream with `ABORTED`, which the sender does not retry. */
+  reject(reason: string): void {
     this.end(GrpcStatus.ABORTED, reason);
   }
 
@@ -150,7 +164,7 @@ class SnapshotStream {
       else this.take(this.nodeId, bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      noteRejection(this.context, "rejectedMalformed", this.name, error.message);
+      recordRejection(this.context, "rejectedMalformed", this.name, error.message);
       this.end(GrpcStatus.INVALID_ARGUMENT, error.message);
     }
   }
@@ -158,8 +172,8 @@ class SnapshotStream {
   private open(bytes: Uint8Array): void {
     const hello = decodeHello(bytes);
     const { options, identity } = this.context;
-    const refusal = rejectionOf(hello, options, identity, peerCertificate(this.call));
-    if (refusal !== undefined) return rejectStream(this.context, this.call, refusal);
+    const rejection = rejectionOf(hello, options, identity, peerCertificate(this.call));
+    if (rejection !== undefined) return rejectStream(this.context, this.call, rejection);
     this.nodeId = hello.fromNode;
     acceptStream(this.context, this.call, this.nodeId);
   }
@@ -168,39 +182,39 @@ class SnapshotStream {
     const frame = decodeSnapshotFrame(bytes);
     if (frame.kind === "begin") this.begin(nodeId, frame.begin);
     else if (this.transfer === undefined) {
-      this.rejectOpening(`a ${frame.kind} came before the beginning`);
+      this.rejectHandshake(`snapshot ${frame.kind} frame received before the begin frame`);
     } else if (frame.kind === "chunk") this.chunk(this.transfer, frame.chunk);
     else if (frame.kind === "end") this.conclude(this.transfer, frame.end);
-    else this.all.drop(this.transfer, `its sender gave it up: ${frame.reason}`);
+    else this.receiver.drop(this.transfer, `the sender aborted the transfer: ${frame.reason}`);
   }
 
   private begin(nodeId: number, begin: SnapshotBegin): void {
     if (this.transfer !== undefined) {
-      return this.rejectOpening("a second beginning came");
+      return this.rejectHandshake("duplicate snapshot begin frame");
     }
     clearTimeout(this.timer);
-    const transfer = this.all.attach(this, nodeId, begin);
+    const transfer = this.receiver.attach(this, nodeId, begin);
     if (typeof transfer === "string") {
       this.context.counters.snapshotsRejected++;
-      return this.refuse(transfer);
+      return this.reject(transfer);
     }
     this.transfer = transfer;
     void transfer.intake.settled().then(() => this.respond(transfer));
   }
 
   private chunk(transfer: Transfer, chunk: SnapshotChunk): void {
-    // Of a transfer that is done already only the response was lost.
+    // If the transfer is already complete, the final acknowledgement was lost. Resend it.
     if (transfer.intake.done) return this.respond(transfer);
     const bytes = chunk.data.length;
-    const taken = transfer.intake.take(chunk, () => {
+    const result = transfer.intake.take(chunk, () => {
       this.context.counters.snapshotBytesReceived += bytes;
       this.respond(transfer);
     }, (reason) => this.fail(transfer, reason));
-    if (taken === "taken") return;
-    const text = taken === "gap"
-      ? `a chunk of a snapshot at ${chunk.offset} does not follow what came before`
-      : `a chunk of a snapshot at ${chunk.offset} is damaged`;
-    noteRejection(this.context, "rejectedMalformed", this.name, text);
+    if (result === "accepted") return;
+    const text = result === "gap"
+      ? `snapshot chunk at offset ${chunk.offset} is out of order`
+      : `snapshot chunk at offset ${chunk.offset} is corrupt`;
+    recordRejection(this.context, "rejectedMalformed", this.name, text);
     this.end(GrpcStatus.DATA_LOSS, text);
   }
 
@@ -212,7 +226,7 @@ class SnapshotStream {
     }, (reason) => this.fail(transfer, reason));
   }
 
-  /** Says how far the transfer is, over whatever connection it has now. */
+  /** Reports progress to the sender on the transfer's current stream. */
   private respond(transfer: Transfer): void {
     const { storedBytes, done } = transfer.intake;
     const call = transfer.stream?.call;
@@ -222,12 +236,12 @@ class SnapshotStream {
   private fail(transfer: Transfer, reason: string): void {
     this.context.log.warn(
       `snapshot:${this.name}`,
-      `A snapshot from ${this.name} cannot be taken: ${reason}`,
+      `Failed to receive a snapshot from ${this.name}: ${reason}`,
     );
-    this.all.drop(transfer, reason);
+    this.receiver.drop(transfer, reason);
   }
 
-  private rejectOpening(reason: string): void {
+  private rejectHandshake(reason: string): void {
     rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
   }
 
@@ -237,7 +251,7 @@ class SnapshotStream {
 
   private finish(): void {
     clearTimeout(this.timer);
-    if (this.transfer !== undefined) this.all.detached(this.transfer, this);
+    if (this.transfer !== undefined) this.receiver.detached(this.transfer, this);
   }
 
   private get name(): string {

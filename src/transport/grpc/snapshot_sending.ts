@@ -1,6 +1,6 @@
 /**
- * One snapshot on its way to another node: over a connection of its own, so that the messages of the
- * regions do not wait behind it, and over another when that one breaks.
+ * Streams a snapshot to a peer. Uses a dedicated connection so that Raft messages are not blocked,
+ * and resumes after a lost connection.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import type {
   SnapshotProgress,
   SnapshotTransfer,
 } from "../contract.ts";
-import { SnapshotPace } from "../snapshot_throttle.ts";
+import { SnapshotThrottle } from "../snapshot_throttle.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
 import { Backoff } from "./backoff.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
@@ -34,22 +34,22 @@ import { errorMessage } from "../../base/error_message.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
-/** One attempt to connect, and the connection it became. */
+/** State of one connection, or connection attempt, of a transfer. */
 interface Attempt {
   readonly client: PeerClient;
   readonly call: ClientStream;
   /** Whether the receiver has accepted the stream. */
   welcomed: boolean;
-  /** How far what was sent over it reaches; undefined until the receiver has said where to begin. */
+  /** Next offset to send; undefined until the receiver has reported where to resume. */
   sentBytes: number | undefined;
   endSent: boolean;
 }
 
-/** How long a receiver may take to hear that a transfer was given up. */
+/** Maximum time that the connection stays open to deliver an abort frame. */
 const ABORT_MS = 10_000;
 
-/** What the receiver ends a stream with when there is no use in trying again. */
-const FINAL: ReadonlySet<number> = new Set([
+/** Statuses that fail a transfer without a retry. */
+const NON_RETRYABLE: ReadonlySet<number> = new Set([
   GrpcStatus.ABORTED,
   GrpcStatus.FAILED_PRECONDITION,
   GrpcStatus.INVALID_ARGUMENT,
@@ -61,7 +61,7 @@ const FINAL: ReadonlySet<number> = new Set([
 /** The transfer of one snapshot to one node. */
 export class SnapshotSender implements SnapshotTransfer {
   readonly done: Promise<SnapshotOutcome>;
-  /** Resolves when it has ended and its connection is closed, which may be later. */
+  /** Resolves once the transfer's connection is closed, which may be later than `done`. */
   readonly released: Promise<void>;
   private readonly context: Context;
   private readonly nodeId: number;
@@ -74,7 +74,7 @@ export class SnapshotSender implements SnapshotTransfer {
   private attempt: Attempt | undefined;
   private timer: Timer | undefined;
   private stallTimer: Timer | undefined;
-  private pieceBytesMax: number;
+  private chunkBytesMax: number;
   private resumptions = 0;
   private reading = false;
   private over = false;
@@ -87,9 +87,9 @@ export class SnapshotSender implements SnapshotTransfer {
     const transferId = new Uint8Array(randomBytes(TRANSFER_ID_BYTES));
     this.begin = { kind: "begin", begin: { transferId, regionId, message } };
     const { options } = context;
-    const pace = new SnapshotPace(options.snapshotBytesPerSecondMax, options.nowMs);
-    this.window = new SnapshotWindow(chunks, options.windowBytes, pace);
-    this.pieceBytesMax = options.snapshotChunkBytes;
+    const throttle = new SnapshotThrottle(options.snapshotBytesPerSecondMax, options.nowMs);
+    this.window = new SnapshotWindow(chunks, options.windowBytes, throttle);
+    this.chunkBytesMax = options.snapshotChunkBytes;
     this.backoff = new Backoff(options.backoffMs, options.backoffMsMax, options.random);
     this.done = new Promise((resolve) => this.report = resolve);
     this.released = new Promise((resolve) => this.reportReleased = resolve);
@@ -105,9 +105,9 @@ export class SnapshotSender implements SnapshotTransfer {
     this.fail(reason);
   }
 
-  /** Gives it up without telling the receiver. */
+  /** Aborts the transfer without waiting for the receiver to be notified. */
   close(): void {
-    this.fail("the node stops");
+    this.fail("the node is shutting down");
     this.release();
   }
 
@@ -117,7 +117,11 @@ export class SnapshotSender implements SnapshotTransfer {
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.reply(attempt, bytes),
       ended: ({ code, details }) => {
-        this.lost(attempt, details || "it ended the stream", FINAL.has(code) ? details : undefined);
+        this.lost(
+          attempt,
+          details || "the peer closed the stream",
+          NON_RETRYABLE.has(code) ? details : undefined,
+        );
       },
     });
     const attempt: Attempt = {
@@ -135,7 +139,7 @@ export class SnapshotSender implements SnapshotTransfer {
     try {
       call.write(encodeSnapshotFrame(this.begin));
     } catch (error) {
-      this.fail(`it cannot be encoded: ${(error as Error).message}`);
+      this.fail(`cannot encode the snapshot metadata: ${(error as Error).message}`);
     }
   }
 
@@ -145,19 +149,23 @@ export class SnapshotSender implements SnapshotTransfer {
       if (attempt.welcomed) this.stored(attempt, bytes);
       else this.welcome(attempt, bytes);
     } catch (error) {
-      this.lost(attempt, `its response cannot be read: ${(error as Error).message}`, undefined);
+      this.lost(
+        attempt,
+        `cannot decode the peer's response: ${(error as Error).message}`,
+        undefined,
+      );
     }
   }
 
   private welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
     if (welcome?.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.nodeId) {
-      this.lost(attempt, `it answered as node ${welcome?.node}`, undefined);
+      this.lost(attempt, `unexpected handshake response from node ${welcome?.node}`, undefined);
       return;
     }
     attempt.welcomed = true;
     const messageBytesMax = welcome.messageBytesMax || Infinity;
-    this.pieceBytesMax = Math.min(
+    this.chunkBytesMax = Math.min(
       this.context.options.snapshotChunkBytes,
       messageBytesMax - CHUNK_OVERHEAD_BYTES,
     );
@@ -168,7 +176,7 @@ export class SnapshotSender implements SnapshotTransfer {
     const before = this.window.storedBytes;
     if (!this.window.stored(storedBytes)) {
       return this.fail(
-        `the receiver has ${storedBytes} bytes of it: only those from ${before} on are kept here`,
+        `cannot resume the snapshot at offset ${storedBytes}: the send buffer starts at ${before}`,
       );
     }
     if (attempt.sentBytes === undefined) {
@@ -184,20 +192,20 @@ export class SnapshotSender implements SnapshotTransfer {
     else this.flush();
   }
 
-  /** Begins to read the state, once the receiver wants it. */
+  /** Starts reading the snapshot source. Called once the receiver has accepted the transfer. */
   private read(): void {
     if (this.reading) return;
     this.reading = true;
-    this.window.read(() => this.pieceBytesMax, () => this.flush()).catch((error) => {
-      this.fail(`its source failed: ${errorMessage(error)}`);
+    this.window.read(() => this.chunkBytesMax, () => this.flush()).catch((error) => {
+      this.fail(`cannot read the snapshot: ${errorMessage(error)}`);
     });
   }
 
-  /** Sends what this connection has not carried yet. */
+  /** Sends the buffered chunks that have not been sent on the current connection. */
   private flush(): void {
     const attempt = this.attempt;
     if (attempt?.sentBytes === undefined || this.over) return;
-    for (const { start, end, frame } of this.window.pieces) {
+    for (const { start, end, frame } of this.window.unacknowledged) {
       if (start < attempt.sentBytes) continue;
       attempt.sentBytes = end;
       this.context.counters.snapshotBytesSent += end - start;
@@ -209,7 +217,7 @@ export class SnapshotSender implements SnapshotTransfer {
     attempt.call.write(encodeSnapshotFrame({ kind: "end", end }));
   }
 
-  /** The attempt failed, or the connection it became broke; `final` says why for good. */
+  /** Handles a connection failure: reconnects, or fails the transfer if `final` gives a reason. */
   private lost(attempt: Attempt, reason: string, final: string | undefined): void {
     if (this.attempt !== attempt) return;
     this.release();
@@ -219,17 +227,17 @@ export class SnapshotSender implements SnapshotTransfer {
     const { log } = this.context;
     log.warn(
       `snapshot:${this.nodeId}`,
-      `A snapshot for node ${this.nodeId} waits at ${this.window.storedBytes} bytes: ${reason}`,
+      `Snapshot to node ${this.nodeId} interrupted at ${this.window.storedBytes} bytes: ${reason}`,
     );
     this.timer = setTimeout(() => this.connect(), this.backoff.next());
   }
 
-  /** Starts anew to wait for the receiver to store more. */
+  /** Restarts the stall timeout. */
   private expectProgress(): void {
     clearTimeout(this.stallTimer);
     const { snapshotStallMs } = this.context.options;
     this.stallTimer = setTimeout(
-      () => this.fail(`nothing of it could be stored for ${snapshotStallMs} ms`),
+      () => this.fail(`the snapshot transfer made no progress for ${snapshotStallMs} ms`),
       snapshotStallMs,
     );
   }

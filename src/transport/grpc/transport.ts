@@ -1,5 +1,5 @@
 /**
- * The transport over gRPC.
+ * The gRPC implementation of `Transport`.
  *
  * @module
  */
@@ -26,12 +26,11 @@ import { SnapshotReceiver } from "./snapshot_receiving.ts";
 import { SnapshotSender } from "./snapshot_sending.ts";
 
 /**
- * Exchanges messages over gRPC, as `proto/raft_service.proto` describes: one long-lived stream from
- * each node to each node it sends to. What is sent together leaves as one frame; while the connection
- * takes no more, messages collect into larger ones.
+ * Exchanges Raft messages over one long-lived gRPC stream per peer and direction, as specified in
+ * `proto/raft_service.proto`. Messages are batched into frames, which grow under backpressure.
  *
- * While a node cannot be reached, messages for it are dropped and it is tried again after a delay
- * that doubles up to `backoffMsMax`, or as soon as it connects to this node itself.
+ * Messages for an unreachable node are dropped. The transport reconnects with exponential backoff
+ * up to `backoffMsMax`, or immediately when that node connects to this node.
  */
 export class GrpcTransport implements Transport {
   private readonly context: Context;
@@ -46,10 +45,10 @@ export class GrpcTransport implements Transport {
   private closing: Promise<void> | undefined;
 
   /**
-   * Creates a transport that does nothing yet.
+   * Creates a transport without listening yet.
    *
-   * @throws ConfigError naming the option that is wrong. CertificateError when the certificates cannot
-   *   be used.
+   * @throws ConfigError if an option is invalid.
+   * @throws CertificateError if the certificates are invalid.
    */
   constructor(options: GrpcTransportOptions) {
     this.context = new Context(checkOptions(options), (nodeId) => this.links.has(nodeId));
@@ -64,18 +63,18 @@ export class GrpcTransport implements Transport {
   /**
    * Starts listening.
    *
-   * @throws TransportError `LISTEN_FAILED` (by rejection), or `TRANSPORT_STATE`.
+   * @throws TransportError `LISTEN_FAILED`, or `TRANSPORT_STATE` if already started or closed.
    */
   async start(handler: TransportHandler): Promise<void> {
     if (this.server !== undefined || this.closing !== undefined) {
-      throw new TransportError("TRANSPORT_STATE", "A transport must be started once");
+      throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
     }
     const { listen } = this.context.options;
     this.server = new PeerServer(this.context, {
       deliver: (call) => this.incoming.serve(call),
       sendSnapshot: (call) => this.snapshots.serve(call),
       ask: (call, callback) => serveRequest(this.context, call, callback),
-    }, (peer, status) => this.incoming.refused(peer, status));
+    }, (peer, status) => this.incoming.rejected(peer, status));
     this.context.handler = handler;
     this.listening = this.server.listen(listen);
     let port: number;
@@ -90,23 +89,26 @@ export class GrpcTransport implements Transport {
   }
 
   /**
-   * Where it listens, `host:port` with the port in use.
+   * Returns the listen address as `host:port`, with the bound port.
    *
-   * @throws TransportError `TRANSPORT_STATE` before it was started.
+   * @throws TransportError `TRANSPORT_STATE` if the transport has not started.
    */
   address(): string {
     if (this.boundAddress === undefined) {
-      throw new TransportError("TRANSPORT_STATE", "A transport has no address before it listens");
+      throw new TransportError(
+        "TRANSPORT_STATE",
+        "The transport has no address yet: call start() first",
+      );
     }
     return this.boundAddress;
   }
 
   /**
-   * Makes a node known, or changes its address. Connects when there is something to send, or as soon as
-   * this node listens and knows its cluster to be founded.
+   * Adds a node or updates its address. Connects on the first message, or as soon as the transport
+   * is listening and has a cluster identity.
    *
-   * @throws ConfigError when the id is no integer from 1, or the address is not `host:port`, or one
-   *   such as `0.0.0.0:2380`, where a node listens and nobody reaches it.
+   * @throws ConfigError if the ID is not a positive integer, or if the address is malformed or a
+   * wildcard such as `0.0.0.0:2380`.
    */
   addNode(nodeId: number, address: string): void {
     checkInteger("nodeId", nodeId, 1);
@@ -118,20 +120,20 @@ export class GrpcTransport implements Transport {
     this.connect();
   }
 
-  /** Names the cluster as it was founded, in every connection from now on, and connects to its nodes. */
+  /** Sets the cluster identity for future handshakes and connects to all known nodes. */
   identify(identity: string): void {
     this.context.identity = identity;
     this.incoming.identified();
     this.connect();
   }
 
-  /** Connects to all nodes, once this one may: nobody lets in who does not name the cluster. */
+  /** Connects to all peers once listening and identified. Peers would reject an earlier attempt. */
   private connect(): void {
     if (this.boundAddress === undefined || this.context.identity === "") return;
     for (const { link } of this.links.values()) link.open();
   }
 
-  /** Forgets a node: closes its connection and drops what waits for it. */
+  /** Removes a node, closes its connection and drops its queued messages. */
   removeNode(nodeId: number): void {
     this.links.get(nodeId)?.link.close();
     this.links.delete(nodeId);
@@ -150,11 +152,11 @@ export class GrpcTransport implements Transport {
     if (this.closing !== undefined) return;
     this.context.log.warn(
       `unknown:${nodeId}`,
-      `Messages for node ${nodeId} are dropped as its address is not known`,
+      `Dropped messages for node ${nodeId}: its address is not known`,
     );
   }
 
-  /** Streams a snapshot to a node, over a connection of its own. */
+  /** Streams a snapshot to a node on a dedicated connection. */
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer {
     const known = this.links.get(nodeId);
     if (known === undefined) {
@@ -167,7 +169,11 @@ export class GrpcTransport implements Transport {
     return sender;
   }
 
-  /** Sends a node a request, over a connection of its own. @throws NoResponseError by rejection */
+  /**
+   * Sends a request to a node on a dedicated connection.
+   *
+   * @throws NoResponseError if the request fails or times out.
+   */
   request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
     const address = this.links.get(nodeId)?.address;
     if (address !== undefined) {
@@ -176,23 +182,25 @@ export class GrpcTransport implements Transport {
     return Promise.reject(new NoResponseError(nodeId, "its address is not known", false));
   }
 
-  /** The features that a node has named when it was connected to last. */
+  /** Returns the features from a node's latest handshake. */
   featuresOf(nodeId: number): readonly string[] | undefined {
     return this.links.get(nodeId)?.link.features;
   }
 
-  /** What it has done so far: a copy. */
+  /** Returns a copy of the transport's counters. */
   counters(): TransportCounters {
     return { ...this.context.counters };
   }
 
-  /** Sends what waits, for at most `drainMs`, then closes everything. The handler is not called afterwards. */
+  /**
+   * Sends queued messages for up to `drainMs`, then closes. The handler is not called afterwards.
+   */
   close(): Promise<void> {
     this.closing ??= this.shutDown();
     return this.closing;
   }
 
-  /** Closes the links first, so that what they hold can leave, then the server. */
+  /** Drains the outbound links, then closes the server. */
   private async shutDown(): Promise<void> {
     const links = [...this.links.values()];
     this.links.clear();
@@ -200,7 +208,7 @@ export class GrpcTransport implements Transport {
     this.snapshots.close();
     this.requestClient.close();
     await Promise.all(links.map(({ link }) => link.drain(this.context.options.drainMs)));
-    // Only a server that listens can be told to stop.
+    // Wait for a pending `listen`, because the server cannot be closed before it completes.
     await this.listening?.catch(() => {});
     this.server?.close();
     this.context.handler = undefined;

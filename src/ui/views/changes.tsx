@@ -1,5 +1,5 @@
 /**
- * The changes of keys as they happen, the newest first.
+ * The Changes view: a live feed of watch events, newest first.
  *
  * @module
  */
@@ -14,18 +14,18 @@ import { address } from "../navigation.ts";
 
 const ROWS_MAX = 200;
 const PREVIEW_LENGTH = 120;
-/** How many revisions back the feed begins. */
+/** Number of past revisions that the feed shows initially. */
 const PAST_REVISIONS = 30;
 
 interface Row {
   readonly id: number;
-  /** When it came; undefined for a change from before this view was opened. */
+  /** Arrival time; undefined if the change predates the opening of the view. */
   readonly at: number | undefined;
-  /** Undefined for a gap. */
+  /** The watch event; undefined for a row that marks skipped events. */
   readonly event: WatchEvent | undefined;
 }
 
-/** The view. */
+/** Renders the change feed with a prefix filter. */
 export function Changes() {
   const [rows, setRows] = useState<readonly Row[]>([]);
   const [prefix, setPrefix] = useState("");
@@ -38,13 +38,13 @@ export function Changes() {
     const { revision = 0 } = cluster.members.find(({ nodeId }) =>
       nodeId === cluster.nodeId
     )?.report ?? {};
-    void follow(key || "\0", endOf(key), ended.signal, (events, isCut) => {
+    void follow(key || "\0", endOf(key), ended.signal, (events, hasGap) => {
       const row = (event: WatchEvent | undefined): Row => {
         const isOld = Number(event?.kv.mod_revision) <= revision;
         return { id: ids.current++, at: isOld ? undefined : Date.now(), event };
       };
       setRows((before) => {
-        const gap = isCut && before.length > 0 && before[0]!.event !== undefined;
+        const gap = hasGap && before.length > 0 && before[0]!.event !== undefined;
         return [...events.map(row).reverse(), ...gap ? [row(undefined)] : [], ...before]
           .slice(0, ROWS_MAX);
       });
@@ -58,8 +58,8 @@ export function Changes() {
         <input
           type="search"
           id="search"
-          placeholder="Keys that begin with…"
-          aria-label="Keys that begin with"
+          placeholder="Filter by prefix"
+          aria-label="Filter by prefix"
           value={prefix}
           onInput={(event) => (setRows([]), setPrefix(event.currentTarget.value))}
         />
@@ -68,7 +68,7 @@ export function Changes() {
         </button>
       </header>
       {rows.length === 0
-        ? <p class="empty">Changes of keys appear here as they happen.</p>
+        ? <p class="empty">Watching for changes…</p>
         : (
           <ol class="changes" aria-label="Changes">
             {rows.map(({ id, at, event }) =>

@@ -1,6 +1,6 @@
 /**
- * A chart of the last two minutes: SVG without text, which would be stretched with it. The caller shows the
- * figures of the second under the pointer.
+ * A time-series chart of the last two minutes. Labels are HTML, because the SVG is stretched to fit
+ * and would distort text.
  *
  * @module
  */
@@ -10,39 +10,41 @@ import { SECONDS_SHOWN } from "../cluster.ts";
 /** One line of a chart. */
 export interface Line {
   readonly name: string;
-  /** Its values, from the oldest to the newest; undefined leaves a gap. */
+  /** Data points, oldest first. An undefined value leaves a gap in the line. */
   readonly values: readonly (number | undefined)[];
   readonly isFilled?: boolean;
 }
 
 const [WIDTH, HEIGHT] = [600, 100];
 
-/** A round number that is not lower. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 export function ceiling(value: number): number {
   const unit = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((step) => step * unit).find((step) => step >= value)!;
 }
 
-/** The chart. @param times when each value was taken */
-export function Chart({ label, lines, times, marks, at, onPoint, format, least }: {
+/** Renders a line chart. `times` holds the timestamp of each data point. */
+export function Chart({ label, lines, times, marks, at, onPoint, format, scaleMin }: {
   label: string;
   lines: readonly Line[];
   times: readonly number[];
-  /** Moments that a vertical line marks, the newest first. */
+  /** Events to mark with a vertical line, newest first. */
   marks: readonly { readonly at: number; readonly text: string }[];
-  /** The value under the pointer. */
+  /** Index of the hovered data point. */
   at: number | undefined;
   onPoint: (at: number | undefined) => void;
   format: (value: number) => string;
-  /** The scale reaches at least this far. */
-  least: number;
+  /** Minimum upper bound of the y-axis. */
+  scaleMin: number;
 }) {
   const now = times.at(-1) ?? 0;
   const x = (time: number): number => WIDTH * (1 - (now - time) / (SECONDS_SHOWN * 1000));
-  const top = ceiling(Math.max(least, ...lines.flatMap(({ values }) => values.map((v) => v ?? 0))));
+  const top = ceiling(
+    Math.max(scaleMin, ...lines.flatMap(({ values }) => values.map((v) => v ?? 0))),
+  );
   const y = (value: number): number => HEIGHT - 2 - (HEIGHT - 8) * value / top;
   const marked = marks.filter((mark) => x(mark.at) > 0 && x(mark.at) <= WIDTH);
-  // The texts of more than one would lie upon each other.
+  // Label only the newest event, because several labels would overlap.
   const [newest] = marked;
   const point = (event: PointerEvent): void => {
     const box = (event.currentTarget as Element).getBoundingClientRect();
@@ -90,7 +92,7 @@ export function Chart({ label, lines, times, marks, at, onPoint, format, least }
   );
 }
 
-/** The points of a line, in runs without a gap. */
+/** Converts data points to SVG coordinates, split into segments at gaps. */
 function path(
   values: Line["values"],
   times: readonly number[],

@@ -1,5 +1,5 @@
 /**
- * What changed between two values, line by line. Those that are no text are compared as hexadecimal rows.
+ * Line diff of two values. Binary values are compared as hex dumps.
  *
  * @module
  */
@@ -9,14 +9,14 @@ import { type Bytes, hexDump, textOf } from "../bytes.ts";
 
 const BYTES_MAX = 200_000;
 const HEX_ROWS_MAX = 1000;
-/** Lines that are shown around a change. */
+/** Number of context lines around each change. */
 const CONTEXT = 3;
 
-/** The difference. */
+/** Renders a unified diff of two values. */
 export function Difference({ before, after }: { before: Bytes; after: Bytes }) {
-  if (before === after) return <p class="note">These are the same.</p>;
+  if (before === after) return <p class="note">The values are identical.</p>;
   if (before.length + after.length > BYTES_MAX) {
-    return <p class="note">These are too long to compare here.</p>;
+    return <p class="note">The values are too large to compare.</p>;
   }
   const parts = diffLines(linesOf(before), linesOf(after));
   return (
@@ -32,7 +32,7 @@ export function Difference({ before, after }: { before: Bytes; after: Bytes }) {
         if (lines.length <= head + tail + 2) return lines.map((line) => `  ${line}\n`);
         return [
           ...lines.slice(0, head).map((line) => `  ${line}\n`),
-          <i key={i}>{`  ${lines.length - head - tail} lines are the same\n`}</i>,
+          <i key={i}>{`  ${lines.length - head - tail} unchanged lines\n`}</i>,
           ...lines.slice(lines.length - tail).map((line) => `  ${line}\n`),
         ];
       })}
@@ -40,7 +40,7 @@ export function Difference({ before, after }: { before: Bytes; after: Bytes }) {
   );
 }
 
-/** A value as lines. JSON without any is laid out, as a change would be hard to see in one long line. */
+/** Converts a value to text for diffing. Single-line JSON is pretty-printed. */
 function linesOf(value: Bytes): string {
   const text = textOf(value);
   if (text === undefined) return `${hexDump(value, HEX_ROWS_MAX)}\n`;
@@ -48,7 +48,7 @@ function linesOf(value: Bytes): string {
     try {
       return `${JSON.stringify(JSON.parse(text), null, 2)}\n`;
     } catch {
-      // It only looked like JSON.
+      // Not valid JSON: compare as plain text.
     }
   }
   return text.endsWith("\n") ? text : `${text}\n`;

@@ -1,5 +1,5 @@
 /**
- * The versions of a key, and the difference between two of them.
+ * The history panel of a key.
  *
  * @module
  */
@@ -9,20 +9,20 @@ import type { KeyValue } from "../api.ts";
 import { Difference } from "./diff.tsx";
 import type { Versions } from "../versions.ts";
 
-/** The history of a key. */
+/** Renders a key's revisions and a diff between two selected revisions. */
 export function History({ versions: { known = [], end, readOlder } }: { versions: Versions }) {
-  const [chosen, setChosen] = useState<string>();
+  const [selected, setSelected] = useState<string>();
   const [base, setBase] = useState<string>();
   const at = (revision: string | undefined): number =>
     known.findIndex(({ mod_revision }) => mod_revision === revision);
-  const to = Math.max(0, at(chosen));
+  const to = Math.max(0, at(selected));
   const from = at(base) < 0 ? Math.min(to + 1, known.length - 1) : at(base);
   const valueOf = (kv: KeyValue): string => atob(kv.value ?? "");
   return (
     <section class="history" aria-labelledby="history">
       <h3 id="history">History</h3>
       {known.length === 1
-        ? <p class="note">{end === "first" ? "This is its first version." : end}</p>
+        ? <p class="note">{end === "first" ? "No earlier versions." : end}</p>
         : (
           <>
             <ol class="versions" aria-label="Revisions">
@@ -32,7 +32,7 @@ export function History({ versions: { known = [], end, readOlder } }: { versions
                     type="button"
                     aria-pressed={index === to}
                     title={`Version ${version}`}
-                    onClick={() => (setChosen(mod_revision), setBase(undefined))}
+                    onClick={() => (setSelected(mod_revision), setBase(undefined))}
                   >
                     {mod_revision}
                   </button>

@@ -1,6 +1,5 @@
 /**
- * One key: its value, kept up to date, an editor that notices when somebody else was quicker, and its
- * history.
+ * The detail pane of a key: live value, editor with conflict detection, and history.
  *
  * @module
  */
@@ -16,25 +15,25 @@ import { useVersions } from "../versions.ts";
 
 const HEX_ROWS_MAX = 256;
 
-/** Shows a key. */
+/** Renders a key's value and history, or its editor. */
 export function KeyView({ name }: { name: Bytes }) {
   const versions = useVersions(name);
   const [isEditing, setEditing] = useState(false);
   const wasEditing = useRef(false);
   useEffect(() => void (wasEditing.current = isEditing), [isEditing]);
   if (versions.problem !== "") return <p class="empty">{versions.problem}</p>;
-  if (versions.known === undefined) return <p class="empty">Reading…</p>;
+  if (versions.known === undefined) return <p class="empty">Loading…</p>;
   const [kv = null] = versions.known;
   return (
     <>
       <header class="key">
-        <a class="back" href={address("keys")} aria-label="Back to the keys">‹</a>
+        <a class="back" href={address("keys")} aria-label="Back to keys">‹</a>
         <h2>{keyText(name)}</h2>
       </header>
       {isEditing
         ? <Editor name={name} newest={kv} onDone={() => setEditing(false)} />
         : kv === null
-        ? <p class="empty">There is no such key.</p>
+        ? <p class="empty">Key not found.</p>
         : (
           <>
             <Value
@@ -53,7 +52,7 @@ export function KeyView({ name }: { name: Bytes }) {
 function Value({ name, kv, hasFocus, onEdit }: {
   name: Bytes;
   kv: KeyValue;
-  /** Whether its first button has the focus, as after an edit. */
+  /** Whether to focus the Edit button on mount, which restores focus after editing. */
   hasFocus: boolean;
   onEdit: () => void;
 }) {
@@ -66,7 +65,7 @@ function Value({ name, kv, hasFocus, onEdit }: {
     if (!confirm(`Delete the key ${keyText(name)}?`)) return;
     try {
       const isDeleted = await change(name, undefined, kv.mod_revision!);
-      setProblem(isDeleted ? "" : "It was not deleted: somebody has just changed it.");
+      setProblem(isDeleted ? "" : "Not deleted: another client modified the key.");
     } catch (error) {
       setProblem((error as Error).message);
     }
@@ -74,11 +73,11 @@ function Value({ name, kv, hasFocus, onEdit }: {
   return (
     <>
       <dl class="meta">
-        <Fact name="Version" value={count(Number(kv.version))} />
-        <Fact name="Changed" value={`revision ${kv.mod_revision}`} />
-        <Fact name="Created" value={`revision ${kv.create_revision}`} />
-        <Fact name="Size" value={size(value.length)} />
-        {kv.lease !== undefined && <Fact name="Lease" value={leaseId(kv.lease)} />}
+        <Field name="Version" value={count(Number(kv.version))} />
+        <Field name="Modified" value={`revision ${kv.mod_revision}`} />
+        <Field name="Created" value={`revision ${kv.create_revision}`} />
+        <Field name="Size" value={size(value.length)} />
+        {kv.lease !== undefined && <Field name="Lease" value={leaseId(kv.lease)} />}
       </dl>
       {text === undefined
         ? (
@@ -99,7 +98,7 @@ function Value({ name, kv, hasFocus, onEdit }: {
   );
 }
 
-function Fact({ name, value }: { name: string; value: string }) {
+function Field({ name, value }: { name: string; value: string }) {
   return (
     <div>
       <dt>{name}</dt>
@@ -108,7 +107,10 @@ function Fact({ name, value }: { name: string; value: string }) {
   );
 }
 
-/** Edits the value that the key had when the editor was opened. @param newest the key now; null if deleted */
+/**
+ * Value editor. Shows a conflict if `newest`, the key's current version (null if deleted), changes
+ * while the editor is open.
+ */
 function Editor({ name, newest, onDone }: {
   name: Bytes;
   newest: KeyValue | null;
@@ -120,15 +122,15 @@ function Editor({ name, newest, onDone }: {
   const field = useRef<HTMLTextAreaElement>(null);
   useEffect(() => field.current?.focus(), []);
   const wasChanged = base?.mod_revision !== newest?.mod_revision;
-  // A text field makes all ends of lines one character.
+  // A textarea normalizes line endings to LF, so restore the original line endings.
   const lineEnd = lineEndOf(textOf(atob(base?.value ?? "")) ?? "") ?? "\n";
   const value = bytesOf(text.replaceAll(/\r?\n/g, lineEnd));
-  /** @param known the version that the user has seen, which is replaced */
+  /** Saves the value if `known` is still the key's current version. */
   const save = async (known: KeyValue | null): Promise<void> => {
     try {
       const hasLease = known?.lease !== undefined;
       if (await change(name, value, known?.mod_revision ?? "0", hasLease)) onDone();
-      else setProblem("It was not saved: somebody has just changed it.");
+      else setProblem("Not saved: another client modified the key.");
     } catch (error) {
       setProblem((error as Error).message);
     }
@@ -155,12 +157,12 @@ function Editor({ name, newest, onDone }: {
         <div class="conflict" role="alert">
           <p>
             <strong>
-              Somebody else has {newest === null ? "deleted" : "changed"} this key meanwhile.
+              Another client {newest === null ? "deleted" : "modified"} this key.
             </strong>{" "}
-            Your version would change theirs like this:
+            Overwriting it would make these changes:
           </p>
           <Difference before={atob(newest?.value ?? "")} after={value} />
-          <button type="button" onClick={() => void save(newest)}>Replace theirs with mine</button>
+          <button type="button" onClick={() => void save(newest)}>Overwrite</button>
         </div>
       )}
       <div class="actions">
@@ -172,7 +174,7 @@ function Editor({ name, newest, onDone }: {
   );
 }
 
-/** Asks for a key that is not there yet. */
+/** Form that creates a key. Never overwrites an existing key. */
 export function NewKey({ onDone }: { onDone: () => void }) {
   const [name, setName] = useState("");
   const field = useRef<HTMLInputElement>(null);
@@ -184,7 +186,7 @@ export function NewKey({ onDone }: { onDone: () => void }) {
       if (await change(bytesOf(name), bytesOf(text), "0")) {
         onDone();
         navigate(address("keys", bytesOf(name)));
-      } else setProblem("This key exists already.");
+      } else setProblem("This key already exists.");
     } catch (error) {
       setProblem((error as Error).message);
     }

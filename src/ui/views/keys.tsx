@@ -1,5 +1,5 @@
 /**
- * The keys as a tree, a search through them, and the key that was chosen.
+ * The Keys view: key tree, search and detail pane.
  *
  * @module
  */
@@ -11,13 +11,13 @@ import { type Entry, readPage, type Search, search } from "../key_pages.ts";
 import { KeyView, NewKey } from "./key_view.tsx";
 import { address, navigate } from "../navigation.ts";
 
-/** The view. @param chosen the key that is shown; undefined for none */
-export function Keys({ chosen }: { chosen: Bytes | undefined }) {
+/** Renders the key browser, with the `selected` key in the detail pane. */
+export function Keys({ selected }: { selected: Bytes | undefined }) {
   const [text, setText] = useState("");
   const [isNew, setNew] = useState(false);
-  useEffect(() => setNew(false), [chosen]);
+  useEffect(() => setNew(false), [selected]);
   return (
-    <div class={`keys ${chosen !== undefined || isNew ? "has-key" : ""}`}>
+    <div class={`keys ${selected !== undefined || isNew ? "has-key" : ""}`}>
       <section class="list" aria-label="Keys">
         <div class="tools">
           <input
@@ -31,41 +31,41 @@ export function Keys({ chosen }: { chosen: Bytes | undefined }) {
           />
           <button type="button" onClick={() => setNew(true)}>New key</button>
         </div>
-        {text === "" ? <Tree chosen={chosen} /> : <Results text={text} chosen={chosen} />}
+        {text === "" ? <Tree selected={selected} /> : <Results text={text} selected={selected} />}
       </section>
       <section class="detail" aria-label="Key">
         {isNew
           ? <NewKey onDone={() => setNew(false)} />
-          : chosen === undefined
+          : selected === undefined
           ? <p class="empty">Select a key to see its value and its history.</p>
-          : <KeyView key={chosen} name={chosen} />}
+          : <KeyView key={selected} name={selected} />}
       </section>
     </div>
   );
 }
 
-/** A folder that was opened. */
+/** The loaded entries of an expanded directory. */
 interface Directory {
   readonly entries: readonly Entry[];
   readonly next: Bytes | undefined;
 }
 
-/** A line of the tree; `more` reads the next page of its folder. */
+/** A row of the key tree. `isMore` marks the "Show more" row of a directory. */
 interface Row extends Entry {
   readonly parent: Bytes;
   readonly level: number;
   readonly isMore?: boolean;
 }
 
-function Tree({ chosen }: { chosen: Bytes | undefined }) {
-  const [folders, setDirectories] = useState<ReadonlyMap<Bytes, Directory>>(new Map());
+function Tree({ selected }: { selected: Bytes | undefined }) {
+  const [directories, setDirectories] = useState<ReadonlyMap<Bytes, Directory>>(new Map());
   const [focused, setFocused] = useState<Bytes>();
   const [problem, setProblem] = useState("");
   const list = useRef<HTMLUListElement>(null);
 
   const read = async (prefix: Bytes, more = false): Promise<void> => {
     try {
-      const known = more ? folders.get(prefix) : undefined;
+      const known = more ? directories.get(prefix) : undefined;
       const page = await readPage(prefix, known?.next);
       const entries = [...known?.entries ?? [], ...page.entries];
       setDirectories((now) => new Map(now).set(prefix, { entries, next: page.next }));
@@ -81,35 +81,35 @@ function Tree({ chosen }: { chosen: Bytes | undefined }) {
   };
   useEffect(() => {
     void read("");
-    for (const prefix of directoriesOf(chosen ?? "")) void read(prefix);
+    for (const prefix of directoriesOf(selected ?? "")) void read(prefix);
   }, []);
-  useStructure(folders, read);
+  useAutoRefresh(directories, read);
 
-  const rows = rowsOf(folders, "", 1);
+  const rows = rowsOf(directories, "", 1);
   const current = rows.find((row) => idOf(row) === focused) ??
-    rows.find((row) => row.key === chosen) ?? rows[0];
+    rows.find((row) => row.key === selected) ?? rows[0];
   const open = (row: Row): void => {
     setFocused(idOf(row));
     if (row.isMore) void read(row.parent, true);
-    else if (!row.isFolder) navigate(address("keys", row.key));
-    else if (folders.has(row.key)) close(row.key);
+    else if (!row.isDirectory) navigate(address("keys", row.key));
+    else if (directories.has(row.key)) close(row.key);
     else void read(row.key);
   };
   const move = (event: KeyboardEvent): void => {
     const at = rows.indexOf(current!);
-    const isOpen = current !== undefined && folders.has(current.key);
+    const isOpen = current !== undefined && directories.has(current.key);
     const targets: Readonly<Record<string, () => Row | undefined>> = {
       ArrowDown: () => rows[at + 1],
       ArrowUp: () => rows[at - 1],
       Home: () => rows[0],
       End: () => rows.at(-1),
       ArrowRight: () => {
-        if (current!.isFolder && !isOpen) open(current!);
+        if (current!.isDirectory && !isOpen) open(current!);
         return isOpen ? rows[at + 1] : current;
       },
       ArrowLeft: () => {
-        if (isOpen && current!.isFolder) close(current!.key);
-        return isOpen && current!.isFolder
+        if (isOpen && current!.isDirectory) close(current!.key);
+        return isOpen && current!.isDirectory
           ? current
           : rows.find(({ key }) => key === current!.parent);
       },
@@ -122,7 +122,7 @@ function Tree({ chosen }: { chosen: Bytes | undefined }) {
   };
 
   if (problem !== "") return <p class="empty">{problem}</p>;
-  if (!folders.has("")) return <p class="empty">Reading…</p>;
+  if (!directories.has("")) return <p class="empty">Loading…</p>;
   if (rows.length === 0) return <p class="empty">This store has no keys.</p>;
   return (
     <ul class="tree" role="tree" aria-label="Keys" ref={list} onKeyDown={move}>
@@ -131,12 +131,12 @@ function Tree({ chosen }: { chosen: Bytes | undefined }) {
           <button
             type="button"
             role="treeitem"
-            class={row.isMore ? "more" : row.isFolder ? "folder" : ""}
+            class={row.isMore ? "more" : row.isDirectory ? "directory" : ""}
             data-id={idOf(row)}
             tabIndex={row === current ? 0 : -1}
             aria-level={row.level}
-            aria-expanded={row.isFolder ? folders.has(row.key) : undefined}
-            aria-selected={row.key === chosen}
+            aria-expanded={row.isDirectory ? directories.has(row.key) : undefined}
+            aria-selected={row.key === selected}
             style={{ paddingInlineStart: `${row.level * 16}px` }}
             onClick={() => open(row)}
           >
@@ -148,64 +148,66 @@ function Tree({ chosen }: { chosen: Bytes | undefined }) {
   );
 }
 
-function idOf({ key, isFolder, isMore }: Row): string {
-  return `${isMore ? "more" : isFolder ? "folder" : "key"} ${key}`;
+function idOf({ key, isDirectory, isMore }: Row): string {
+  return `${isMore ? "more" : isDirectory ? "directory" : "key"} ${key}`;
 }
 
-function rowsOf(folders: ReadonlyMap<Bytes, Directory>, parent: Bytes, level: number): Row[] {
-  const folder = folders.get(parent);
-  if (folder === undefined) return [];
-  const rows = folder.entries.flatMap((entry): Row[] => [
+function rowsOf(directories: ReadonlyMap<Bytes, Directory>, parent: Bytes, level: number): Row[] {
+  const directory = directories.get(parent);
+  if (directory === undefined) return [];
+  const rows = directory.entries.flatMap((entry): Row[] => [
     { ...entry, parent, level },
-    ...(entry.isFolder ? rowsOf(folders, entry.key, level + 1) : []),
+    ...(entry.isDirectory ? rowsOf(directories, entry.key, level + 1) : []),
   ]);
-  if (folder.next === undefined) return rows;
-  return [...rows, { key: parent, isFolder: false, isMore: true, parent, level }];
+  if (directory.next === undefined) return rows;
+  return [...rows, { key: parent, isDirectory: false, isMore: true, parent, level }];
 }
 
-/** The folders that a key lies in, without the first. */
+/** Returns the ancestor directories of a key, excluding the root. */
 function directoriesOf(key: Bytes): Bytes[] {
   return [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1))
-    .filter((folder) => folder !== "/");
+    .filter((directory) => directory !== "/");
 }
 
 /**
- * Reads folders again in which keys came or went. The pause after it is a hundred times as long, so that it
- * takes no more than 1 % of a core of the node.
+ * Reloads expanded directories when keys are created or deleted. Each reload is followed by a pause
+ * 100 times as long, which limits the load on the node to 1% of a core.
  */
-function useStructure(
-  folders: ReadonlyMap<Bytes, Directory>,
+function useAutoRefresh(
+  directories: ReadonlyMap<Bytes, Directory>,
   read: (prefix: Bytes) => Promise<void>,
 ): void {
-  const latest = useRef({ folders, read });
-  latest.current = { folders, read };
+  const latest = useRef({ directories, read });
+  latest.current = { directories, read };
   useEffect(() => {
     const ended = new AbortController();
     const stale = new Set<Bytes>();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const renew = async (): Promise<void> => {
+    const refresh = async (): Promise<void> => {
       const startedAt = performance.now();
       for (const prefix of stale) {
         stale.delete(prefix);
-        // What lies behind the first page stays as it was read.
-        const folder = latest.current.folders.get(prefix);
-        if (folder !== undefined && folder.entries.length <= 100) await latest.current.read(prefix);
+        // Large directories are not reloaded, which would discard their additional pages.
+        const directory = latest.current.directories.get(prefix);
+        if (directory !== undefined && directory.entries.length <= 100) {
+          await latest.current.read(prefix);
+        }
       }
       const pause = Math.max(1000, 100 * (performance.now() - startedAt));
       timer = setTimeout(() => {
-        if (stale.size > 0) void renew();
+        if (stale.size > 0) void refresh();
         else timer = undefined;
       }, pause);
     };
-    void follow("\0", "\0", ended.signal, (events, isCut) => {
-      const opened = [...latest.current.folders.keys()].sort((a, b) => b.length - a.length);
-      if (isCut) { for (const prefix of opened) stale.add(prefix); }
+    void follow("\0", "\0", ended.signal, (events, hasGap) => {
+      const opened = [...latest.current.directories.keys()].sort((a, b) => b.length - a.length);
+      if (hasGap) { for (const prefix of opened) stale.add(prefix); }
       for (const { type, kv } of events) {
         if (type !== "DELETE" && kv.version !== "1") continue;
-        const folder = opened.find((prefix) => atob(kv.key).startsWith(prefix));
-        if (folder !== undefined) stale.add(folder);
+        const directory = opened.find((prefix) => atob(kv.key).startsWith(prefix));
+        if (directory !== undefined) stale.add(directory);
       }
-      if (stale.size > 0 && timer === undefined) timer = setTimeout(() => void renew(), 100);
+      if (stale.size > 0 && timer === undefined) timer = setTimeout(() => void refresh(), 100);
     });
     return () => {
       ended.abort();
@@ -214,7 +216,7 @@ function useStructure(
   }, []);
 }
 
-function Results({ text, chosen }: { text: string; chosen: Bytes | undefined }) {
+function Results({ text, selected }: { text: string; selected: Bytes | undefined }) {
   const [result, setResult] = useState<Search>();
   const [isBusy, setBusy] = useState(true);
   const ended = useRef(new AbortController());
@@ -242,10 +244,10 @@ function Results({ text, chosen }: { text: string; chosen: Bytes | undefined }) 
   const { found = [], searched = 0, next } = result ?? {};
   return (
     <>
-      <ul class="tree" aria-label="Found">
+      <ul class="tree" aria-label="Search results">
         {found.map((key) => (
           <li key={key}>
-            <a href={address("keys", key)} aria-current={key === chosen ? "true" : undefined}>
+            <a href={address("keys", key)} aria-current={key === selected ? "true" : undefined}>
               {keyText(key)}
             </a>
           </li>
@@ -260,7 +262,7 @@ function Results({ text, chosen }: { text: string; chosen: Bytes | undefined }) 
             type="button"
             onClick={() => void run(ended.current.signal, result)}
           >
-            Search on
+            Continue search
           </button>
         )}
       </p>

@@ -1,5 +1,5 @@
 /**
- * The leases, with the time that each has left and the keys that go with it.
+ * The Leases view: remaining TTL and attached keys of each lease.
  *
  * @module
  */
@@ -21,16 +21,16 @@ interface Lease {
   readonly keys?: readonly string[];
 }
 
-/** The view. */
+/** Polls and renders the lease list. */
 export function Leases() {
   const [leases, setLeases] = useState<readonly Lease[]>();
   const [total, setTotal] = useState(0);
-  /** Seconds since the leases were read: they count down meanwhile. */
+  /** Seconds since the last poll, used to count TTLs down between polls. */
   const [age, setAge] = useState(0);
   const [problem, setProblem] = useState("");
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    let isOver = false;
+    let isUnmounted = false;
     const read = async (): Promise<void> => {
       const startedAt = performance.now();
       try {
@@ -50,12 +50,12 @@ export function Leases() {
         setProblem((error as Error).message);
       }
       const pause = Math.max(POLL_MS, 100 * (performance.now() - startedAt));
-      if (!isOver) timer = setTimeout(() => void read(), pause);
+      if (!isUnmounted) timer = setTimeout(() => void read(), pause);
     };
     void read();
     const clock = setInterval(() => setAge((seconds) => seconds + 1), 1000);
     return () => {
-      isOver = true;
+      isUnmounted = true;
       clearInterval(clock);
       clearTimeout(timer);
     };
@@ -67,10 +67,10 @@ export function Leases() {
         {total > SHOWN_MAX && <span class="about">{SHOWN_MAX} of {count(total)}</span>}
       </header>
       {problem !== "" && <p class="note" role="alert">{problem}</p>}
-      {leases === undefined ? <p class="empty">Reading…</p> : leases.length === 0
+      {leases === undefined ? <p class="empty">Loading…</p> : leases.length === 0
         ? (
           <p class="empty">
-            There are no leases. A lease deletes its keys once its client stops renewing it.
+            No active leases.
           </p>
         )
         : (
@@ -95,7 +95,7 @@ function Row({ lease: { ID, TTL = "0", grantedTTL = "0", keys = [] }, age }: {
         <progress
           max={Number(grantedTTL)}
           value={left}
-          aria-label={`Time left of lease ${id}`}
+          aria-label={`Remaining TTL of lease ${id}`}
         />
         <span>
           <span class="number">{span(left)}</span> of {span(Number(grantedTTL))}

@@ -1,6 +1,5 @@
 /**
- * The first view: the health of the cluster in one sentence, its members with their positions in the log,
- * reads and writes, and the last events.
+ * The Overview: cluster health, replication progress, request rates and recent events.
  *
  * @module
  */
@@ -15,7 +14,7 @@ import { Traffic } from "../traffic.ts";
 
 const EVENTS_SHOWN = 8;
 
-/** The view. */
+/** Renders the dashboard's default view. */
 export function Overview() {
   const { members, control, events, nodeId, addresses } = useCluster();
   const health = healthOf(cluster);
@@ -41,7 +40,7 @@ export function Overview() {
       </section>
       <div class="charts">
         <CallPanel kind="writes" title="Writes" about="puts, deletes and transactions" />
-        <CallPanel kind="reads" title="Reads" about="gets of keys and ranges" />
+        <CallPanel kind="reads" title="Reads" about="range requests" />
       </div>
       <div class="charts">
         <section aria-labelledby="events">
@@ -64,15 +63,15 @@ export function Overview() {
 }
 
 function Member({ member }: { member: MemberView }) {
-  const { nodeId, report, responds, process } = member;
+  const { nodeId, report, isReachable, process } = member;
   const lag = lagOf(cluster, member);
-  // Entries that are on their way to a member are no lag.
-  const isLate = lag > Math.max(5, cluster.growth);
-  const isLeader = responds && cluster.leaderId === nodeId;
+  // Entries that are still in flight do not count as lag.
+  const isLagging = lag > Math.max(5, cluster.growth);
+  const isLeader = isReachable && cluster.leaderId === nodeId;
   const isLearner = !cluster.voters.includes(nodeId);
-  const role = responds === undefined
+  const role = isReachable === undefined
     ? "connecting"
-    : !responds
+    : !isReachable
     ? process === "paused" || process === "stopped" ? process : "unreachable"
     : isLeader
     ? "leader"
@@ -87,29 +86,32 @@ function Member({ member }: { member: MemberView }) {
         <strong>Node {nodeId}</strong>
         <span class="role">{role}</span>
       </div>
-      <Log lag={lag} />
+      <div class="replication" title="A shorter bar means that the member is lagging">
+        <span>Raft log replication</span>
+        <Log lag={lag} />
+      </div>
       <div class="position">
-        <span title="The last entry of its log">index {count(cluster.lastIndex - lag)}</span>
-        <span class={isLate ? "lag late" : "lag"}>
-          {isLate ? `${count(lag)} behind` : "up to date"}
+        <span title="Latest log index">index {count(cluster.lastIndex - lag)}</span>
+        <span class={isLagging ? "lag late" : "lag"}>
+          {isLagging ? `${count(lag)} behind` : "up to date"}
         </span>
       </div>
-      <Facts member={member} />
+      <MemberStats member={member} />
       {process !== undefined && <Controls nodeId={nodeId} process={process} />}
     </li>
   );
 }
 
-/** The log of a member as a bar, which moves as the log grows and ends earlier where the member lags. */
+/** A bar for a member's Raft log. Scrolls as the log grows and shortens as the member lags. */
 function Log({ lag }: { lag: number }) {
   const { members, lastIndex } = cluster;
   const [first] = useState(lastIndex);
-  const most = Math.max(100, ...members.map((member) => lagOf(cluster, member)));
+  const lagMax = Math.max(100, ...members.map((member) => lagOf(cluster, member)));
   return (
     <div class="log" aria-hidden="true">
       <div
         style={{
-          transform: `translateX(${-80 * lag / most}%)`,
+          transform: `translateX(${-80 * lag / lagMax}%)`,
           backgroundPositionX: `${-4 * (lastIndex - lag - first)}px`,
         }}
       />
@@ -117,31 +119,31 @@ function Log({ lag }: { lag: number }) {
   );
 }
 
-function Facts({ member: { report, responds } }: { member: MemberView }) {
-  if (report === undefined || !responds) return <div class="facts" />;
+function MemberStats({ member: { report, isReachable } }: { member: MemberView }) {
+  if (report === undefined || !isReachable) return <div class="facts" />;
   const sync = quantile(report.syncs, 0.99);
   return (
     <div class="facts">
-      <span title="Time to write and sync the log, 99th percentile">
+      <span title="p99 latency of writing and syncing the Raft log">
         sync {sync === undefined ? "–" : duration(sync)}
       </span>
-      <span title="Memory">{size(report.memoryBytes)}</span>
-      <span title="Time since its start">up {span((Date.now() - report.startedAt) / 1000)}</span>
+      <span title="Process memory">memory {size(report.memoryBytes)}</span>
+      <span title="Uptime">up {span((Date.now() - report.startedAt) / 1000)}</span>
     </div>
   );
 }
 
-/** On `flaredb dev`. */
+/** Buttons that stop, pause and start a node under `flaredb dev`. */
 function Controls({ nodeId, process }: { nodeId: number; process: string }) {
   const [isBusy, setBusy] = useState(false);
-  const button = (what: "stop" | "pause" | "start", text: string) => (
+  const button = (action: "stop" | "pause" | "start", text: string) => (
     <button
       type="button"
       disabled={isBusy}
       aria-label={`${text} node ${nodeId}`}
       onClick={async () => {
         setBusy(true);
-        await cluster.command(nodeId, what).finally(() => setBusy(false));
+        await cluster.command(nodeId, action).finally(() => setBusy(false));
       }}
     >
       {text}
@@ -156,7 +158,7 @@ function Controls({ nodeId, process }: { nodeId: number; process: string }) {
   );
 }
 
-/** Writes and reads a little, so that the charts have something to show. */
+/** Button that toggles the demo load generator. */
 function TrafficButton() {
   const [traffic, setTraffic] = useState<Traffic>();
   useEffect(() => () => traffic?.stop(), [traffic]);
@@ -164,7 +166,7 @@ function TrafficButton() {
     <button
       type="button"
       aria-pressed={traffic !== undefined}
-      title="Writes and reads keys below demo/"
+      title="Write and read keys with the prefix demo/"
       onClick={() => setTraffic(traffic === undefined ? new Traffic() : undefined)}
     >
       {traffic === undefined ? "Generate traffic" : "Stop traffic"}
@@ -184,7 +186,7 @@ function CallPanel({ kind, title, about }: {
   const times = samples.map((sample) => sample.at);
   const of = (field: "perSecond" | "median" | "p99"): Line["values"] =>
     samples.map((sample) => sample[kind][field]);
-  const marks = events.filter((one) => one.kind === "leader")
+  const marks = events.filter((event) => event.kind === "leader")
     .map(({ at, text }) => ({ at, text: text.replace(/,.*/, "") }));
   const common = { times, marks, at, onPoint: setAt };
   return (
@@ -195,29 +197,29 @@ function CallPanel({ kind, title, about }: {
         <span class="when">{at !== undefined && shown !== undefined && clock(shown.at)}</span>
       </header>
       <p class="figure">
-        <span class="number">{count(perSecond)}</span> a second
+        <span class="number">{count(perSecond)}</span> per second
       </p>
       <Chart
         {...common}
-        label={`${title} a second, over two minutes`}
+        label={`${title} per second, last two minutes`}
         lines={[{ name: "rate", values: of("perSecond"), isFilled: true }]}
         format={(value) => `${count(value)}/s`}
-        least={10}
+        scaleMin={10}
       />
       <p class="figure small">
         {median === undefined ? <span class="about">latency</span> : (
           <>
             <span class="median">median {duration(median)}</span>
-            <span title="99 % take no longer">p99 {duration(p99!)}</span>
+            <span title="99th percentile latency">p99 {duration(p99!)}</span>
           </>
         )}
       </p>
       <Chart
         {...common}
-        label={`Latency of ${kind}, over two minutes`}
+        label={`Latency of ${kind}, last two minutes`}
         lines={[{ name: "p99", values: of("p99") }, { name: "median", values: of("median") }]}
         format={duration}
-        least={5}
+        scaleMin={5}
       />
       <p class="axis" aria-hidden="true">
         <span>2 min ago</span>

@@ -79,7 +79,7 @@ test("an idle stream stays open until a health check gets no response", async ()
   let calls = 0;
   const [, failure] = await read((stream) => {
     if (++calls === 2) return respond(stream, [], GrpcStatus.UNIMPLEMENTED);
-  }, { silenceMs: 500, mayRest: true });
+  }, { silenceMs: 500, mayIdle: true });
   assert.deepEqual([calls, failure?.status], [3, GrpcStatus.DEADLINE_EXCEEDED]);
 });
 
@@ -127,7 +127,7 @@ test("a call is reported as not sent when the channel closes before it starts", 
       channel.unary("/a/b", new Uint8Array(), { deadline: Infinity }, resolve);
       channel.close();
     });
-    assert.equal(failure?.neverTaken, true);
+    assert.equal(failure?.notProcessed, true);
   }));
 
 for (const [name, tls] of [["HTTP/2", undefined], ["TLS", {}]] as const) {

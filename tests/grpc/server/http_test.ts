@@ -1,4 +1,4 @@
-/** Requests of HTTP with bodies, and responses that come in parts, over both versions. */
+/** Tests of request bodies and streamed responses over HTTP/1 and HTTP/2. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -6,10 +6,10 @@ import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { type HttpRequest, type HttpResponse, textResponse } from "../../../src/grpc/mod.ts";
-import { until } from "../../process/support.ts";
 import { outcomeOf, type ServedMethods, withMethods } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-/** Posts a body over HTTP/1 and over HTTP/2; the status and body of each answer, which are the same. */
+/** Posts over both HTTP versions, asserts that the responses match, and returns status and body. */
 async function post(
   { address, client }: ServedMethods,
   path: string,
@@ -30,12 +30,12 @@ async function post(
   const second = outcomeOf(stream);
   stream.end(body);
   const outcome = await second;
-  const answer = await first;
-  assert.deepEqual([Number(outcome.headers[":status"]), outcome.body.toString()], answer);
-  return answer;
+  const result = await first;
+  assert.deepEqual([Number(outcome.headers[":status"]), outcome.body.toString()], result);
+  return result;
 }
 
-test("a handler gets the whole body, and a longer one than allowed is refused", () => {
+test("a handler receives the whole body, and an oversized body is rejected", () => {
   const http = ({ method, url, body }: HttpRequest): HttpResponse =>
     textResponse(200, `${method} ${url.searchParams.get("a")} ${Buffer.from(body)}`);
   return withMethods(
@@ -53,29 +53,29 @@ test("a handler gets the whole body, and a longer one than allowed is refused", 
   );
 });
 
-test("a request of HTTP/1 may name the whole URL, as for a proxy", () => {
+test("an HTTP/1 request target may be an absolute URL", () => {
   const http = ({ url }: HttpRequest): HttpResponse => textResponse(200, url.pathname);
   return withMethods(
     {},
     async ({ address }) => {
       const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
-      let answer = "";
-      socket.on("data", (chunk) => answer += chunk);
+      let result = "";
+      socket.on("data", (chunk) => result += chunk);
       const closed = new Promise((resolve) => socket.once("close", resolve));
       socket.write(
         "GET http://localhost/a?b HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n",
       );
       await closed;
-      assert.match(answer, /^HTTP\/1.1 200 .*\r\n\/a$/s);
+      assert.match(result, /^HTTP\/1.1 200 .*\r\n\/a$/s);
     },
     {},
     { http },
   );
 });
 
-test("a response may come in parts, and its source is closed when the client leaves", () => {
+test("a streamed response closes its source when the client disconnects", () => {
   let isClosed = false;
-  async function* parts(signal: AbortSignal) {
+  async function* chunks(signal: AbortSignal) {
     try {
       for (let part = 1; part <= 3; part++) yield `${part},`;
       if (signal.aborted) return;
@@ -90,7 +90,7 @@ test("a response may come in parts, and its source is closed when the client lea
   }
   const http = ({ url, signal }: HttpRequest): HttpResponse => ({
     status: 200,
-    body: url.pathname === "/few" ? few() : parts(signal),
+    body: url.pathname === "/few" ? few() : chunks(signal),
   });
   return withMethods(
     {},
@@ -109,7 +109,7 @@ test("a response may come in parts, and its source is closed when the client lea
   );
 });
 
-test("a request whose body breaks off reaches no handler", () => {
+test("a request with a truncated body does not reach the handler", () => {
   const paths: string[] = [];
   const http = ({ url }: HttpRequest): HttpResponse => {
     paths.push(url.pathname);
@@ -131,19 +131,19 @@ test("a request whose body breaks off reaches no handler", () => {
   );
 });
 
-test("what an answer is made from counts until its client has it", () => {
+test("held bytes count against the response budget until the response ends", () => {
   async function* unended(signal: AbortSignal) {
     yield "a";
     await new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));
   }
-  let isAsked = false;
+  let isRequested = false;
   const http = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     if (request.url.pathname === "/hold") {
       request.hold(1_000);
       return { status: 200, body: unended(request.signal) };
     }
-    isAsked = true;
-    return new Promise((resolve) => request.whenRoom(() => resolve(textResponse(200, "read"))));
+    isRequested = true;
+    return new Promise((resolve) => request.whenCapacity(() => resolve(textResponse(200, "read"))));
   };
   return withMethods(
     {},
@@ -151,14 +151,14 @@ test("what an answer is made from counts until its client has it", () => {
       const holding = session.request({ ":path": "/hold" });
       holding.on("error", () => {});
       await new Promise((resolve) => holding.once("data", resolve));
-      let isAnswered = false;
+      let hasResponded = false;
       const reading = outcomeOf(session.request({ ":path": "/read" })).then(({ body }) => {
-        isAnswered = true;
+        hasResponded = true;
         return body.toString();
       });
-      await until("the second request", () => isAsked);
+      await until("the second request", () => isRequested);
       await new Promise((resolve) => session.ping(resolve));
-      assert.equal(isAnswered, false);
+      assert.equal(hasResponded, false);
       holding.close(8);
       assert.equal(await reading, "read");
     },

@@ -1,4 +1,4 @@
-/** What one client may take of a server, and that others are served beside it. */
+/** Tests that the gRPC server enforces per-client limits while serving other clients. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -6,8 +6,8 @@ import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { clearInterval, setInterval, setTimeout } from "node:timers";
 import { GrpcServer, textResponse } from "../../../src/grpc/mod.ts";
-import { until } from "../../process/support.ts";
 import { echo, framed, outcomeOf, streaming, unary, withMethods } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const ECHO = { "/test/Echo": echo };
 
@@ -22,7 +22,7 @@ function closed(socket: Socket): Promise<void> {
   return new Promise((resolve) => socket.once("close", () => resolve()));
 }
 
-test("a connection that says nothing is closed, and others are not", () =>
+test("a connection that sends no complete preface is closed without affecting others", () =>
   withMethods(ECHO, async ({ address, client }) => {
     await client.call("/test/Echo", framed(Buffer.from("a")));
     const silent = await open(address);
@@ -34,7 +34,7 @@ test("a connection that says nothing is closed, and others are not", () =>
     assert.equal(status, "0");
   }, { firstByteTimeoutMs: 500 }));
 
-test("a request of HTTP/1 that never ends, and a connection that is not used any more, are closed", () => {
+test("incomplete HTTP/1 requests and idle HTTP/1 connections time out", () => {
   const http = async () => {
     await new Promise((resolve) => setTimeout(resolve, 600));
     return textResponse(200, "late");
@@ -52,18 +52,22 @@ test("a request of HTTP/1 that never ends, and a connection that is not used any
       idle.on("data", (chunk) => text += chunk);
       idle.write("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n");
       await closed(idle);
-      assert.match(text, /^HTTP\/1.1 200 OK[^]*late$/, "time to answer does not count");
+      assert.match(
+        text,
+        /^HTTP\/1.1 200 OK[^]*late$/,
+        "handler time does not count toward the timeout",
+      );
     },
-    { arrivalTimeoutMs: 400 },
+    { receiveTimeoutMs: 400 },
     { http },
   );
 });
 
-test("a client that does not answer any more loses its connection", () =>
+test("a client that ignores keepalive pings is disconnected", () =>
   withMethods(ECHO, async ({ address, client }) => {
     await client.call("/test/Echo", framed(Buffer.from("a")));
     const vanished = await open(address);
-    // It begins as HTTP/2 does, and answers no ping.
+    // Send the HTTP/2 preface and settings, but never acknowledge a ping.
     vanished.write(Buffer.concat([
       Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
       Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
@@ -72,17 +76,18 @@ test("a client that does not answer any more loses its connection", () =>
     assert.equal((await client.call("/test/Echo", framed(Buffer.from("a")))).status, "0");
   }, { keepaliveMs: 100, keepaliveTimeoutMs: 100 }));
 
-test("whom a limit on connections refuses is told in one line of the log", () =>
+test("repeated rejections at the connection limit are logged once", () =>
   withMethods(ECHO, async ({ address, client, warnings }) => {
     await client.call("/test/Echo", framed(Buffer.from("a")));
     await open(address);
     for (let count = 0; count < 3; count++) await closed(await open(address));
     assert.deepEqual(warnings, [
-      "a connection of 127.0.0.1 is refused: it has 2 of at most 2, and the 0 left are for others",
+      "rejected a connection from 127.0.0.1: this address uses 2 of 2 connections, " +
+      "and the remaining 0 are reserved for others",
     ]);
   }, { connectionsMax: 2 }));
 
-test("calls beyond the limit of the whole server are refused, and served when others have ended", () => {
+test("calls above the server-wide limit are rejected until other calls finish", () => {
   const waiting: (() => void)[] = [];
   const wait = unary((request, _call, respond) => {
     waiting.push(() => respond(null, request));
@@ -91,10 +96,10 @@ test("calls beyond the limit of the whole server are refused, and served when ot
     const body = framed(Buffer.from("a"));
     const first = [client.call("/test/Wait", body), connect().call("/test/Wait", body)];
     await until("both calls", () => waiting.length === 2);
-    const refused = await client.call("/test/Wait", body);
-    assert.deepEqual([refused.status, refused.message], [
+    const rejected = await client.call("/test/Wait", body);
+    assert.deepEqual([rejected.status, rejected.message], [
       "8",
-      "grpc: too many calls are under way",
+      "grpc: too many concurrent calls",
     ]);
     for (const respond of waiting.splice(0)) respond();
     for (const call of first) assert.equal((await call).status, "0");
@@ -104,7 +109,7 @@ test("calls beyond the limit of the whole server are refused, and served when ot
   }, { streamsMax: 2 });
 });
 
-test("a message beyond the limit is refused before it has arrived", () =>
+test("an oversized message is rejected by its length prefix", () =>
   withMethods(ECHO, async ({ client }) => {
     const whole = await client.call("/test/Echo", framed(new Uint8Array(100_000)));
     assert.equal(whole.body.length, 100_005);
@@ -116,7 +121,7 @@ test("a message beyond the limit is refused before it has arrived", () =>
     assert.equal(message, "grpc: received message larger than max (100001 vs. 100000)");
   }, { messageBytesMax: 100_000 }));
 
-test("a request that does not arrive in time is given up", () =>
+test("an incomplete request times out", () =>
   withMethods(ECHO, async ({ client }) => {
     const stream = client.open("/test/Echo");
     const outcome = outcomeOf(stream);
@@ -124,13 +129,13 @@ test("a request that does not arrive in time is given up", () =>
     const { status, message } = await outcome;
     assert.equal(status, "4");
     assert.equal(message, "grpc: the request did not arrive within 100 ms");
-  }, { arrivalTimeoutMs: 100 }));
+  }, { receiveTimeoutMs: 100 }));
 
-test("requests wait for room in the budget, and one that never arrives whole cannot keep it", () =>
+test("a request waits for memory until a stalled request times out", () =>
   withMethods(ECHO, async ({ client }) => {
     const message = framed(new Uint8Array(100_000));
     const ended: string[] = [];
-    // It claims all that its connection may have.
+    // This request reserves the connection's entire request budget.
     const claiming = client.open("/test/Echo");
     const first = outcomeOf(claiming).then(({ status }) => ended.push(`first ${status}`));
     claiming.write(message.subarray(0, 50));
@@ -140,12 +145,12 @@ test("requests wait for room in the budget, and one that never arrives whole can
     ended.push(`second ${status}`);
     await first;
     assert.deepEqual(ended, ["first 4", "second 0"]);
-  }, { requestsBytesPerConnectionMax: 100_000, arrivalTimeoutMs: 1500 }));
+  }, { requestsBytesPerConnectionMax: 100_000, receiveTimeoutMs: 1500 }));
 
-test("reads wait while a client does not take its answers; it is given up in the end, others are served", () => {
+test("a client that does not read is throttled and timed out while others are served", () => {
   let reads = 0;
   const read = unary((_request, call, respond) => {
-    call.whenRoom(() => {
+    call.whenCapacity(() => {
       reads++;
       respond(null, new Uint8Array(1_000_000));
     });
@@ -160,15 +165,15 @@ test("reads wait while a client does not take its answers; it is given up in the
     await until("the first read", () => reads === 1);
     const other = await connect().call("/test/Read", framed(new Uint8Array(0)));
     assert.equal(other.status, "0");
-    assert.equal(reads, 2, "the other two of the first client wait");
-    await until("the others, once the first was given up", () => reads >= 3);
+    assert.equal(reads, 2, "the stalled client's other two reads wait");
+    await until("the next read after the first times out", () => reads >= 3);
     for (const stream of stalled) stream.close();
-  }, { responsesBytesPerConnectionMax: 1_000_000, takingTimeoutMs: 2000 });
+  }, { responsesBytesPerConnectionMax: 1_000_000, sendTimeoutMs: 2000 });
 });
 
-test("reads that waited for room are not answered when their connection is gone", () => {
+test("the server keeps serving after a client disconnects with deferred reads", () => {
   const read = unary((_request, call, respond) => {
-    call.whenRoom(() => respond(null, new Uint8Array(1_000_000)));
+    call.whenCapacity(() => respond(null, new Uint8Array(1_000_000)));
   });
   return withMethods({ "/test/Read": read, ...ECHO }, async ({ connect }) => {
     for (let round = 0; round < 5; round++) {
@@ -189,22 +194,22 @@ test("reads that waited for room are not answered when their connection is gone"
   }, { responsesBytesPerConnectionMax: 1_000_000 });
 });
 
-test("short messages that a client does not take count with what the runtime keeps for each", () => {
+test("backpressure accounts for the per-write overhead of small messages", () => {
   let sent = 0;
-  const tell = streaming((call) => {
+  const flood = streaming((call) => {
     while (call.send(new Uint8Array(1)) === undefined) sent++;
     return Promise.resolve();
   });
-  return withMethods({ "/test/Tell": tell }, async ({ client }) => {
-    assert.equal((await client.call("/test/Tell", framed(new Uint8Array(0)))).status, "0");
+  return withMethods({ "/test/Send": flood }, async ({ client }) => {
+    assert.equal((await client.call("/test/Send", framed(new Uint8Array(0)))).status, "0");
     assert.ok(sent > 1_000 && sent < 5_000, `${sent} messages waited`);
   });
 });
 
-test("a client may give up many calls at once, and loses its connection when it goes on and on", () => {
+test("a burst of cancellations is allowed, but exceeding resetsMax closes the connection", () => {
   const never = unary(() => {});
   return withMethods({ "/test/Never": never, ...ECHO }, async ({ client, connect, warnings }) => {
-    const giveUp = async (count: number): Promise<void> => {
+    const cancelCalls = async (count: number): Promise<void> => {
       for (let done = 0; done < count && !client.session.destroyed; done++) {
         const stream = client.open("/test/Never");
         stream.end(framed(new Uint8Array(0)));
@@ -212,19 +217,19 @@ test("a client may give up many calls at once, and loses its connection when it 
         stream.close(8);
       }
     };
-    await giveUp(100);
+    await cancelCalls(100);
     assert.equal((await client.call("/test/Echo", framed(new Uint8Array(1)))).status, "0");
-    await giveUp(200);
+    await cancelCalls(200);
     await client.closed;
-    assert.match(warnings[0]!, /its client gave up more than 200 calls at once$/);
+    assert.match(warnings[0]!, /the client cancelled more than 200 calls in a burst$/);
     assert.equal((await connect().call("/test/Echo", framed(new Uint8Array(1)))).status, "0");
   }, { resetsMax: 200, resetsPerSecondMax: 1 });
 });
 
-test("a client that takes all it can get leaves room for one at another address", () => {
+test("a greedy client cannot starve a client at another address", () => {
   const never = unary(() => {});
   const read = unary((_request, call, respond) => {
-    call.whenRoom(() => respond(null, new Uint8Array(100_000)));
+    call.whenCapacity(() => respond(null, new Uint8Array(100_000)));
   });
   const methods = { "/test/Never": never, "/test/Read": read, ...ECHO };
   return withMethods(methods, async ({ connect, warnings }) => {

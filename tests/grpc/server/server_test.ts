@@ -1,4 +1,4 @@
-/** What gRPC adds to HTTP/2, as a client sees it that knows nothing but HTTP/2. */
+/** Tests of the gRPC protocol layer, using a raw HTTP/2 client. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -7,14 +7,14 @@ import { setImmediate, setTimeout } from "node:timers";
 import { gzipSync } from "node:zlib";
 import { CallRejection, GrpcStatus } from "../../../src/grpc/mod.ts";
 import { encodeStatusMessage, readTimeoutMs } from "../../../src/grpc/metadata.ts";
-import { until } from "../../process/support.ts";
 import { LoopbackProxy } from "../../transport/loopback_proxy.ts";
 import { BareClient, echo, framed, outcomeOf, streaming, unary, withMethods } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const ECHO = { "/test/Echo": echo };
 const HELLO = Buffer.from("hello");
 
-test("a call is answered with its message and status OK, however its bytes are cut", () =>
+test("a unary call succeeds regardless of how its request is fragmented", () =>
   withMethods(ECHO, async ({ client }) => {
     const whole = await client.call("/test/Echo", framed(HELLO));
     assert.equal(whole.headers[":status"], 200);
@@ -30,7 +30,7 @@ test("a call is answered with its message and status OK, however its bytes are c
     assert.deepEqual((await outcome).body, framed(HELLO));
   }));
 
-test("requests may be compressed with gzip; other ways are refused with what is supported", () =>
+test("gzip requests are accepted, and other encodings are rejected with the supported list", () =>
   withMethods(ECHO, async ({ client }) => {
     const packed = framed(gzipSync(HELLO), true);
     const gzip = { "grpc-encoding": "gzip" };
@@ -41,29 +41,35 @@ test("requests may be compressed with gzip; other ways are refused with what is 
     assert.equal(other.headers["grpc-accept-encoding"], "identity,gzip");
     assert.equal((await client.call("/test/Echo", packed)).status, String(GrpcStatus.INTERNAL));
     const bomb = framed(gzipSync(new Uint8Array(10_001)), true);
-    const refused = await client.call("/test/Echo", bomb, gzip);
-    assert.equal(refused.message, "grpc: a message unpacks to more than 10000 bytes");
+    const rejected = await client.call("/test/Echo", bomb, gzip);
+    assert.equal(rejected.message, "grpc: decompressed message exceeds 10000 bytes");
   }, { messageBytesMax: 10_000 }));
 
-test("requests that are none get gRPC's own statuses", () =>
+test("malformed requests fail with the standard gRPC statuses", () =>
   withMethods(ECHO, async ({ client }) => {
     const { UNIMPLEMENTED, INTERNAL } = GrpcStatus;
     const cases: [string, Uint8Array, Record<string, string>, number, string][] = [
       ["/test/Other", framed(HELLO), {}, UNIMPLEMENTED!, "grpc: unknown method /test/Other"],
-      ["/test/Echo", Buffer.alloc(0), {}, INTERNAL!, "grpc: the request ended before its message"],
+      [
+        "/test/Echo",
+        Buffer.alloc(0),
+        {},
+        INTERNAL!,
+        "grpc: the request ended without a complete message",
+      ],
       [
         "/test/Echo",
         framed(HELLO).subarray(0, 7),
         {},
         INTERNAL!,
-        "grpc: the request ended before its message",
+        "grpc: the request ended without a complete message",
       ],
       [
         "/test/Echo",
         Buffer.concat([framed(HELLO), framed(HELLO)]),
         {},
         INTERNAL!,
-        "grpc: this method takes one message: found more",
+        "grpc: a unary method received more than one request message",
       ],
       [
         "/test/Echo",
@@ -79,25 +85,29 @@ test("requests that are none get gRPC's own statuses", () =>
     }
   }));
 
-test("a handler knows the deadline, the metadata and the client", () => {
-  const tell = unary((_request, { deadline, metadata, peer }, respond) => {
+test("a handler receives the deadline, metadata and client address", () => {
+  const describeCall = unary((_request, { deadline, metadata, peer }, respond) => {
     const facts = [deadline - Date.now(), metadata["token"], peer];
     respond(null, Buffer.from(JSON.stringify(facts)));
   });
-  return withMethods({ "/test/Tell": tell }, async ({ client }) => {
-    const ask = async (headers: Record<string, string>) => {
-      const { body } = await client.call("/test/Tell", framed(HELLO), headers);
+  return withMethods({ "/test/Send": describeCall }, async ({ client }) => {
+    const callWith = async (headers: Record<string, string>) => {
+      const { body } = await client.call("/test/Send", framed(HELLO), headers);
       return JSON.parse(body.subarray(5).toString());
     };
-    const [remainingMs, token, peer] = await ask({ "grpc-timeout": "5S", token: "abc" });
+    const [remainingMs, token, peer] = await callWith({ "grpc-timeout": "5S", token: "abc" });
     assert.ok(remainingMs > 0 && remainingMs <= 5_000, `${remainingMs}`);
     assert.equal(token, "abc");
     assert.match(peer, /^127\.0\.0\.1:\d+$/);
-    assert.equal((await ask({}))[0], null, "no deadline is Infinity, which JSON has not");
+    assert.equal(
+      (await callWith({}))[0],
+      null,
+      "a missing deadline is Infinity, which JSON encodes as null",
+    );
   });
 });
 
-test("both sides of a stream send when they like, and either may end it", () => {
+test("a bidirectional stream interleaves messages and can be ended by either side", () => {
   const sum = streaming(async (call) => {
     let total = 0;
     for await (const request of call.requests) {
@@ -114,20 +124,20 @@ test("both sides of a stream send when they like, and either may end it", () => 
     let received = 0;
     stream.on("data", (chunk: Buffer) => received += chunk.length);
     stream.write(framed(Buffer.of(1)));
-    await until("the first answer", () => received === 6);
+    await until("the first response", () => received === 6);
     stream.end(Buffer.concat([framed(Buffer.of(2)), framed(Buffer.of(3))]));
     const { status, body } = await outcome;
     assert.equal(status, "0");
     assert.deepEqual(body, Buffer.concat([1, 3, 6].map((total) => framed(Buffer.of(total)))));
-    const refused = client.open("/test/Sum");
-    const end = outcomeOf(refused);
-    refused.write(framed(Buffer.of(101)));
+    const rejected = client.open("/test/Sum");
+    const end = outcomeOf(rejected);
+    rejected.write(framed(Buffer.of(101)));
     const { status: code, message, body: last } = await end;
     assert.deepEqual([code, message, last], ["11", "gr%C3%B6%C3%9Fer", framed(Buffer.of(101))]);
   });
 });
 
-test("a stream ends at its deadline, and when its client gives it up", () => {
+test("a stream ends on its deadline or on client cancellation", () => {
   const ended: string[] = [];
   const wait = streaming(async (call) => {
     await new Promise<void>((resolve) => call.signal.addEventListener("abort", () => resolve()));
@@ -149,26 +159,26 @@ test("a stream ends at its deadline, and when its client gives it up", () => {
   });
 });
 
-test("who sends to a client that takes nothing is told to wait, and goes on when it takes again", () => {
+test("send() signals backpressure while the client is stalled and resumes afterwards", () => {
   let sentBytes = 0;
   let isWaiting = false;
-  const pour = streaming(async (call) => {
+  const flood = streaming(async (call) => {
     for (let count = 0; count < 100; count++) {
-      const room = call.send(new Uint8Array(100_000));
+      const drained = call.send(new Uint8Array(100_000));
       sentBytes += 100_000;
-      isWaiting = room !== undefined;
-      await room;
+      isWaiting = drained !== undefined;
+      await drained;
     }
   });
-  return withMethods({ "/test/Pour": pour }, async ({ address }) => {
+  return withMethods({ "/test/Flood": flood }, async ({ address }) => {
     const proxy = await LoopbackProxy.start(address);
     const client = new BareClient(proxy.address);
     try {
-      // As where the client was stopped: nothing reaches it any more, and it says nothing.
+      // Simulate a paused client by blocking traffic from the server.
       proxy.backward.onBytes = () => {
         if (proxy.backward.bytes > 50_000) proxy.backward.hold();
       };
-      const outcome = client.call("/test/Pour", framed(HELLO));
+      const outcome = client.call("/test/Flood", framed(HELLO));
       await until("the server to wait", () => proxy.backward.isHeld && isWaiting);
       assert.ok(sentBytes <= 2_000_000, `${sentBytes} bytes`);
       proxy.backward.onBytes = () => {};
@@ -182,18 +192,18 @@ test("who sends to a client that takes nothing is told to wait, and goes on when
   });
 });
 
-test("who sends to a stream that nobody reads waits, though the connection has room for others", () => {
+test("an unread stream applies backpressure without blocking its connection", () => {
   let sentBytes = 0;
-  const pour = streaming(async (call) => {
+  const flood = streaming(async (call) => {
     for (let count = 0; count < 100; count++) {
       sentBytes += 100_000;
       await call.send(new Uint8Array(100_000));
       await new Promise((resolve) => setImmediate(resolve));
     }
   });
-  return withMethods({ "/test/Pour": pour, "/test/Echo": echo }, async ({ address }) => {
+  return withMethods({ "/test/Flood": flood, "/test/Echo": echo }, async ({ address }) => {
     const client = new BareClient(address, "127.0.0.1", { initialWindowSize: 10_000 });
-    const unread = client.open("/test/Pour");
+    const unread = client.open("/test/Flood");
     unread.pause();
     unread.end(framed(HELLO));
     await until("the first message", () => sentBytes > 0);
@@ -210,30 +220,30 @@ test("who sends to a stream that nobody reads waits, though the connection has r
   });
 });
 
-test("a message may be made as its client takes it, and is broken off where that fails", () => {
-  let madeBytes = 0;
-  function* parts(count: number): Generator<Uint8Array> {
+test("sendChunks() generates a message lazily and aborts the call if the source throws", () => {
+  let generatedBytes = 0;
+  function* chunks(count: number): Generator<Uint8Array> {
     for (let i = 0; i < count; i++) {
-      madeBytes += 100_000;
+      generatedBytes += 100_000;
       yield new Uint8Array(100_000).fill(i);
     }
     if (count < 100) throw new Error("it is gone");
   }
-  const answerWith = (count: number) =>
+  const respondWith = (count: number) =>
     unary((_request, call, respond) => {
-      call.sendParts!(10_000_000, parts(count));
+      call.sendChunks!(10_000_000, chunks(count));
       respond(null, HELLO);
     });
-  const methods = { "/test/Long": answerWith(100), "/test/Broken": answerWith(3) };
+  const methods = { "/test/Long": respondWith(100), "/test/Broken": respondWith(3) };
   return withMethods(methods, async ({ address }) => {
     const client = new BareClient(address, "127.0.0.1", { initialWindowSize: 10_000 });
     const unread = client.open("/test/Long");
     unread.pause();
     unread.end(framed(HELLO));
-    await until("the first part", () => madeBytes > 0);
+    await until("the first part", () => generatedBytes > 0);
     const broken = await client.call("/test/Broken", framed(HELLO));
     assert.deepEqual([broken.status, broken.body.length <= 300_005], [undefined, true]);
-    assert.ok(madeBytes <= 1_000_000, `${madeBytes} bytes`);
+    assert.ok(generatedBytes <= 1_000_000, `${generatedBytes} bytes`);
     const outcome = outcomeOf(unread);
     unread.resume();
     const { status, body } = await outcome;
@@ -243,21 +253,21 @@ test("a message may be made as its client takes it, and is broken off where that
   });
 });
 
-test("the status arrives though a client sends on and is slow to take what comes before it", () => {
-  const pour = streaming(async (call) => {
+test("the status reaches a slow reader that has not finished sending", () => {
+  const flood = streaming(async (call) => {
     await call.send(new Uint8Array(200_000));
   });
-  return withMethods({ "/test/Pour": pour }, async ({ client }) => {
-    const stream = client.open("/test/Pour");
+  return withMethods({ "/test/Flood": flood }, async ({ client }) => {
+    const stream = client.open("/test/Flood");
     stream.write(framed(HELLO));
-    // It takes nothing for longer than a request may go on that is answered.
+    // Delay reading for longer than the server drains the request of a finished call.
     await new Promise((resolve) => setTimeout(resolve, 300));
     const { status, body } = await outcomeOf(stream);
     assert.deepEqual([status, body.length], ["0", 200_005]);
-  }, { arrivalTimeoutMs: 50 });
+  }, { receiveTimeoutMs: 50 });
 });
 
-test("calls that a closing server does not wait for end with a status after which clients try again", () => {
+test("calls that outlast the shutdown grace period fail with UNAVAILABLE", () => {
   let begun = 0;
   const methods = {
     "/test/Wait": unary(() => void begun++),
@@ -274,7 +284,7 @@ test("calls that a closing server does not wait for end with a status after whic
   });
 });
 
-test("a handler that fails tells its client nothing of why", () => {
+test("a handler's error details are not leaked to the client", () => {
   const fail = streaming(() => Promise.reject(new Error("/secret/path")));
   return withMethods({ "/test/Fail": fail }, async ({ client }) => {
     const { status, message } = await client.call("/test/Fail", framed(HELLO));
@@ -282,7 +292,7 @@ test("a handler that fails tells its client nothing of why", () => {
   });
 });
 
-test("times and texts of gRPC's headers are read and written as it defines them", () => {
+test("grpc-timeout and grpc-message follow the gRPC specification", () => {
   const times: [string | undefined, number | undefined][] = [
     [undefined, Infinity],
     ["5S", 5_000],

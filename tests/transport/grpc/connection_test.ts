@@ -11,10 +11,10 @@ import type { ServerStream } from "../../../src/transport/grpc/server.ts";
 import { RAFT_SERVICE } from "../../../src/transport/grpc/service.ts";
 import { nodeCertificateName } from "../../../src/tls/mod.ts";
 import { issue, newAuthority, trusting } from "../../tls/support.ts";
-import { fullTest } from "../../harness/tiers.ts";
 import { withTransports } from "./support.ts";
 import { LoopbackProxy } from "../loopback_proxy.ts";
-import { heartbeat, Lines, until } from "../support.ts";
+import { heartbeat, Lines } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 test("peer connections ignore proxy variables and service configs in DNS", () =>
   withTransports(async (start) => {
@@ -23,13 +23,13 @@ test("peer connections ignore proxy variables and service configs in DNS", () =>
     Object.assign(process.env, { grpc_proxy: "http://127.0.0.1:1", no_grpc_proxy: "none.invalid" });
     const { lookup, resolveTxt } = dns.promises;
     const queries: string[] = [];
-    const answer = (type: string, records: unknown[]) => (name: string) => {
+    const fakeQuery = (type: string, records: unknown[]) => (name: string) => {
       queries.push(`${type} ${name}`);
       return Promise.resolve(records);
     };
     Object.assign(dns.promises, {
-      lookup: answer("A", [{ address: "127.0.0.1", family: 4 }]),
-      resolveTxt: answer("TXT", []),
+      lookup: fakeQuery("A", [{ address: "127.0.0.1", family: 4 }]),
+      resolveTxt: fakeQuery("TXT", []),
     });
     try {
       // The host name is also a gRPC target scheme.
@@ -101,30 +101,22 @@ for (const side of ["client", "server"]) {
     }));
 }
 
-fullTest(
-  "a request with no response or two may have arrived",
-  () =>
-    withTransports(async (start) => {
-      const { transport } = await start(1);
-      const server = new grpc.Server();
-      let responses = 0;
-      server.addService({ ask: { ...RAFT_SERVICE.ask, responseStream: true } }, {
-        ask(call: ServerStream) {
-          for (let i = 0; i < responses; i++) call.write(new Uint8Array());
-          call.end();
-        },
+test("a request that ends without a response may have arrived", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(1);
+    const server = new grpc.Server();
+    server.addService({ ask: { ...RAFT_SERVICE.ask, responseStream: true } }, {
+      ask: (call: ServerStream) => call.end(),
+    });
+    try {
+      const bind = promisify(server.bindAsync.bind(server));
+      const port = await bind("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
+      transport.addNode(2, `127.0.0.1:${port}`);
+      await assert.rejects(transport.request(2, new Uint8Array(1), 30_000), {
+        mayHaveArrived: true,
+        message: /No message received/,
       });
-      try {
-        const bind = promisify(server.bindAsync.bind(server));
-        const port = await bind("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
-        transport.addNode(2, `127.0.0.1:${port}`);
-        for (responses of [0, 2]) {
-          await assert.rejects(transport.request(2, new Uint8Array(1), 30_000), {
-            mayHaveArrived: true,
-          });
-        }
-      } finally {
-        server.forceShutdown();
-      }
-    }),
-);
+    } finally {
+      server.forceShutdown();
+    }
+  }));

@@ -13,6 +13,6 @@ transportContract("over gRPC", () => ({
       ...limits,
     }),
   address: (transport) => (transport as GrpcTransport).address(),
-  // Port 1 of the loopback is reserved, and nobody listens there.
+  // Port 1 is reserved, so nothing listens on it.
   deadAddress: "127.0.0.1:1",
 }));

@@ -6,9 +6,10 @@ import { createMessage } from "../../../src/raft/mod.ts";
 import { decodeFrame, messageWireSize } from "../../../src/wire/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { RawServer, welcome, withTransports } from "./support.ts";
-import { heartbeat, heartbeats, Lines, proposal, until } from "../support.ts";
+import { heartbeat, heartbeats, Lines, proposal } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-test("messages that are sent while a frame leaves share the next one", () =>
+test("messages sent during a pending write are batched into the next frame", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1), await start(2)];
     a.transport.addNode(2, b.transport.address());
@@ -23,7 +24,7 @@ test("messages that are sent while a frame leaves share the next one", () =>
     assert.equal(b.transport.counters().framesReceived, framesSent);
   }));
 
-test("what waits while a node is being connected to leaves as one frame", () =>
+test("messages queued while connecting are batched", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1), await start(2)];
     a.transport.addNode(2, b.transport.address());
@@ -36,7 +37,7 @@ test("what waits while a node is being connected to leaves as one frame", () =>
     assert.ok(a.transport.counters().framesSent < 20);
   }));
 
-test("a frame holds no more than its limit, unless one message is larger", () =>
+test("only a single-message frame may exceed frameBytesMax", () =>
   withTransports(async (start) => {
     const server = new RawServer();
     try {
@@ -56,7 +57,7 @@ test("a frame holds no more than its limit, unless one message is larger", () =>
     }
   }));
 
-test("while the receiver does not read, messages collect up to the limit, then are dropped", () =>
+test("messages for a stalled receiver are queued up to the limit, then dropped", () =>
   withTransports(async (start) => {
     const server = new RawServer();
     try {
@@ -78,24 +79,31 @@ test("while the receiver does not read, messages collect up to the limit, then a
       assert.ok(transport.counters().bytesSent < 400_000, "no more than the window and a frame");
       for (let i = 0; i < 100; i++) transport.send(2, [heartbeat(i)]);
       sent += 100;
-      assert.deepEqual(recorder.unreachableNodes, [2], "once for the whole episode");
+      assert.deepEqual(recorder.unreachableNodes, [2], "reported once per overflow");
       const framesWhilePaused = transport.counters().framesSent;
       server.resume();
       const arrived = () => server.frames.flatMap((frame) => decodeFrame(frame).messages).length;
       const kept = sent - transport.counters().droppedQueueFull;
-      await until("what was not dropped", () => transport.counters().messagesSent === kept);
+      await until(
+        "the queued messages to be sent",
+        () => transport.counters().messagesSent === kept,
+      );
       await until("its arrival", () => arrived() === kept);
       const frames = transport.counters().framesSent - framesWhilePaused;
-      assert.ok(frames < 20, `1 MB that had collected left in ${frames} frames`);
+      assert.ok(frames < 20, `the 1 MB backlog was sent in ${frames} frames`);
       const proposals = server.frames.flatMap((frame) => decodeFrame(frame).messages)
         .filter(({ message }) => message.type === "propose");
-      assert.equal(recorder.unsent.length, sent - 101 - proposals.length, "all others are told of");
+      assert.equal(
+        recorder.unsent.length,
+        sent - 101 - proposals.length,
+        "every dropped proposal is reported",
+      );
     } finally {
       server.close();
     }
   }));
 
-test("a connection that breaks is reported once, and so is what has not left", () =>
+test("a lost connection and its unsent proposals are reported once", () =>
   withTransports(async (start) => {
     const logger = new Lines();
     const server = new RawServer();
@@ -111,7 +119,7 @@ test("a connection that breaks is reported once, and so is what has not left", (
       server.close();
     }
     await until("the report", () => recorder.unsent.length > 0);
-    assert.deepEqual(recorder.unsent, [proposal(1000)], "the other one may have arrived");
+    assert.deepEqual(recorder.unsent, [proposal(1000)], "the first proposal may have arrived");
     await until("further attempts", () => transport.counters().connectionsFailed >= 2);
     assert.deepEqual(recorder.unreachableNodes, [2]);
     assert.equal(transport.counters().connectionsLost, 1);
@@ -119,7 +127,7 @@ test("a connection that breaks is reported once, and so is what has not left", (
     assert.match(logger.warnings[0]!, /Node 2 .* is no longer reachable/);
   }));
 
-test("a window far smaller than what is sent delays it, and loses nothing", () =>
+test("a small flow-control window loses no messages", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1), await start(2, { windowBytes: 1024 })];
     a.transport.addNode(2, b.transport.address());
@@ -133,7 +141,7 @@ test("a window far smaller than what is sent delays it, and loses nothing", () =
     assert.equal(a.transport.counters().droppedQueueFull, 0);
   }));
 
-test("a receiver that asks for no window is sent to without one", () =>
+test("a window of 0 disables flow control", () =>
   withTransports(async (start) => {
     const server = new RawServer(welcome({ windowBytes: 0 }));
     try {
@@ -147,7 +155,7 @@ test("a receiver that asks for no window is sent to without one", () =>
     }
   }));
 
-test("a message at the limit arrives, a larger one is dropped, whole and counted", () =>
+test("a message at the size limit arrives, and a larger message is dropped and counted", () =>
   withTransports(async (start) => {
     const messageBytesMax = 3_000_000;
     const [a, b] = [await start(1, { messageBytesMax }), await start(2, { messageBytesMax })];
@@ -164,7 +172,7 @@ test("a message at the limit arrives, a larger one is dropped, whole and counted
     assert.deepEqual(a.recorder.unreachableNodes, []);
   }));
 
-test("a message beyond what the receiver announced is not sent to it", () =>
+test("a message above the receiver's advertised limit is not sent", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1), await start(2, { messageBytesMax: 2000 })];
     a.transport.addNode(2, b.transport.address());
@@ -177,7 +185,7 @@ test("a message beyond what the receiver announced is not sent to it", () =>
     assert.equal(b.transport.counters().rejectedOversized, 0);
   }));
 
-test("a message that waited while the receiver's limit was unknown does not break the stream", () =>
+test("an oversized message queued before the handshake does not break the stream", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1), await start(2, { messageBytesMax: 2000 })];
     a.transport.addNode(2, b.transport.address());
@@ -188,7 +196,7 @@ test("a message that waited while the receiver's limit was unknown does not brea
     assert.equal(a.transport.counters().connectionsLost, 0);
   }));
 
-test("a node that calls is called back at once, without waiting for the delay", () =>
+test("an inbound connection from a peer skips the reconnection backoff", () =>
   withTransports(async (start) => {
     const slow = { backoffMs: 1_000_000, backoffMsMax: 1_000_000 };
     const a = await start(1, slow);
@@ -206,7 +214,7 @@ test("a node that calls is called back at once, without waiting for the delay", 
     await until("the message", () => b.recorder.items.length === 1);
   }));
 
-/** Runs a test with the address of a server that answers nothing, and the number of its connections. */
+/** Runs a test against a TCP server that counts connections and never responds. */
 async function withSilentServer(
   run: (address: string, connections: () => number) => Promise<void>,
 ): Promise<void> {
@@ -216,13 +224,13 @@ async function withSilentServer(
   try {
     await run(`127.0.0.1:${(server.address() as AddressInfo).port}`, () => sockets.length);
   } finally {
-    // gRPC leaves a connection open that was given up before the server had answered.
+    // Close any connections that the client has left open.
     for (const socket of sockets) socket.destroy();
     server.close();
   }
 }
 
-test("a node that calls is not waited for where an earlier attempt may be lost", () =>
+test("an inbound connection from a peer restarts a stale connection attempt", () =>
   withSilentServer((address, connections) =>
     withTransports(async (start) => {
       let nowMs = 0;
@@ -238,23 +246,24 @@ test("a node that calls is not waited for where an earlier attempt may be lost",
     })
   ));
 
-test("a question that finds no connection has not arrived, however it ends", () =>
+test("a request that never connects reports that it has not arrived", () =>
   withSilentServer((address) =>
     withTransports(async (start) => {
       const { transport } = await start(1);
       transport.addNode(2, address);
-      const ask = (deadlineMs: number) => transport.request(2, Uint8Array.of(1), deadlineMs);
-      await assert.rejects(ask(50), {
+      const sendRequest = (deadlineMs: number) =>
+        transport.request(2, Uint8Array.of(1), deadlineMs);
+      await assert.rejects(sendRequest(50), {
         mayHaveArrived: false,
-        message: /no connection came in time/,
+        message: /timed out connecting/,
       });
-      const asked = ask(1_000_000);
+      const pending = sendRequest(1_000_000);
       await transport.close();
-      await assert.rejects(asked, { mayHaveArrived: false });
+      await assert.rejects(pending, { mayHaveArrived: false });
     })
   ));
 
-test("a node of a founded cluster connects to all others with nothing to send", () =>
+test("a bootstrapped node connects to all peers eagerly", () =>
   withTransports(async (start) => {
     const [known, added] = [await start(2), await start(3)];
     const transport = new GrpcTransport({
@@ -264,7 +273,7 @@ test("a node of a founded cluster connects to all others with nothing to send", 
       insecure: true,
     });
     try {
-      for (const one of [transport, known.transport, added.transport]) one.identify("founded");
+      for (const node of [transport, known.transport, added.transport]) node.identify("identity");
       transport.addNode(2, known.transport.address());
       await transport.start({ receive() {}, unreachable() {} });
       transport.addNode(3, added.transport.address());
@@ -290,7 +299,7 @@ test("a node that is reachable again is logged", () =>
     assert.equal(logger.warnings.length, 1);
   }));
 
-test("a node that moves is sent to at its new address", () =>
+test("messages go to a node's new address after an update", () =>
   withTransports(async (start) => {
     const a = await start(1);
     const first = await start(2);
@@ -305,7 +314,7 @@ test("a node that moves is sent to at its new address", () =>
     assert.deepEqual(a.recorder.unreachableNodes, []);
   }));
 
-test("what was sent before close() arrives", () =>
+test("close() delivers queued messages", () =>
   withTransports(async (start) => {
     const [a, b] = [await start(1, { drainMs: 5000 }), await start(2)];
     a.transport.addNode(2, b.transport.address());
@@ -332,7 +341,7 @@ test("close() does not wait for a receiver that does not read", () =>
     }
   }));
 
-test("an address in use is a typed error, and the transport can still be closed", () =>
+test("start() fails with LISTEN_FAILED on an address in use, and close() still works", () =>
   withTransports(async (start) => {
     const a = await start(1);
     const other = new GrpcTransport({
@@ -347,7 +356,7 @@ test("an address in use is a typed error, and the transport can still be closed"
     await other.close();
   }));
 
-test("a transport that is closed while it starts listens no more", () =>
+test("closing a transport during start() releases its port", () =>
   withTransports(async (start) => {
     const first = await start(1);
     const listen = first.transport.address();

@@ -5,7 +5,7 @@ import http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout } from "node:timers";
-import { ConnectionPlaces } from "../../../src/transport/grpc/connections.ts";
+import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import {
   FIRST_MESSAGE_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
@@ -13,11 +13,12 @@ import {
 } from "../../../src/transport/grpc/call_limits.ts";
 import { frameOf } from "../../../src/grpc/server/frame.ts";
 import { encodeFrame, encodeHello } from "../../../src/wire/mod.ts";
-import { HELLO, RawClient, refusals, withTransports } from "./support.ts";
+import { HELLO, RawClient, rejections, withTransports } from "./support.ts";
 import { LoopbackProxy } from "../loopback_proxy.ts";
-import { proposal, until } from "../support.ts";
+import { proposal } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-/** Connections that say nothing, and are opened again when they are closed. */
+/** A pool of connections that send nothing and reconnect when closed. */
 class SilentConnections {
   readonly #port: number;
   readonly #open = new Set<Socket>();
@@ -28,7 +29,7 @@ class SilentConnections {
     for (let at = 0; at < count; at++) this.#connect();
   }
 
-  /** Those that are open now. */
+  /** Number of established connections. */
   get count(): number {
     return [...this.#open].filter(({ connecting }) => !connecting).length;
   }
@@ -76,7 +77,7 @@ async function statusOf(stream: http2.ClientHttp2Stream): Promise<string> {
   return status;
 }
 
-test("silent connections cannot keep a node out, nor drive out one that is in", () =>
+test("silent connections neither block a new peer nor evict a connected peer", () =>
   withTransports(async (start) => {
     const { transport } = await start(1, { connectionsMax: 20 });
     const clients = [new RawClient(transport.address())];
@@ -94,7 +95,7 @@ test("silent connections cannot keep a node out, nor drive out one that is in", 
     }
   }));
 
-test("a connection that says nothing is closed", () =>
+test("a connection without a handshake times out", () =>
   withTransports(async (start) => {
     const { transport } = await start(1, { connectTimeoutMs: 20 });
     const socket = connect(Number(transport.address().split(":")[1]), "127.0.0.1").resume();
@@ -103,16 +104,16 @@ test("a connection that says nothing is closed", () =>
     await until("its end", () => closed);
   }));
 
-test("where all places are taken a stranger loses its own before a member does", () => {
+test("at the connection limit, an unidentified connection is evicted before a member's", () => {
   const ended: string[] = [];
-  const places = new ConnectionPlaces({
+  const slots = new ConnectionSlots({
     connectionsMax: 3,
     identifyMs: 60_000,
     isKnown: (nodeId) => nodeId === 2,
   });
-  const take = (remoteAddress: string, remotePort: number, nodeId?: number): void => {
+  const add = (remoteAddress: string, remotePort: number, nodeId?: number): void => {
     let close = (): void => {};
-    places.take({
+    slots.add({
       remoteAddress,
       remotePort,
       destroy: () => {
@@ -121,41 +122,46 @@ test("where all places are taken a stranger loses its own before a member does",
       },
       once: (_event, listener) => close = listener,
     });
-    if (nodeId !== undefined) places.identify(`${remoteAddress}:${remotePort}`, nodeId);
+    if (nodeId !== undefined) slots.identify(`${remoteAddress}:${remotePort}`, nodeId);
   };
-  take("a", 1, 2);
-  take("a", 2, 9);
-  take("b", 3, 2);
-  take("c", 4);
-  assert.deepEqual(ended, ["c:4"], "whoever says nothing is the first, even when it is the newest");
-  places.identify("a:2", 2);
-  places.close();
+  add("a", 1, 2);
+  add("a", 2, 9);
+  add("b", 3, 2);
+  add("c", 4);
+  assert.deepEqual(
+    ended,
+    ["c:4"],
+    "a silent connection is evicted first, even if it is the newest",
+  );
+  slots.identify("a:2", 2);
+  slots.close();
   assert.equal(ended.length, 4);
 });
 
-test("a first message is small, whatever its length claims, and one for a question comes in time", () =>
+test("a peer request is subject to a size limit and a timeout", () =>
   withTransports(async (start) => {
-    // The connection, which never shows a node, has twice the time for both.
+    // Both calls must finish before the unidentified connection closes, at twice this timeout.
     const { transport } = await start(1, { connectTimeoutMs: 1500 });
     const session = http2.connect(`http://${transport.address()}`);
-    const ask = (head: number[]) => statusOf(startCall(session, "Ask", Uint8Array.from(head)));
+    const sendPrefix = (head: number[]) =>
+      statusOf(startCall(session, "Ask", Uint8Array.from(head)));
     try {
-      // Five bytes say that 1 MiB follows; then that 16 bytes do, of which none comes.
-      assert.equal(await ask([0, 0, 16, 0, 0]), "8", "RESOURCE_EXHAUSTED");
-      assert.equal(await ask([0, 0, 0, 0, 16]), "4", "DEADLINE_EXCEEDED");
+      // Send only length prefixes: first for 1 MiB, then for 16 bytes.
+      assert.equal(await sendPrefix([0, 0, 16, 0, 0]), "8", "RESOURCE_EXHAUSTED");
+      assert.equal(await sendPrefix([0, 0, 0, 0, 16]), "4", "DEADLINE_EXCEEDED");
     } finally {
       session.destroy();
     }
   }));
 
-test("a transport needs room for two connections at least", async () => {
+test("connectionsMax must be at least 2", async () => {
   await withTransports(async (start) => {
     await assert.rejects(start(1, { connectionsMax: 1 }), { code: "INVALID_CONFIG" });
     await start(1, { connectionsMax: 2 });
   });
 });
 
-/** A hello that waits, because the node has not been bootstrapped. */
+/** A hello whose handshake is deferred, because the receiving node has not bootstrapped. */
 const PENDING_HELLO = frameOf(encodeHello({ ...HELLO, identity: "one" }));
 const LARGE_PREFIX = frameOf(new Uint8Array(), FIRST_MESSAGE_BYTES_MAX + 1);
 
@@ -179,7 +185,7 @@ for (
       const session = http2.connect(`http://${transport.address()}`);
       try {
         assert.equal(await statusOf(startCall(session, method, Buffer.concat(parts))), status);
-        assert.deepEqual(refusals(transport), { [counter]: 1 });
+        assert.deepEqual(rejections(transport), { [counter]: 1 });
       } finally {
         session.destroy();
       }
@@ -224,4 +230,20 @@ test("MessageMeter finds an oversized message at every chunk size", () => {
     }
     assert.match(meter.check(bytes.subarray(at))!.details, /21 of 20 bytes/);
   }
+});
+
+test("ConnectionSlots closes a connection through its replacement socket", () => {
+  const closed: string[] = [];
+  const socket = (name: string) => ({
+    remoteAddress: "a",
+    remotePort: 1,
+    destroy: () => closed.push(name),
+    once() {},
+  });
+  const slots = new ConnectionSlots({ connectionsMax: 2, identifyMs: 60_000, isKnown: () => true });
+  slots.add(socket("original"));
+  slots.replaceSocket(socket("replacement"));
+  slots.identify("a:1", 2);
+  slots.close();
+  assert.deepEqual(closed, ["replacement"]);
 });

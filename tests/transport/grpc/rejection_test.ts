@@ -4,12 +4,13 @@ import * as grpc from "@grpc/grpc-js";
 import protobuf from "protobufjs/minimal.js";
 import { createMessage } from "../../../src/raft/mod.ts";
 import { encodeFrame, encodeHello, encodeMessage, type Hello } from "../../../src/wire/mod.ts";
-import { HELLO, RawClient, RawServer, refusals, welcome, withTransports } from "./support.ts";
-import { heartbeat, Lines, proposal, until } from "../support.ts";
+import { HELLO, RawClient, RawServer, rejections, welcome, withTransports } from "./support.ts";
+import { heartbeat, Lines, proposal } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const { Writer } = protobuf;
 
-/** A frame of one message of region 1 in raw bytes. */
+/** Wraps raw message bytes in a frame for region 1. */
 function rawMessage(message: Uint8Array): Uint8Array {
   const item = Writer.create().uint32(0x08).uint32(1).uint32(0x12).bytes(message).finish();
   return Writer.create().uint32(0x12).bytes(item).finish();
@@ -25,13 +26,13 @@ const BEYOND = Writer.create().uint32(0x08).uint32(8).uint32(0x20).uint64(
 )
   .finish();
 
-function rejectsOpening(
+function rejectsHello(
   title: string,
   changes: Partial<Hello>,
   counter: string,
   reason: RegExp,
 ): void {
-  test(`a stream is refused that ${title}`, () =>
+  test(`a stream is rejected if it ${title}`, () =>
     withTransports(async (start) => {
       const logger = new Lines();
       const { transport, recorder } = await start(1, { logger });
@@ -42,7 +43,7 @@ function rejectsOpening(
         assert.equal(code, grpc.status.FAILED_PRECONDITION);
         assert.match(details, reason);
         assert.deepEqual(client.replies, []);
-        assert.deepEqual(refusals(transport), { [counter]: attempt });
+        assert.deepEqual(rejections(transport), { [counter]: attempt });
         client.close();
       }
       assert.equal(logger.warnings.length, 1, "logged once, not at every attempt");
@@ -55,27 +56,32 @@ function rejectsOpening(
     }));
 }
 
-rejectsOpening(
+rejectsHello(
   "comes from another cluster",
   { clusterId: "other" },
   "rejectedCluster",
   /cluster must be "test": found "other"/,
 );
-rejectsOpening("means another node", { toNode: 3 }, "rejectedTarget", /this is node 1: node 3 was/);
-rejectsOpening(
-  "speaks another version",
+rejectsHello(
+  "targets another node",
+  { toNode: 3 },
+  "rejectedTarget",
+  /dialed node 3 but reached node 1/,
+);
+rejectsHello(
+  "uses another protocol version",
   { protocolVersion: 2 },
   "rejectedHandshake",
   /version must be 1: found 2/,
 );
-rejectsOpening("comes from nowhere", { fromNode: 0 }, "rejectedHandshake", /from node 0/);
-rejectsOpening("comes from this very node", { fromNode: 1 }, "rejectedHandshake", /from node 1/);
+rejectsHello("comes from node 0", { fromNode: 0 }, "rejectedHandshake", /sender node ID 0/);
+rejectsHello("claims the receiver's ID", { fromNode: 1 }, "rejectedHandshake", /sender node ID 1/);
 
-test("a stream is refused that comes from another cluster of the same name", () =>
+test("a stream from another cluster with the same name is rejected", () =>
   withTransports(async (start) => {
     const { transport } = await start(1);
     transport.identify("one");
-    for (const [identity, reason] of [["two", /founded as two, .* as one/], ["", /no part/]]) {
+    for (const [identity, reason] of [["two", /is two, expected one/], ["", /not bootstrapped/]]) {
       const client = new RawClient(transport.address());
       client.send(encodeHello({ ...HELLO, identity: identity as string }));
       const { code, details } = await client.ended();
@@ -83,32 +89,32 @@ test("a stream is refused that comes from another cluster of the same name", () 
       assert.match(details, reason as RegExp);
       client.close();
     }
-    assert.deepEqual(refusals(transport), { rejectedCluster: 2 });
+    assert.deepEqual(rejections(transport), { rejectedCluster: 2 });
   }));
 
-test("a node that takes no part yet lets others in once it does, and refuses them if that takes long", () =>
+test("a handshake is deferred until the node bootstraps, or rejected on timeout", () =>
   withTransports(async (start) => {
     const { transport, recorder } = await start(1, { connectTimeoutMs: 2000 });
     const hello = encodeHello({ ...HELLO, identity: "one" });
     const early = new RawClient(transport.address());
     early.send(hello);
     const { details } = await early.ended();
-    assert.match(details, /this node takes no part in its cluster yet/);
+    assert.match(details, /this node has not bootstrapped or joined a cluster yet/);
     early.close();
 
-    const [patient, stranger] = [1, 2].map(() => new RawClient(transport.address()));
-    patient.send(hello);
+    const [deferred, foreign] = [1, 2].map(() => new RawClient(transport.address()));
+    deferred.send(hello);
     await until("it waits", () => transport.counters().connectionsAccepted === 0);
     transport.identify("one");
-    await until("the welcome", () => patient.replies.length === 1);
-    patient.send(encodeFrame([heartbeat(1)]));
+    await until("the welcome", () => deferred.replies.length === 1);
+    deferred.send(encodeFrame([heartbeat(1)]));
     await until("the message", () => recorder.items.length === 1);
-    stranger.send(encodeHello({ ...HELLO, fromNode: 8, identity: "two" }));
-    assert.match((await stranger.ended()).details, /of another cluster/);
-    for (const client of [patient, stranger]) client.close();
+    foreign.send(encodeHello({ ...HELLO, fromNode: 8, identity: "two" }));
+    assert.match((await foreign.ended()).details, /belongs to another cluster/);
+    for (const client of [deferred, foreign]) client.close();
   }));
 
-test("a stream that begins with messages, or with nothing readable, is refused", () =>
+test("a stream that does not start with a valid hello is rejected", () =>
   withTransports(async (start) => {
     const { transport, recorder } = await start(1);
     const openings = [encodeFrame([heartbeat(1)]), new Uint8Array(0), Uint8Array.of(0x0a, 9, 1)];
@@ -116,15 +122,15 @@ test("a stream that begins with messages, or with nothing readable, is refused",
       const client = new RawClient(transport.address());
       client.send(opening);
       assert.equal((await client.ended()).code, grpc.status.FAILED_PRECONDITION);
-      assert.deepEqual(refusals(transport), { rejectedHandshake: i + 1 });
+      assert.deepEqual(rejections(transport), { rejectedHandshake: i + 1 });
       client.close();
     }
     assert.deepEqual(recorder.items, []);
   }));
 
-test("a stream that stays silent is refused after the time a connection may take", () =>
+test("a silent stream is rejected after connectTimeoutMs", () =>
   withTransports(async (start) => {
-    // Its connection has twice the time: on a busy machine the stream itself may come late.
+    // Use a generous timeout: on a busy machine the connection could expire before the stream.
     const { transport } = await start(1, { connectTimeoutMs: 2000 });
     const client = new RawClient(transport.address());
     const { code, details } = await client.ended();
@@ -133,7 +139,7 @@ test("a stream that stays silent is refused after the time a connection may take
     client.close();
   }));
 
-test("a message of unknown type or with an integer beyond 2^53-1 is refused alone, logged once", () =>
+test("a message with an unknown type or out-of-range integer is skipped and logged once", () =>
   withTransports(async (start) => {
     const logger = new Lines();
     const { transport, recorder } = await start(1, { logger });
@@ -145,26 +151,26 @@ test("a message of unknown type or with an integer beyond 2^53-1 is refused alon
     }
     await until("the good messages", () => recorder.items.length === 5);
     assert.deepEqual(recorder.commits, [1, 2, 3, 4, 5]);
-    assert.deepEqual(refusals(transport), { rejectedUnknownType: 5, rejectedIntegerRange: 10 });
+    assert.deepEqual(rejections(transport), { rejectedUnknownType: 5, rejectedIntegerRange: 10 });
     assert.equal(logger.warnings.length, 2);
     assert.match(logger.warnings[0]!, /node 9 .* type 99/);
     assert.match(logger.warnings[1]!, /node 9 .* Message.term .* found 9007199254740992/);
-    assert.equal(client.status, undefined, "the stream goes on");
+    assert.equal(client.status, undefined, "the stream stays open");
     client.close();
   }));
 
-test("a message of a local kind is refused", () =>
+test("a local-only message is rejected", () =>
   withTransports(async (start) => {
     const { transport, recorder } = await start(1);
     const client = new RawClient(transport.address());
     await client.open();
     client.send(join(rawMessage(Uint8Array.of(0x08, 10)), encodeFrame([heartbeat(1)])));
     await until("the good message", () => recorder.items.length === 1);
-    assert.deepEqual(refusals(transport), { rejectedUnknownType: 1 });
+    assert.deepEqual(rejections(transport), { rejectedUnknownType: 1 });
     client.close();
   }));
 
-test("a frame that cannot be read ends its stream, and the node goes on", () =>
+test("a malformed frame ends only its own stream", () =>
   withTransports(async (start) => {
     const logger = new Lines();
     const { transport, recorder } = await start(1, { logger });
@@ -177,17 +183,17 @@ test("a frame that cannot be read ends its stream, and the node goes on", () =>
       assert.match(details, /Frame.messages .* 19 \+ 200 > 20/);
       client.close();
     }
-    assert.deepEqual(refusals(transport), { rejectedMalformed: 3 });
+    assert.deepEqual(rejections(transport), { rejectedMalformed: 3 });
     assert.equal(logger.warnings.length, 1);
     const client = new RawClient(transport.address());
     await client.open();
     client.send(encodeFrame([heartbeat(7)]));
     await until("the good message", () => recorder.commits.includes(7));
-    assert.deepEqual(recorder.commits, [7], "nothing of a frame that was refused is delivered");
+    assert.deepEqual(recorder.commits, [7], "no message of a rejected frame is delivered");
     client.close();
   }));
 
-test("a message above the receiver's limit is refused, one at the limit is taken", () =>
+test("the receiver accepts messages up to its size limit and rejects larger messages", () =>
   withTransports(async (start) => {
     const messageBytesMax = 2000;
     const logger = new Lines();
@@ -204,14 +210,14 @@ test("a message above the receiver's limit is refused, one at the limit is taken
     send(messageBytesMax + 1);
     send(1500);
     await until("two messages", () => recorder.items.length === 2);
-    assert.deepEqual(refusals(transport), { rejectedOversized: 2 });
+    assert.deepEqual(rejections(transport), { rejectedOversized: 2 });
     assert.equal(logger.warnings.length, 1, "logged once");
     assert.match(logger.warnings[0]!, /node 9 .*2001/);
-    assert.equal(client.status, undefined, "the stream goes on");
+    assert.equal(client.status, undefined, "the stream stays open");
     client.close();
   }));
 
-test("a frame far above the limit ends its stream before it is read, and is counted and logged once", () =>
+test("an oversized frame ends its stream, is counted and is logged once", () =>
   withTransports(async (start) => {
     const logger = new Lines();
     const { transport, recorder } = await start(1, { messageBytesMax: 2000, logger });
@@ -220,7 +226,7 @@ test("a frame far above the limit ends its stream before it is read, and is coun
       await client.open();
       client.send(new Uint8Array(100_000));
       assert.equal((await client.ended()).code, grpc.status.RESOURCE_EXHAUSTED);
-      assert.deepEqual(refusals(transport), { rejectedOversized: attempt });
+      assert.deepEqual(rejections(transport), { rejectedOversized: attempt });
       client.close();
     }
     assert.equal(logger.warnings.length, 1);
@@ -232,7 +238,7 @@ test("a frame far above the limit ends its stream before it is read, and is coun
     client.close();
   }));
 
-test("a newer stream of a node takes the place of the older one", () =>
+test("a node's new stream replaces its old stream", () =>
   withTransports(async (start) => {
     const { transport, recorder } = await start(1);
     const older = new RawClient(transport.address());
@@ -247,7 +253,7 @@ test("a newer stream of a node takes the place of the older one", () =>
     newer.close();
   }));
 
-test("a dialer that is refused reports the node once, logs once and tries again", () =>
+test("a rejected dialer reports and logs the failure once and keeps retrying", () =>
   withTransports(async (start) => {
     const logger = new Lines();
     const a = await start(1, { logger });
@@ -265,13 +271,13 @@ test("a dialer that is refused reports the node once, logs once and tries again"
 
 for (
   const [title, reply, reason] of [
-    ["another node answers", welcome({ node: 3 }), /answered as version 1 of node 3/],
-    ["another version answers", welcome({ protocolVersion: 9 }), /answered as version 9/],
-    ["nonsense answers", Uint8Array.of(1, 2, 3), /response cannot be read/],
-    ["nobody answers", null, /no response within 200 ms/],
+    ["has the wrong node ID", welcome({ node: 3 }), /from node 3 with protocol version 1/],
+    ["has another protocol version", welcome({ protocolVersion: 9 }), /with protocol version 9/],
+    ["sends a malformed welcome", Uint8Array.of(1, 2, 3), /cannot decode the peer's response/],
+    ["does not respond", null, /no response within 200 ms/],
   ] as const
 ) {
-  test(`a dialer does not send to a place where ${title}`, () =>
+  test(`a dialer sends no messages to a peer that ${title}`, () =>
     withTransports(async (start) => {
       const server = new RawServer(reply);
       try {

@@ -1,16 +1,17 @@
-/** A client and a server that speak gRPC in raw frames, to say what no transport would say. */
+/** Helpers for gRPC transport tests, including raw peers that can violate the protocol. */
 
 import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import type { TransportCounters } from "../../../src/transport/mod.ts";
 import { GrpcTransport, type GrpcTransportOptions } from "../../../src/transport/grpc/mod.ts";
 import { encodeHello, encodeReply, type Hello, type Welcome } from "../../../src/wire/mod.ts";
-import { Recorder, until } from "../support.ts";
+import { Recorder } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
 const PATH = "/flaredb.raft.v1.RaftService/Deliver";
 const pass = (bytes: Buffer): Buffer => bytes;
 
-/** A started transport and what it reports. */
+/** A started transport and its recording handler. */
 export interface Started {
   readonly transport: GrpcTransport;
   readonly recorder: Recorder;
@@ -66,7 +67,7 @@ export class RawClient {
     this.call.write(Buffer.from(frame));
   }
 
-  /** Opens as node 9 of the cluster "test", meant for node 1, and waits until that is accepted. */
+  /** Completes the handshake, by default from node 9 to node 1 of cluster "test". */
   async open(changes: Partial<Hello> = {}): Promise<void> {
     this.send(encodeHello({ ...HELLO, ...changes }));
     await until("the welcome", () => this.replies.length === 1);
@@ -84,7 +85,7 @@ export class RawClient {
   }
 }
 
-/** What a raw client opens with. */
+/** Default handshake of `RawClient`. */
 export const HELLO: Hello = {
   protocolVersion: 1,
   clusterId: "test",
@@ -94,7 +95,7 @@ export const HELLO: Hello = {
   identity: "",
 };
 
-/** A server in the place of node 2, which answers with what it is told to and may stop reading. */
+/** A fake node 2 with a configurable handshake response. Can withhold acknowledgements. */
 export class RawServer {
   readonly frames: Buffer[] = [];
   calls: grpc.ServerDuplexStream<Buffer, Buffer>[] = [];
@@ -102,10 +103,10 @@ export class RawServer {
   private port = 0;
 
   private receivedBytes = 0;
-  /** While true, it takes frames without saying so, as a receiver does that is slow to read. */
+  /** Whether acknowledgements are withheld, to simulate a slow receiver. */
   private silent = false;
 
-  /** @param reply what to answer a hello with; null never answers. */
+  /** @param reply Handshake response; null to never respond. */
   constructor(reply: Uint8Array | null = welcome()) {
     const service = {
       Deliver: {
@@ -121,11 +122,11 @@ export class RawServer {
     this.server.addService(service, {
       Deliver: (call: grpc.ServerDuplexStream<Buffer, Buffer>) => {
         this.calls.push(call);
-        let greeted = false;
+        let hasHello = false;
         call.on("data", (frame: Buffer) => {
-          if (greeted) this.receive(call, frame);
+          if (hasHello) this.receive(call, frame);
           else if (reply !== null) call.write(Buffer.from(reply));
-          greeted = true;
+          hasHello = true;
         });
         call.on("error", () => {});
       },
@@ -143,12 +144,12 @@ export class RawServer {
     return `127.0.0.1:${this.port}`;
   }
 
-  /** Stops reading, as far as the sender can tell. */
+  /** Stops acknowledging frames. */
   pause(): void {
     this.silent = true;
   }
 
-  /** Reads on. */
+  /** Resumes acknowledging frames. */
   resume(): void {
     this.silent = false;
     this.confirm();
@@ -169,7 +170,7 @@ export class RawServer {
   }
 }
 
-/** A welcome of node 2. */
+/** Encodes a handshake response from node 2. */
 export function welcome(changes: Partial<Welcome> = {}): Uint8Array {
   const limits = { messageBytesMax: 0, windowBytes: 100_000 };
   return encodeReply({
@@ -177,11 +178,11 @@ export function welcome(changes: Partial<Welcome> = {}): Uint8Array {
   });
 }
 
-/** The counters that are not 0 among those of refusals. */
-export function refusals(transport: GrpcTransport): Partial<TransportCounters> {
+/** Returns the nonzero rejection counters. */
+export function rejections(transport: GrpcTransport): Partial<TransportCounters> {
   return Object.fromEntries(
     Object.entries(transport.counters()).filter(([name, count]) =>
-      name.startsWith("refused") && count > 0
+      name.startsWith("rejected") && count > 0
     ),
   );
 }

@@ -9,9 +9,10 @@ import type { Certificates, CertificateSource } from "../../../src/tls/mod.ts";
 import { nodeCertificateName } from "../../../src/transport/grpc/mod.ts";
 import { issue, newAuthority, trusting, yesterday } from "../../tls/support.ts";
 import { type Started, withTransports } from "./support.ts";
-import { heartbeat, Lines, until } from "../support.ts";
+import { heartbeat, Lines } from "../support.ts";
+import { until } from "../../harness/wait.ts";
 
-/** The certificate of a node of the cluster "test". */
+/** Issues a node certificate for the cluster "test". */
 function nodeCertificate(
   authority: CertificateAuthority,
   nodeId: number,
@@ -20,12 +21,12 @@ function nodeCertificate(
   return issue(authority, [nodeCertificateName("test", nodeId)], dates);
 }
 
-/** The options of a node with its own certificate. */
+/** Returns transport options with a new certificate for the node. */
 async function secured(authority: CertificateAuthority, nodeId: number) {
   return { tls: { certificates: trusting(authority, await nodeCertificate(authority, nodeId)) } };
 }
 
-/** Sends a message from `sender` to `receiver` and waits until it is there. */
+/** Sends a message and waits for its delivery. */
 async function delivers(sender: Started, receiver: Started, toNode: number): Promise<void> {
   const before = receiver.recorder.items.length;
   sender.transport.addNode(toNode, receiver.transport.address());
@@ -33,7 +34,7 @@ async function delivers(sender: Started, receiver: Started, toNode: number): Pro
   await until("the message", () => receiver.recorder.items.length > before);
 }
 
-/** Sends a message from `sender` to `receiver` and waits until that has failed. */
+/** Sends a message and waits until the receiver is reported unreachable. */
 async function fails(sender: Started, receiver: Started, toNode: number): Promise<void> {
   const before = sender.recorder.unreachableNodes.length;
   const received = receiver.recorder.items.length;
@@ -43,7 +44,7 @@ async function fails(sender: Started, receiver: Started, toNode: number): Promis
   assert.equal(receiver.recorder.items.length, received);
 }
 
-test("nodes with certificates of their names and one authority exchange messages", () =>
+test("nodes with valid certificates from the same CA exchange messages", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const a = await start(1, await secured(authority, 1));
@@ -52,7 +53,7 @@ test("nodes with certificates of their names and one authority exchange messages
     await delivers(b, a, 1);
   }));
 
-test("over TLS as well a connection without a node is closed, and one with a node stays", () =>
+test("with TLS, a silent connection times out while a peer's connection stays open", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const a = await start(1, await secured(authority, 1));
@@ -66,23 +67,26 @@ test("over TLS as well a connection without a node is closed, and one with a nod
     assert.equal(a.transport.counters().connectionsLost, 0);
   }));
 
-test("a node may close a connection over TLS while it has more to write there", () =>
+test("a TLS connection is tracked by its TLS socket, and the peer reconnects after a close", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const a = await start(1, await secured(authority, 1));
-    const b = await start(2, { ...await secured(authority, 2), windowBytes: 1024 });
-    await delivers(a, b, 2);
-    b.recorder.before = () => {
-      b.recorder.before = () => {};
-      b.transport["context"].places.close();
+    const b = await start(2, await secured(authority, 2));
+    const { slots } = b.transport["context"];
+    const replaceSocket = slots.replaceSocket.bind(slots);
+    const encrypted: boolean[] = [];
+    slots.replaceSocket = (socket) => {
+      encrypted.push("encrypted" in socket && socket.encrypted === true);
+      replaceSocket(socket);
     };
-    // So many that they are confirmed at once.
-    a.transport.send(2, Array(50).fill(heartbeat(1)));
+    await delivers(a, b, 2);
+    assert.deepEqual(encrypted, [true]);
+    slots.close();
     await until("another connection", () => a.transport.counters().connectionsOpened === 2);
     await delivers(a, b, 2);
   }));
 
-test("nodes without a certificate, of another authority or expired are refused on both sides, and others go on", () =>
+test("missing, untrusted and expired certificates are rejected in both directions", () =>
   withTransports(async (start) => {
     const ours = await newAuthority();
     const theirs = await newAuthority();
@@ -110,7 +114,7 @@ test("nodes without a certificate, of another authority or expired are refused o
     await delivers(b, a, 1);
   }));
 
-test("who shows no certificate is refused over TLS as well", () =>
+test("a TLS client without a certificate is rejected", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const a = await start(1, await secured(authority, 1));
@@ -127,7 +131,7 @@ test("who shows no certificate is refused over TLS as well", () =>
     assert.equal(a.transport.counters().rejectedHandshake, 0);
   }));
 
-test("a node that shows another node's certificate is not sent to", () =>
+test("no messages are sent to a peer that presents another node's certificate", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const logger = new Lines();
@@ -140,25 +144,25 @@ test("a node that shows another node's certificate is not sent to", () =>
     await delivers(a, b, 2);
   }));
 
-test("a node that opens a stream with another node's certificate is refused, and others go on", () =>
+test("an inbound stream with another node's certificate is rejected", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const logger = new Lines();
     const a = await start(1, { ...await secured(authority, 1), logger });
     const certificates = trusting(authority, await nodeCertificate(authority, 3));
-    // It takes its own certificate for that of node 2.
+    // Let the impostor pass its own startup check with node 3's certificate.
     const peerName = (nodeId: number) => nodeCertificateName("test", nodeId === 2 ? 3 : nodeId);
     const impostor = await start(2, { tls: { certificates, peerName } });
     await fails(impostor, a, 1);
-    const refused = a.transport.counters().rejectedCertificate;
-    assert.ok(refused > 0);
+    const rejected = a.transport.counters().rejectedCertificate;
+    assert.ok(rejected > 0);
     const transfer = impostor.transport.sendSnapshot(1, {
       regionId: 1,
       message: createMessage({ type: "snapshot", to: 1, from: 2, term: 1 }),
       chunks: ReadableStream.from([Uint8Array.of(1)]),
     });
     assert.equal((await transfer.done).ok, false);
-    assert.ok(a.transport.counters().rejectedCertificate > refused);
+    assert.ok(a.transport.counters().rejectedCertificate > rejected);
     assert.equal(a.transport.counters().connectionsAccepted, 0);
     assert.match(
       logger.warnings.join("\n"),
@@ -168,7 +172,7 @@ test("a node that opens a stream with another node's certificate is refused, and
     await delivers(b, a, 1);
   }));
 
-test("a node of another cluster learns nothing of this one, its name included", () =>
+test("a rejection does not reveal the cluster name to a node of another cluster", () =>
   withTransports(async (start) => {
     const authority = await newAuthority();
     const a = await start(1, await secured(authority, 1));
@@ -177,9 +181,12 @@ test("a node of another cluster learns nothing of this one, its name included", 
     const peerName = (nodeId: number) =>
       nodeCertificateName(nodeId === 1 ? "test" : "bakery", nodeId);
     const tls = { certificates: trusting(authority, own), peerName };
-    const stranger = await start(2, { clusterId: "bakery", tls, logger });
-    await fails(stranger, a, 1);
-    assert.match(logger.warnings.join("\n"), /the certificate is not that of node 2 here/);
+    const foreign = await start(2, { clusterId: "bakery", tls, logger });
+    await fails(foreign, a, 1);
+    assert.match(
+      logger.warnings.join("\n"),
+      /the certificate is not valid for node 2 of this cluster/,
+    );
     assert.doesNotMatch(logger.warnings.join("\n"), /test/);
     assert.equal(a.transport.counters().rejectedCertificate, 1);
   }));
@@ -191,7 +198,7 @@ test("a node's own certificate must carry its name", async () => {
     const wrongName = start(1, { tls: { certificates: trusting(authority, pair) } });
     await assert.rejects(wrongName, { code: "CERTIFICATE", message: /node-1\.test\.flaredb/ });
     const noAuthority = start(3, { tls: { certificates: pair } });
-    await assert.rejects(noAuthority, { code: "CERTIFICATE", message: /authority/ });
+    await assert.rejects(noAuthority, { code: "CERTIFICATE", message: /CA certificate/ });
     const badName = start(3, {
       tls: { certificates: trusting(authority, pair) },
       clusterId: "no name",
@@ -200,7 +207,7 @@ test("a node's own certificate must carry its name", async () => {
   });
 });
 
-/** A source that a test changes. */
+/** A certificate source that tests can rotate. */
 class ChangingSource implements CertificateSource {
   private certificates: Certificates;
   private readonly listeners = new Set<() => void>();
@@ -223,12 +230,12 @@ class ChangingSource implements CertificateSource {
     for (const listener of this.listeners) listener();
   }
 
-  get followers(): number {
+  get subscribers(): number {
     return this.listeners.size;
   }
 }
 
-test("changed certificates are used by new connections, and open ones stay", async () => {
+test("rotated certificates apply to new connections without closing existing connections", async () => {
   const older = await newAuthority("older");
   const newer = await newAuthority("newer");
   const sourceOf = async (nodeId: number) =>
@@ -253,10 +260,10 @@ test("changed certificates are used by new connections, and open ones stay", asy
     await delivers(c, a, 1);
     await delivers(a, c, 3);
   });
-  assert.deepEqual(sources.map((source) => source.followers), [0, 0]);
+  assert.deepEqual(sources.map((source) => source.subscribers), [0, 0]);
 });
 
-test("nodes that trust two authorities at once can change from one to the other", () =>
+test("nodes that trust both CAs can communicate during a CA rotation", () =>
   withTransports(async (start) => {
     const older = await newAuthority("older");
     const newer = await newAuthority("newer");

@@ -1,0 +1,38 @@
+import { test } from "node:test";
+import assert from "node:assert/strict";
+import {
+  QUIET_PERIOD_MS,
+  ThrottledLog,
+  WARNING_KEYS_MAX,
+} from "../../src/transport/throttled_log.ts";
+import { Lines } from "./support.ts";
+
+test("ThrottledLog repeats a warning only after it is resolved or a quiet period passes", () => {
+  let now = 0;
+  const lines = new Lines();
+  const log = new ThrottledLog(lines, () => now);
+  log.warn("a", "A");
+  log.warn("b", "B");
+  for (let i = 0; i < 5; i++) log.warn("a", "A");
+  assert.deepEqual(lines.warnings, ["A", "B"]);
+  now += QUIET_PERIOD_MS - 1;
+  log.warn("a", "A");
+  now += QUIET_PERIOD_MS;
+  log.warn("a", "A");
+  assert.deepEqual(lines.warnings.slice(2), ["A (6 similar warnings suppressed)"]);
+  log.resolve("a", "A is over");
+  log.resolve("a", "A is over");
+  assert.deepEqual(lines.infos, ["A is over"]);
+  log.warn("a", "A");
+  assert.deepEqual(lines.warnings.slice(3), ["A"]);
+});
+
+test("ThrottledLog tracks a bounded number of keys", () => {
+  const lines = new Lines();
+  const log = new ThrottledLog(lines, () => 0);
+  for (let i = 0; i <= WARNING_KEYS_MAX; i++) log.warn(`key ${i}`, "warning");
+  log.warn(`key ${WARNING_KEYS_MAX}`, "remembered");
+  log.warn("key 0", "forgotten");
+  assert.equal(lines.warnings.length, WARNING_KEYS_MAX + 2);
+  assert.equal(lines.warnings.at(-1), "forgotten");
+});
