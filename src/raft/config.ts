@@ -1,5 +1,5 @@
 /**
- * The options of a replica's core, their defaults and their checks.
+ * Raft core options, defaults and validation.
  *
  * @module
  */
@@ -11,10 +11,12 @@ import type { LogStorage } from "./storage.ts";
 import { PEER_ID_MAX, type PeerId } from "./types.ts";
 
 /**
- * How reads are confirmed (thesis §6.4). `safe`: by a round of heartbeats to a quorum, which makes them
- * linearizable. `lease-based`: by the leader alone, without messages. Such a read may be stale, however
- * exact the clocks are: a leader that was cut off answers for up to two election timeouts, and another
- * one may lead after one, or at once after a transfer of leadership. Needs `checkQuorum`.
+ * How read-only requests are confirmed (thesis §6.4).
+ *
+ * - `safe`: by a heartbeat round to a quorum. Reads are linearizable.
+ * - `lease-based`: by the leader alone. Requires `checkQuorum`. Reads may be stale even with
+ *   perfect clocks: a partitioned leader serves reads for up to two election timeouts, while a new
+ *   leader can be elected after one timeout, or immediately after a leadership transfer.
  */
 export type ReadOnlyMode = "safe" | "lease-based";
 
@@ -25,91 +27,142 @@ export interface Config {
   /** The stable log and the state to start from. */
   readonly storage: LogStorage;
   /**
-   * Chooses the randomized election timeout: returns an integer from 0 to `bound - 1`. The core has
-   * no randomness of its own, so that a run can be repeated.
+   * Random source for election timeouts. Returns an integer from 0 to `bound - 1`. The core uses no
+   * other randomness, so runs are reproducible.
    */
   readonly random: (bound: number) => number;
   /**
-   * Ticks without a word from the leader after which a follower campaigns; the actual timeout is
-   * drawn from [electionTick, 2·electionTick). Must exceed `heartbeatTick`; ten times is usual.
-   * Default 10.
+   * Ticks without a message from the leader before a follower campaigns. The actual timeout is
+   * drawn from [electionTick, 2·electionTick). Must exceed `heartbeatTick`, typically tenfold.
+   *
+   * @default 10
    */
   readonly electionTick?: number;
-  /** Ticks between heartbeats of a leader. Default 1. */
+  /**
+   * Ticks between leader heartbeats.
+   *
+   * @default 1
+   */
   readonly heartbeatTick?: number;
   /**
-   * The last index the state machine has applied; committed entries are handed out after it. Below
-   * the snapshot in storage it counts as that. It raises a lower commit index, and must not exceed
-   * the last log index. Default 0: hand out everything.
+   * Last index applied to the state machine. Only later entries are returned as committed. Must not
+   * exceed the last log index. A value below the stored snapshot index is raised to that index; a
+   * value above the stored commit index raises the commit index.
+   *
+   * @default 0
    */
   readonly applied?: number;
   /**
-   * Hand storage work out as messages (`storage-append`, `storage-apply`) whose responses are
-   * stepped back, instead of a `Ready` that `advance` concludes. Default false.
+   * Delivers storage work as `storage-append` and `storage-apply` messages. The host passes their
+   * responses to `step` instead of calling `advance`.
+   *
+   * @default false
    */
   readonly asyncStorageWrites?: boolean;
   /**
-   * Most bytes of entries in one `append` message, by `entrySize`; a single larger entry is sent
-   * alone. Small values limit the loss when a message is lost and the time to recover a probing
-   * follower, large ones save round trips. 0: one entry a message. Default 1 MiB.
+   * Maximum bytes of entries per `append` message, measured by `entrySize`. A larger entry is sent
+   * alone, so 0 means one entry per message. Small values reduce the cost of lost messages and
+   * probes; large values save round trips.
+   *
+   * @default 1 MiB
    */
   readonly maxSizePerMessage?: number;
   /**
-   * Most bytes of committed entries handed out and not yet applied. Default (and for 0):
-   * `maxSizePerMessage`.
+   * Maximum bytes of committed entries delivered to the host but not yet applied. 0 selects the
+   * default.
+   *
+   * @default maxSizePerMessage
    */
   readonly maxCommittedSizePerReady?: number;
   /**
-   * Most bytes of commands in a leader's uncommitted tail; proposals beyond it are dropped. 0 or
-   * absent: no limit, and a leader cut off from its quorum grows without bound.
+   * Maximum bytes of uncommitted commands in a leader's log. Further proposals are dropped. 0 means
+   * no limit, so the log of a leader that lost its quorum can grow without bound.
+   *
+   * @default 0
    */
   readonly maxUncommittedSize?: number;
-  /** Most `append` messages under way to one follower. At least 1. Default 256. */
+  /**
+   * Maximum in-flight `append` messages per follower. At least 1.
+   *
+   * @default 256
+   */
   readonly maxInflightMessages?: number;
   /**
-   * Most bytes of commands under way to one follower; at least `maxSizePerMessage`. The message that
-   * crosses the limit is still sent. 0 or absent: no limit.
+   * Maximum in-flight command bytes per follower: at least `maxSizePerMessage`, or 0 for no limit.
+   * The message that crosses the limit is still sent.
+   *
+   * @default 0
    */
   readonly maxInflightBytes?: number;
   /**
-   * A leader that has not heard from a quorum for an election timeout steps down, and followers
-   * that hear from a leader ignore candidates (leader lease, thesis §6.2, §6.4.1). Default false.
+   * Makes a leader step down after an election timeout without contact with a quorum, and makes
+   * followers ignore candidates while their leader is active (leader lease, thesis §6.2, §6.4.1).
+   *
+   * @default false
    */
   readonly checkQuorum?: boolean;
-  /** Ask for votes without a new term first, so that a returning replica disturbs nobody (thesis §9.6). Default false. */
+  /**
+   * Enables pre-vote, which keeps a rejoining replica from disrupting the cluster (thesis §9.6).
+   *
+   * @default false
+   */
   readonly preVote?: boolean;
-  /** How reads are confirmed. `lease-based` needs `checkQuorum`. Default `safe`. */
+  /**
+   * How read-only requests are confirmed. `lease-based` requires `checkQuorum`.
+   *
+   * @default "safe"
+   */
   readonly readOnly?: ReadOnlyMode;
-  /** Drop proposals on followers instead of forwarding them to the leader. Default false. */
+  /**
+   * Drops proposals on followers instead of forwarding them to the leader.
+   *
+   * @default false
+   */
   readonly disableProposalForwarding?: boolean;
   /**
-   * Append every configuration change instead of replacing those that do not fit the configuration
-   * the leader knows by empty entries. Dangerous: the host must then refuse misfits when it applies
-   * them, the same way on all replicas. Default false.
+   * Appends every proposed configuration change instead of replacing invalid changes with empty
+   * entries. Dangerous: the host must then reject invalid changes at apply time, identically on all
+   * replicas.
+   *
+   * @default false
    */
   readonly disableConfChangeValidation?: boolean;
-  /** A leader that applies its own removal or demotion steps down at once. Default false. */
+  /**
+   * Makes a leader step down as soon as it applies its own removal or demotion.
+   *
+   * @default false
+   */
   readonly stepDownOnRemoval?: boolean;
   /**
-   * Election priority (as in tikv/raft-rs): a replica of a higher priority refuses its vote to a
-   * candidate of a lower one whose log is no better than its own. The same on all replicas switches
-   * it off. Default 0.
+   * Election priority, as in tikv/raft-rs. A replica rejects a lower-priority candidate unless the
+   * candidate's log is more up to date. Has no effect when equal on all replicas.
+   *
+   * @default 0
    */
   readonly priority?: number;
   /**
-   * Commit only what is stored in at least two commit groups, zones for one, besides on a quorum
-   * (as in tikv/raft-rs; see `RawNode.assignCommitGroups`). Default false.
+   * Commits an entry only when a quorum and at least two commit groups (such as availability zones)
+   * have stored it, as in tikv/raft-rs. See `RawNode.assignCommitGroups`.
+   *
+   * @default false
    */
   readonly groupCommit?: boolean;
   /**
-   * Let vote requests and refusals carry the commit index and its term, so that a replica that lost
-   * the message may still learn what is committed (as in tikv/raft-rs; etcd#12359). Set it where voters
-   * are removed: a group may else elect nobody, when only they know of their removal. Default false.
+   * Adds the commit index and its term to vote requests and rejections, so a replica that missed a
+   * commit can still learn of it (as in tikv/raft-rs; etcd#12359). Enable this if voters can be
+   * removed: otherwise elections can stall when only the removed voters know their removal
+   * committed.
+   *
+   * @default false
    */
   readonly commitByVote?: boolean;
-  /** Where to log. Default: nowhere. */
+  /**
+   * Destination for log messages.
+   *
+   * @default SILENT_LOGGER
+   */
   readonly logger?: Logger;
-  /** Told of every step of the protocol, for validation of traces and for tests. Default: nobody, at no cost. */
+  /** Receives every protocol event, for trace validation and tests. Costs nothing when unset. */
   readonly events?: EventSink;
 }
 
@@ -121,9 +174,9 @@ export type CheckedConfig = Required<Omit<Config, "events">> & {
 const MESSAGE_BYTES_DEFAULT = 1024 * 1024;
 
 /**
- * Checks the options and fills in the defaults.
+ * Validates the options and fills in defaults.
  *
- * @throws ConfigError naming the option, what it must be and what it is.
+ * @throws ConfigError if an option is invalid.
  */
 export function checkConfig(config: Config): CheckedConfig {
   const maxSizePerMessage = config.maxSizePerMessage ?? MESSAGE_BYTES_DEFAULT;
@@ -195,7 +248,11 @@ export function checkConfig(config: Config): CheckedConfig {
   return checked;
 }
 
-/** Checks an option that is an integer. @throws ConfigError naming it, what it must be and what it is */
+/**
+ * Validates an integer option.
+ *
+ * @throws ConfigError if `value` is not an integer from `min` to `max`.
+ */
 export function checkInteger(
   name: string,
   value: number,

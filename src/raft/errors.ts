@@ -1,16 +1,15 @@
 /**
- * The errors of the consensus core. Every error of this project is a class of its own with a
- * `code`; the message says what was expected and what was found.
+ * Errors of the Raft core. Each has its own class and a stable `code`.
  *
  * @module
  */
 
-/** What all errors of this project share. */
+/** Base class of this package's errors. */
 export class RaftError extends Error {
   /** A stable, machine-readable name of the cause, such as `"PROPOSAL_DROPPED"`. */
   readonly code: string;
 
-  /** Says what was expected and what was found. */
+  /** Creates an error with a machine-readable code and a human-readable message. */
   constructor(code: string, message: string, options?: { cause?: unknown }) {
     super(message, options as ErrorOptions);
     this.name = new.target.name;
@@ -20,20 +19,20 @@ export class RaftError extends Error {
 
 /** An option is missing, of the wrong type or out of its range. */
 export class ConfigError extends RaftError {
-  /** Says what was expected and what was found. */
+  /** Creates an error whose message names the option and its value. */
   constructor(message: string) {
     super("INVALID_CONFIG", message);
   }
 }
 
 /**
- * The proposal was not taken and will never take effect: no leader is known, leadership is being
- * transferred, this replica was removed, or a quota is full. It may be proposed again.
+ * The proposal was dropped and will never take effect: there is no leader, a leadership transfer is
+ * in progress, this replica was removed, or a quota is exhausted. Safe to retry.
  */
 export class ProposalDroppedError extends RaftError {
-  /** Why: for logs and metrics. */
+  /** Reason the proposal was dropped, for logs and metrics. */
   readonly reason: string;
-  /** Says why. */
+  /** Creates an error that records why the proposal was dropped. */
   constructor(reason: string) {
     super("PROPOSAL_DROPPED", "raft proposal dropped");
     this.reason = reason;
@@ -47,30 +46,30 @@ export class PeerNotFoundError extends RaftError {
   }
 }
 
-/** A message of a local kind came from elsewhere. */
+/** A local-only message type was received from the network. */
 export class LocalMessageError extends RaftError {
   constructor() {
     super("LOCAL_MESSAGE", "raft: cannot step raft local message");
   }
 }
 
-/** A message is malformed or impossible; it was refused and changed nothing. */
+/** A message is malformed or violates the protocol. It was rejected without changing any state. */
 export class MessageRejectedError extends RaftError {
-  /** Says what was expected and what was found. */
+  /** Creates an error that describes the invalid message. */
   constructor(message: string) {
     super("MESSAGE_REJECTED", message);
   }
 }
 
-/** A configuration change does not fit the current configuration, or its bytes cannot be read. */
+/** A configuration change is invalid for the current configuration, or cannot be decoded. */
 export class ConfChangeError extends RaftError {
-  /** Says what was expected and what was found. */
+  /** Creates an error that describes the invalid configuration change. */
   constructor(message: string) {
     super("CONF_CHANGE", message);
   }
 }
 
-/** The requested entries were discarded by compaction; a snapshot stands in their place. */
+/** The requested entries were compacted into a snapshot. */
 export class CompactedError extends RaftError {
   constructor() {
     super("COMPACTED", "requested index is unavailable due to compaction");
@@ -84,27 +83,27 @@ export class UnavailableError extends RaftError {
   }
 }
 
-/** A snapshot is being prepared; ask again later. */
+/** A snapshot is being prepared. Retry later. */
 export class SnapshotTemporarilyUnavailableError extends RaftError {
   constructor() {
     super("SNAPSHOT_TEMPORARILY_UNAVAILABLE", "snapshot is temporarily unavailable");
   }
 }
 
-/** A snapshot cannot be asked for now; the reason says why. Ask again later. */
+/** The replica cannot request a snapshot in its current state. Retry later. */
 export class SnapshotRequestDroppedError extends RaftError {
-  /** Says why. */
+  /** Creates an error that states why the snapshot request was dropped. */
   constructor(reason: string) {
     super("SNAPSHOT_REQUEST_DROPPED", `cannot request a snapshot: ${reason}`);
   }
 }
 
 /**
- * An invariant of the core does not hold: a bug in the core, or a storage that broke its promise.
- * The replica must stop; going on could lose data.
+ * A Raft invariant was violated, by a bug in the core or by storage that broke its contract. The
+ * replica must stop, because continuing could lose data.
  */
 export class RaftInvariantError extends RaftError {
-  /** Says what was expected and what was found. */
+  /** Creates an error that describes the violated invariant. */
   constructor(message: string) {
     super("INVARIANT", message);
   }

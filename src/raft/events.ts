@@ -1,7 +1,6 @@
 /**
- * The event sink: a replica reports each step of the protocol as it happens. The names and fields
- * are those that validation of traces against the TLA+ specification of Raft needs (the state trace
- * of etcd-io/raft). Off by default; when off nothing is built.
+ * Protocol events for validating traces against Raft's TLA+ specification. Names and fields follow
+ * the state trace of etcd-io/raft. Events are only allocated when a sink is configured.
  *
  * @module
  */
@@ -9,7 +8,7 @@
 import type { ConfChangeSingle, Message, MessageType, PeerId, Role } from "./types.ts";
 
 /**
- * What happened. Messages of kinds that the specification does not know are reported as
+ * Protocol event type. Message types that the TLA+ specification does not model are reported as
  * `SendMessage` and `ReceiveMessage`.
  */
 export type EventName =
@@ -34,34 +33,34 @@ export type EventName =
   | "SendMessage"
   | "ReceiveMessage";
 
-/** One step of one replica, with its state right after the step (for `Receive…`: right before). */
+/** A protocol event and the replica's state just after it (just before, for `Receive…` events). */
 export interface RaftEvent {
-  /** What happened. */
+  /** Event type. */
   readonly name: EventName;
-  /** The replica that reports. */
+  /** ID of the reporting replica. */
   readonly id: PeerId;
-  /** The role then. */
+  /** Replica's role at the time of the event. */
   readonly role: Role;
-  /** The term then. */
+  /** Replica's term at the time of the event. */
   readonly term: number;
-  /** The vote cast in it; 0 when none was. */
+  /** Vote cast in the current term, or 0. */
   readonly vote: PeerId;
-  /** The highest index known to be committed then. */
+  /** Commit index at the time of the event. */
   readonly commit: number;
-  /** The last index of its log, unstable entries included. */
+  /** Last log index, including unstable entries. */
   readonly logLength: number;
   /** The voters of the incoming and of the outgoing configuration, ascending. */
   readonly configuration: readonly [incoming: readonly PeerId[], outgoing: readonly PeerId[]];
-  /** Of `Send…` and `Receive…`: the message. */
+  /** The message, for `Send…` and `Receive…` events. */
   readonly message: Message | undefined;
-  /** Of `ChangeConf`: the proposed steps. */
+  /** The proposed changes, for `ChangeConf` events. */
   readonly changes: readonly ConfChangeSingle[] | undefined;
 }
 
-/** Told of each event, synchronously; it must not call the replica. */
+/** Synchronous callback for protocol events. Must not call back into the replica. */
 export type EventSink = (event: RaftEvent) => void;
 
-/** The name under which sending or receiving a message of this kind is reported. */
+/** Returns the event name for sending or receiving a message type. */
 export function messageEventName(verb: "Send" | "Receive", type: MessageType): EventName {
   switch (type) {
     case "append":

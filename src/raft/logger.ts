@@ -1,22 +1,22 @@
 /**
- * Where everything of the project logs.
+ * The logging interface used throughout the package.
  *
  * @module
  */
 
-/** Where the core writes what it does and why. Texts are for people and may change. */
+/** A leveled logger. Message texts are not a stable API. */
 export interface Logger {
-  /** For those who look for a fault. */
+  /** Logs diagnostic detail. */
   debug(text: string): void;
-  /** What an operator may want to know. */
+  /** Logs a normal operational event. */
   info(text: string): void;
-  /** What an operator should look at. */
+  /** Logs a condition that may need an operator's attention. */
   warn(text: string): void;
-  /** What must not happen. */
+  /** Logs a failure. */
   error(text: string): void;
 }
 
-/** A logger that says nothing. */
+/** A logger that discards all messages. */
 export const SILENT_LOGGER: Logger = {
   debug() {},
   info() {},

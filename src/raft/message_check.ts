@@ -1,7 +1,7 @@
 /**
- * The checks that a message passes before it may change anything: its numbers are numbers, it could
- * come from a correct peer, and nothing in it contradicts what is known for certain. Whatever fails
- * is refused with a typed error; the core never throws because of what a peer sent.
+ * Validates incoming messages before they change any state. Numeric fields must be in range, and
+ * the contents must be possible for a correct peer given the local state. Invalid messages yield a
+ * typed error; peer input never makes the core throw.
  *
  * @module
  */
@@ -11,15 +11,15 @@ import { checkConfState } from "./membership/mod.ts";
 import { type Raft, TERM_MAX } from "./raft.ts";
 import type { EntryType, Message, RaftLogEntry } from "./types.ts";
 
-const OF_ITSELF = "it claims to come from this very replica";
+const FROM_SELF = "the sender id is this replica's own id";
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 
-/** Why `message` is refused; undefined when it may be handled. */
+/** Returns an error if `message` is invalid, otherwise undefined. */
 export function checkMessage(raft: Raft, message: Message): MessageRejectedError | undefined {
-  const why = checkNumbers(message) ?? checkKind(raft, message);
-  return why === undefined
+  const reason = checkNumbers(message) ?? checkKind(raft, message);
+  return reason === undefined
     ? undefined
-    : new MessageRejectedError(`cannot handle ${message.type} from ${message.from}: ${why}`);
+    : new MessageRejectedError(`cannot handle ${message.type} from ${message.from}: ${reason}`);
 }
 
 function checkNumbers(message: Message): string | undefined {
@@ -59,14 +59,14 @@ function checkKind(raft: Raft, message: Message): string | undefined {
     case "append-response":
       return checkAppendResponse(raft, message);
     case "heartbeat-response":
-      return message.from === raft.id ? OF_ITSELF : undefined;
+      return message.from === raft.id ? FROM_SELF : undefined;
     case "propose":
       return checkProposal(message.entries);
     case "read-index":
     case "read-index-response":
       return message.entries.length === 1
         ? undefined
-        : `exactly one entry carries the read's context: found ${message.entries.length}`;
+        : `expected exactly one entry with the read context: found ${message.entries.length}`;
     case "storage-append-response":
       return checkStored(raft, message);
     case "storage-apply-response":
@@ -81,19 +81,19 @@ function checkKind(raft: Raft, message: Message): string | undefined {
   }
 }
 
-/** Leaders and candidates have an id, are somebody else, and act in a term. */
+/** A message from a leader or candidate must carry a term and another replica's ID. */
 function checkSender(raft: Raft, message: Message): string | undefined {
   if (message.from === 0) return "the sender is missing";
-  if (message.from === raft.id) return OF_ITSELF;
+  if (message.from === raft.id) return FROM_SELF;
   return message.term === 0 ? "the term is missing" : undefined;
 }
 
-/** Nobody has entries of a term that it has not seen. */
+/** A candidate's last log term cannot exceed its current term. */
 function checkLastTerm({ term, logTerm }: Message): string | undefined {
-  return logTerm > term ? `its last entry is of term ${logTerm}, beyond ${term}` : undefined;
+  return logTerm > term ? `last log term ${logTerm} exceeds message term ${term}` : undefined;
 }
 
-/** A piece of a leader's log: no gap, terms that never decrease, none above the leader's. */
+/** Appended entries must be contiguous, with non-decreasing terms no higher than the leader's. */
 function checkAppend({ term, index, logTerm, entries }: Message): string | undefined {
   let previousTerm = logTerm;
   for (let i = 0; i < entries.length; i++) {
@@ -111,21 +111,21 @@ function checkAppend({ term, index, logTerm, entries }: Message): string | undef
   return Number.isSafeInteger(index + entries.length) ? undefined : "indices beyond 2^53-1";
 }
 
-/** A leader only tells a follower to commit what that follower has acknowledged. */
+/** A heartbeat's commit index never exceeds the index that the follower has acknowledged. */
 function checkHeartbeat(raft: Raft, { term, commit }: Message): string | undefined {
   const lastIndex = raft.log.lastIndex();
   if (term < raft.term || commit <= lastIndex) return undefined;
   return `commit ${commit} is beyond the last index ${lastIndex}: ` +
-    "part of the log, which was acknowledged, is lost";
+    "acknowledged log entries were lost";
 }
 
 function checkSnapshot({ term, snapshot }: Message): string | undefined {
   if (snapshot === undefined) return undefined;
   const { metadata } = snapshot;
-  const wrong = checkNumber("snapshot index", metadata.index) ??
+  const problem = checkNumber("snapshot index", metadata.index) ??
     checkNumber("snapshot term", metadata.term);
-  if (wrong !== undefined) return wrong;
-  if (metadata.term > term) return `snapshot of term ${metadata.term}, beyond ${term}`;
+  if (problem !== undefined) return problem;
+  if (metadata.term > term) return `snapshot term ${metadata.term} exceeds message term ${term}`;
   try {
     checkConfState(metadata.confState);
     return undefined;
@@ -136,12 +136,12 @@ function checkSnapshot({ term, snapshot }: Message): string | undefined {
 }
 
 /**
- * Nobody can have acknowledged, or ask for, what this leader does not have; and a replica refuses
- * nothing of its own.
+ * A follower cannot acknowledge an index, or request a snapshot, beyond the leader's log. A replica
+ * never rejects its own append.
  */
 function checkAppendResponse(raft: Raft, message: Message): string | undefined {
-  if (message.reject && message.from === raft.id) return OF_ITSELF;
-  // Like all responses, one without a term counts for the current one (a host drops such from peers).
+  if (message.reject && message.from === raft.id) return FROM_SELF;
+  // Term 0 is treated as the current term. The host drops such responses if they come from peers.
   const isCurrent = message.term === raft.term || message.term === 0;
   if (raft.role !== "leader" || !isCurrent) return undefined;
   const lastIndex = raft.log.lastIndex();
@@ -149,7 +149,7 @@ function checkAppendResponse(raft: Raft, message: Message): string | undefined {
     return `index ${message.index} is beyond the last index ${lastIndex}`;
   }
   if (message.requestSnapshot > lastIndex) {
-    return `a snapshot of ${message.requestSnapshot} is beyond the last index ${lastIndex}`;
+    return `requested snapshot ${message.requestSnapshot} is beyond the last index ${lastIndex}`;
   }
   return undefined;
 }
@@ -160,21 +160,21 @@ function checkProposal(entries: readonly RaftLogEntry[]): string | undefined {
   return unknown === undefined ? undefined : `unknown entry type ${String(unknown.type)}`;
 }
 
-/** The host's own reports: it cannot know a later term, nor have stored a snapshot never taken up. */
+/** A storage response cannot carry a future term or a snapshot that the core never accepted. */
 function checkStored(raft: Raft, { term, snapshot }: Message): string | undefined {
-  if (term > raft.term) return `term ${term} is beyond ${raft.term}`;
+  if (term > raft.term) return `term ${term} exceeds the current term ${raft.term}`;
   if (snapshot === undefined) return undefined;
-  const wrong = checkNumber("snapshot index", snapshot.metadata.index);
-  if (wrong !== undefined || snapshot.metadata.index <= raft.log.committed) return wrong;
-  return `snapshot ${snapshot.metadata.index} was never handed out`;
+  const problem = checkNumber("snapshot index", snapshot.metadata.index);
+  if (problem !== undefined || snapshot.metadata.index <= raft.log.committed) return problem;
+  return `snapshot ${snapshot.metadata.index} was never part of a Ready`;
 }
 
-/** Nor applied what it was never given. */
+/** An apply response cannot carry a future term or entries that were never part of a Ready. */
 function checkApplied(raft: Raft, { term, entries }: Message): string | undefined {
-  if (term > raft.term) return `term ${term} is beyond ${raft.term}`;
+  if (term > raft.term) return `term ${term} exceeds the current term ${raft.term}`;
   const last = entries[entries.length - 1];
   if (last === undefined) return undefined;
-  const wrong = checkNumber("entry index", last.index);
-  if (wrong !== undefined || last.index <= raft.log.applying) return wrong;
-  return `entry ${last.index} was never handed out`;
+  const problem = checkNumber("entry index", last.index);
+  if (problem !== undefined || last.index <= raft.log.applying) return problem;
+  return `entry ${last.index} was never part of a Ready`;
 }

@@ -1,47 +1,53 @@
 /**
- * The consensus core: Raft as a pure state machine, without I/O, clock or randomness of its own. The
- * same inputs give the same outputs, always. It runs wherever ECMAScript does.
+ * The consensus core: Raft as a deterministic state machine with no I/O, clock or randomness of its
+ * own. It runs in any ECMAScript runtime.
  *
- * A host creates a `RawNode` from a `Config` and a `LogStorage`, and then
+ * The host (the application that embeds the core) creates a `RawNode` from a `Config` and a
+ * `LogStorage`, and then:
  *
- * - calls `tick` at a fixed interval,
- * - hands every message that arrives from a peer to `step`,
- * - calls `propose`, `proposeConfChange`, `readIndex` as its users ask for it,
- * - and after each of these, while `hasReady()`, takes a `ready()` and carries it out.
+ * - calls `tick` at a fixed interval;
+ * - passes every message from a peer to `step`;
+ * - calls `propose`, `proposeConfChange` and `readIndex` for client requests;
+ * - after each of these calls, processes `ready()` while `hasReady()` is true.
  *
- * **With synchronous storage writes** (the default), carrying out a `Ready` means, in this order:
+ * **With synchronous storage writes** (the default), process a `Ready` in this order:
  *
- * 1. Send `messages`. They need not wait for the disk: a leader's appends travel while it writes.
- * 2. Write `snapshot`, `entries` and `hardState` to stable storage in one atomic transaction. An entry
- *    whose index exists already replaces it and everything after. If `mustSync`, or with a `snapshot`,
- *    sync before going on.
+ * 1. Send `messages`. They need not wait for the disk, so a leader replicates while it writes.
+ * 2. Write `snapshot`, `entries` and `hardState` to stable storage in one atomic transaction. An
+ *   entry at an existing index replaces that entry and all later ones. If `mustSync` is set or
+ *   there is a `snapshot`, sync before continuing.
  * 3. Send `messagesAfterAppend`.
  * 4. If there is a `snapshot`, restore the state machine from it.
- * 5. Apply `committedEntries` in order. For each configuration change call `applyConfChange`, and save
- *    the configuration it returns with the index of the entry. Answer the `readStates` whose index is
- *    applied.
+ * 5. Apply `committedEntries` in order. For each configuration change, call `applyConfChange` and
+ *   persist the returned configuration with the entry's index. Serve the `readStates` whose index
+ *   is applied.
  * 6. Call `advance()`.
  *
- * **With asynchronous storage writes** there is no `advance`. Messages to `APPEND_THREAD` (type
- * `storage-append`) say what to write: `entries`, `snapshot`, and the hard state as `term`, `vote` and
- * `commit` unless all three are 0. Messages to `APPLY_THREAD` (type `storage-apply`) say what to apply.
- * Each queue is worked off strictly in order. Once a message's work is done (for appends: durable), its
- * `responses` are delivered: those to this replica by `step`, the others over the network. Messages of
- * type `vote` wait for the `storage-append` of the same Ready; all others are sent at once. A snapshot is
- * done once the state machine is restored from it, too. Entries up to its index that are still in the
- * other queue are part of it, and must not be applied any more.
+ * **With asynchronous storage writes**, do not call `advance`.
  *
- * Why requests for a vote wait: a candidate that forgot its term and its own vote in a crash could be
- * elected again in that term, by the votes of others, and write other entries at the same positions.
+ * - `storage-append` messages to `APPEND_THREAD` carry the data to write: `entries`, `snapshot`,
+ *   and the hard state as `term`, `vote` and `commit` (unchanged if all three are 0).
+ * - `storage-apply` messages to `APPLY_THREAD` carry the entries to apply.
+ * - Process each queue strictly in order. When a message's work is complete (durable, for appends),
+ *   deliver its `responses`: through `step` if addressed to this replica, otherwise over the
+ *   network.
+ * - Send `vote` messages only after the `storage-append` of the same Ready completes. Send all
+ *   other messages immediately.
+ * - A snapshot write is complete only after the state machine is restored from it. Skip any entries
+ *   up to the snapshot index that are still in the apply queue.
  *
- * **After a restart** the storage returns what is durable, and `Config.applied` says what the state machine
- * holds. What lies above is handed out again. Skip `applyConfChange` for entries up to the index with which
- * the configuration was saved, as it has these changes. Responses of the storage from before are void.
+ * Vote requests must wait because a candidate that lost its term and vote in a crash could be
+ * elected again in the same term, and write different entries at the same indexes.
  *
- * Entries, messages and byte arrays are shared, never copied: nobody may change them.
+ * **After a restart**, storage returns the durable state and `Config.applied` gives the state
+ * machine's applied index. Later committed entries are delivered again. Skip `applyConfChange` for
+ * entries up to the index persisted with the configuration, which already includes them. Discard
+ * storage responses from before the restart.
  *
- * A `RaftInvariantError` means a bug here, or a storage that lost what it had promised to keep. The
- * replica must be stopped; the log and the message of the error say what did not hold.
+ * Entries, messages and byte arrays are shared without copying and must not be modified.
+ *
+ * A `RaftInvariantError` indicates a bug in the core, or storage that lost durable data. Stop the
+ * replica; the error message names the violated invariant.
  *
  * @example
  * ```ts

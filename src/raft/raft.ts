@@ -1,6 +1,6 @@
 /**
- * The state of one replica and the few primitives that every role uses: sending, appending, starting
- * over in a term. The rules live in `roles/`, one subject a file; they read and change this state.
+ * Replica state and the primitives shared by all roles: sending messages, appending entries and
+ * resetting for a term. The protocol rules in `roles/` operate on this state.
  *
  * @module
  */
@@ -26,7 +26,7 @@ import {
   type Role,
 } from "./types.ts";
 
-/** The largest term a replica takes part in; beyond it no further election could be held. */
+/** The largest valid term. A replica at this term no longer campaigns. */
 export const TERM_MAX = Number.MAX_SAFE_INTEGER - 1;
 
 /** The largest index an entry may have. */
@@ -34,10 +34,10 @@ export const INDEX_MAX = Number.MAX_SAFE_INTEGER - 1;
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** What a caller of `send` provides; sender and, for most kinds, the term are filled in. */
+/** Argument of `send`, which fills in the sender and, for most message types, the term. */
 export type Outgoing = Partial<Omit<Message, "from">> & Pick<Message, "type" | "to">;
 
-/** One replica (Raft figure 2). */
+/** The Raft state of one replica (Raft figure 2). */
 export class Raft {
   readonly id: PeerId;
   readonly config: CheckedConfig;
@@ -54,41 +54,47 @@ export class Raft {
   /** The peer that leadership is being transferred to (thesis §3.10), or none. */
   leadTransferee: PeerId = NO_PEER;
   /**
-   * At least the index of the last configuration change in the log that may not be applied. Another
-   * one is only accepted once this index is applied (thesis §4.1: one change at a time).
+   * Upper bound on the index of the last unapplied configuration change. A new change is accepted
+   * only after this index is applied (thesis §4.1: one change at a time).
    */
   pendingConfIndex = 0;
-  /** On a leader: bytes of commands appended in its term and not yet applied; an estimate that never exceeds the oracle. */
+  /**
+   * Leader only: command bytes appended in this term but not yet applied. May underestimate, but
+   * never overestimates.
+   */
   uncommittedSize = 0;
-  /** On a follower: the index from which it asks the leader for a snapshot (opt-in); 0 when it does not. */
+  /** Follower only: minimum index of the snapshot requested from the leader, or 0. */
   pendingRequestSnapshot = 0;
 
   /**
-   * While a snapshot waits to be applied: the configuration that it replaced. Changes that were handed
-   * out before it belong to that one.
+   * The configuration replaced by a snapshot that is not yet applied. Changes delivered to the host
+   * before the snapshot arrived apply to this configuration.
    */
   replaced: Membership | undefined = undefined;
 
   /** Reads that wait for a quorum's confirmation. */
   readOnly: ReadOnly = new ReadOnly();
   /**
-   * Reads that arrived before the leader committed an entry of its term. Should it lose its term
-   * first, they wait for the next term it leads: late, but no less linearizable.
+   * Reads received before the leader committed an entry in its term. If leadership is lost first,
+   * they wait until this replica leads again, which is still linearizable.
    */
   postponedReads: Message[] = [];
   /** Reads that are confirmed, for the next Ready. */
   readStates: ReadState[] = [];
 
-  /** Messages to send at once, for the next Ready. */
+  /** Messages for the next Ready that can be sent immediately. */
   messages: Message[] = [];
-  /** Messages to send once all that is unstable now is stable, for the next Ready; some are to this replica itself. */
+  /**
+   * Messages for the next Ready that must wait until the current unstable state is durable.
+   * Includes self-addressed messages.
+   */
   messagesAfterAppend: Message[] = [];
 
-  /** Ticks since the last word from the leader, or since the last check of the quorum on a leader. */
+  /** Ticks since the last message from the leader or, on a leader, since the last quorum check. */
   electionElapsed = 0;
   /** On a leader: ticks since the last heartbeats. */
   heartbeatElapsed = 0;
-  /** Ticks without a leader until a campaign: in [electionTick, 2·electionTick), drawn anew each term. */
+  /** Election timeout in ticks, drawn from [electionTick, 2·electionTick) for each term. */
   randomizedElectionTimeout = 0;
 
   constructor(options: Config) {
@@ -110,33 +116,37 @@ export class Raft {
     this.emit("InitState");
   }
 
-  /** This replica's own entry among the peers; undefined when it is not part of the configuration. */
+  /** Returns this replica's replication state, or undefined if it is not in the configuration. */
   self(): ReplicationState | undefined {
     return this.tracker.get(this.id);
   }
 
-  /** What is to be persisted of this state. */
   hardState(): HardState {
     return { currentTerm: this.term, votedFor: this.vote, commitIndex: this.log.committed };
   }
 
-  /** What peers that join now start from. */
+  /** Returns the initial replication settings for added peers. */
   newPeers(): { lastIndex: number; limits: Tracker["limits"] } {
     return { lastIndex: this.log.lastIndex(), limits: this.tracker.limits };
   }
 
-  /** Whether it could become a leader: a voter with no snapshot waiting to be applied. */
+  /** Whether this replica can become leader: it is a voter and has no pending snapshot. */
   isPromotable(): boolean {
     const self = this.self();
     return self !== undefined && !self.isLearner && this.log.unstable.snapshot === undefined;
   }
 
-  /** Whether an entry of the current term is committed (Raft §8: only then a leader knows what is). */
+  /**
+   * Whether an entry of the current term is committed. Until then, a leader's commit index may be
+   * stale (Raft §8).
+   */
   hasCommittedInTerm(): boolean {
     return this.log.term(this.log.committed) === this.term;
   }
 
-  /** Starts over in `term`, as whatever the caller makes of it. Vote and leader are forgotten. */
+  /**
+   * Resets volatile state for `term`, and the vote if the term changes. The caller sets the role.
+   */
   startTerm(term: number): void {
     if (this.term !== term) {
       this.term = term;
@@ -172,9 +182,9 @@ export class Raft {
   }
 
   /**
-   * Queues a message. Responses to votes and appends wait until everything that is unstable now is
-   * durable: a vote that could be forgotten, or an entry that could be lost, must not be counted
-   * (thesis §3.8). Rejections wait as well; they are rare, and nothing then needs an argument.
+   * Queues a message. Vote and append responses wait until the current unstable state is durable,
+   * because a vote or entry that could be lost must not count toward a quorum (thesis §3.8).
+   * Rejections also wait: they are rare, and this keeps the safety argument simple.
    */
   send(fields: Outgoing): void {
     const message = createMessage(fields) as Writable<Message>;
@@ -194,15 +204,18 @@ export class Raft {
     if (this.#waitsForAppend(message)) {
       this.messagesAfterAppend.push(message);
     } else {
-      if (message.to === this.id) throw new RaftInvariantError(`sent ${type} to itself`);
+      if (message.to === this.id) {
+        throw new RaftInvariantError(`replica attempted to send ${type} to itself`);
+      }
       this.messages.push(message);
     }
     if (this.config.events !== undefined) this.emit(messageEventName("Send", type), message);
   }
 
   /**
-   * Whether a message tells of what must be durable first. A request for a vote does so too: it stands
-   * for the candidate's term and own vote. With asynchronous writes the host holds those requests back.
+   * Whether a message must wait for unstable state to become durable. This includes vote requests,
+   * which imply the candidate's term and vote. With asynchronous writes the host delays those
+   * instead.
    */
   #waitsForAppend(message: Message): boolean {
     const { type } = message;
@@ -211,8 +224,8 @@ export class Raft {
   }
 
   /**
-   * Passes a request on to the leader, in the name of whoever made it. Proposals and reads belong to
-   * no term: whoever leads when they arrive may take them.
+   * Forwards a request to the leader, preserving the original sender. Proposals and reads carry no
+   * term, so a leader of any term may accept them.
    */
   forward(request: Message, leader: PeerId): void {
     const message = createMessage(request) as Writable<Message>;
@@ -226,10 +239,11 @@ export class Raft {
   }
 
   /**
-   * Appends entries of this leader to its log, numbered and in its term, and acknowledges them to
-   * itself once they are durable. False when the uncommitted tail would grow beyond its quota, or
-   * the log is at its end; nothing is appended then. Empty commands always fit the quota: a new
-   * leader's first entry and the leaving of a joint configuration must never fail.
+   * Assigns indexes and the current term to entries, appends them to the leader's log, and queues a
+   * self-acknowledgement for when they are durable. Returns false, appending nothing, if
+   * `maxUncommittedSize` or `INDEX_MAX` would be exceeded. Empty commands are exempt from the size
+   * limit, because a new leader's first entry and the entry that leaves a joint configuration must
+   * not fail.
    */
   appendEntries(proposed: readonly RaftLogEntry[]): boolean {
     const size = commandsSize(proposed);
@@ -278,22 +292,23 @@ export class Raft {
     if (state.commitIndex > this.log.lastIndex()) {
       throw new RaftInvariantError(
         `stored commit index ${state.commitIndex} is beyond the last index ` +
-          `${this.log.lastIndex()}: the log was lost, truncated or mixed up`,
+          `${this.log.lastIndex()}: the log was lost, truncated or replaced`,
       );
     }
-    // Below the first entry it was merely not saved in time: only what is committed is compacted.
+    // A stored commit index below the first entry is just stale: only committed entries are
+    // compacted.
     this.log.commitTo(state.commitIndex);
     this.term = state.currentTerm;
     this.vote = state.votedFor;
   }
 
-  /** What was applied was committed, even if the commit index was not saved in time. */
+  /** Applied entries are committed, even if the stored commit index lags behind them. */
   #loadApplied(applied: number): void {
     if (applied <= this.log.applied) return;
     if (applied > this.log.lastIndex()) {
       throw new RaftInvariantError(
         `applied index ${applied} is beyond the last index ${this.log.lastIndex()}: ` +
-          "the log was lost, truncated or mixed up",
+          "the log was lost, truncated or replaced",
       );
     }
     this.log.commitTo(applied);

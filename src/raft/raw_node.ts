@@ -1,6 +1,6 @@
 /**
- * `RawNode`: the face of the core. It owns one replica's state and exchanges plain data with its
- * host; see the module documentation of `mod.ts` for how to drive it.
+ * `RawNode`, the public API of the Raft core. It owns one replica's state and exchanges plain data
+ * with the host. See `mod.ts` for usage.
  *
  * @module
  */
@@ -24,7 +24,7 @@ import { checkMessage } from "./message_check.ts";
 import { Raft } from "./raft.ts";
 import type { Ready } from "./ready.ts";
 import { advanceCommit } from "./roles/commit.ts";
-import { ordinaryCampaign, startCampaign } from "./roles/election.ts";
+import { defaultCampaign, startCampaign } from "./roles/election.ts";
 import { forgetLeader, sendSnapshotRequest } from "./roles/follower.ts";
 import { noteSnapshotSent, noteUnreachable } from "./roles/leader.ts";
 import { applyConfChange } from "./roles/conf_change.ts";
@@ -62,11 +62,11 @@ import {
 export interface Proposal {
   /** The payload of the entry. */
   readonly command: Uint8Array;
-  /** Opaque bytes that travel with it; see `RaftLogEntry.context`. */
+  /** Opaque bytes stored with the entry. See `RaftLogEntry.context`. */
   readonly context?: Uint8Array;
 }
 
-/** Kinds that only the local host makes, by the methods of their names. */
+/** Local-only message types. `step` rejects them; the host calls `RawNode` methods instead. */
 const LOCAL_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "hup",
   "beat",
@@ -76,7 +76,7 @@ const LOCAL_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "forget-leader",
 ]);
 
-/** Kinds that only the storage threads answer with. */
+/** Message types exchanged only with the storage threads. */
 const STORAGE_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "storage-append",
   "storage-append-response",
@@ -84,7 +84,7 @@ const STORAGE_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "storage-apply-response",
 ]);
 
-/** Kinds that answer a request, and so come from a member. */
+/** Response types, whose sender must be a member. */
 const RESPONSE_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "append-response",
   "vote-response",
@@ -93,26 +93,28 @@ const RESPONSE_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "pre-vote-response",
 ]);
 
-/** The `context` of a `read-index` whose sender confirms its leader by it. */
+/** `read-index` context that makes the request also count as a heartbeat acknowledgement. */
 const CONFIRMS = Uint8Array.of(1);
 
 const NO_READ_STATES: readonly ReadState[] = Object.freeze([]);
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
-/** One replica of one group. Not reentrant: calls must not be made from its event sink or logger. */
+/** A replica of one Raft group. Not reentrant: do not call it from its event sink or logger. */
 export class RawNode {
   readonly #raft: Raft;
   readonly #async: boolean;
   #softState: SoftState;
   #hardState: HardState;
-  /** With synchronous writes: what `advance` steps. Undefined while no Ready is outstanding. */
+  /**
+   * Messages that `advance` will step (synchronous writes). Undefined if no Ready is outstanding.
+   */
   #onAdvance: Message[] | undefined = undefined;
 
   /**
-   * Starts from what the storage holds.
+   * Creates a replica from the state in storage.
    *
-   * @throws ConfigError for a bad option, {@linkcode RaftInvariantError} or
-   * {@linkcode ConfChangeError} when what is in storage contradicts itself.
+   * @throws ConfigError if an option is invalid.
+   * @throws RaftInvariantError or ConfChangeError if the stored state is inconsistent.
    */
   constructor(config: Config) {
     this.#raft = new Raft(config);
@@ -126,40 +128,43 @@ export class RawNode {
     return this.#raft.id;
   }
 
-  /** Lets one tick of logical time pass; the host calls it at a fixed interval. */
+  /** Advances the logical clock by one tick. Call at a fixed interval. */
   tick(): void {
     tick(this.#raft);
   }
 
-  /** Starts an election now, unless this replica leads or must not campaign. */
+  /** Starts an election, unless this replica is already the leader or is ineligible. */
   campaign(): void {
-    startCampaign(this.#raft, ordinaryCampaign(this.#raft));
+    startCampaign(this.#raft, defaultCampaign(this.#raft));
   }
 
   /**
-   * Proposes a command. It is committed once it appears in `Ready.committedEntries`, or never.
+   * Proposes a command. If it commits, it appears in `Ready.committedEntries`; it may also be lost
+   * without notice.
    *
-   * @param context opaque bytes that travel with it.
-   * @throws ProposalDroppedError when it was not taken.
+   * @param context Opaque bytes stored with the entry.
+   * @throws ProposalDroppedError if the proposal is not accepted.
    */
   propose(command: Uint8Array, context?: Uint8Array): void {
     this.#propose([createEntry({ command, context })]);
   }
 
   /**
-   * Proposes several commands as one message: they are appended together or not at all.
+   * Proposes several commands in one message. Either all are appended or none.
    *
-   * @throws ProposalDroppedError when they were not taken, MessageRejectedError when there are none.
+   * @throws ProposalDroppedError if the batch is not accepted.
+   * @throws MessageRejectedError if the batch is empty.
    */
   proposeBatch(proposals: readonly Proposal[]): void {
     this.#propose(proposals.map(({ command, context }) => createEntry({ command, context })));
   }
 
   /**
-   * Proposes a change of the configuration. One that does not fit when the leader takes it is
-   * replaced by an empty entry; when the entry is applied, call {@linkcode applyConfChange}.
+   * Proposes a configuration change. The leader replaces an invalid change with an empty entry.
+   * Call {@linkcode applyConfChange} when applying the committed change.
    *
-   * @throws ProposalDroppedError when it was not taken, ConfChangeError when it cannot be encoded.
+   * @throws ProposalDroppedError if the proposal is not accepted.
+   * @throws ConfChangeError if the change cannot be encoded.
    */
   proposeConfChange(change: ConfChange | ConfChangeV2): void {
     const entry = isConfChangeV2(change)
@@ -169,24 +174,22 @@ export class RawNode {
   }
 
   /**
-   * Applies a committed configuration change, and returns the configuration to save. Call it for each
-   * such entry when applying it, except when the application voids the change, the same way on all
-   * replicas.
+   * Applies a committed configuration change and returns the configuration to persist. Call this
+   * for every such entry, unless the application cancels the change identically on all replicas.
    *
-   * @throws ConfChangeError when it does not fit the configuration; nothing changes then.
+   * @throws ConfChangeError if the change is invalid. The configuration is left unchanged.
    */
   applyConfChange(change: ConfChange | ConfChangeV2): ConfState {
     return applyConfChange(this.#raft, toConfChangeV2(change));
   }
 
   /**
-   * Handles a message from a peer, or a response of the storage threads. Never throws because of what
-   * is in it: a message that is malformed, impossible or not taken is refused and the refusal
-   * returned.
+   * Handles a message from a peer or a response from a storage thread. Invalid or dropped messages
+   * return an error instead of throwing.
    *
    * @returns undefined, or PeerNotFoundError, LocalMessageError, MessageRejectedError,
    * ProposalDroppedError or ConfChangeError.
-   * @throws RaftInvariantError for a bug of the core or a storage that broke its promise.
+   * @throws RaftInvariantError on a bug in the core, or if storage broke its contract.
    */
   step(message: Message): RaftError | undefined {
     const { type, from } = message;
@@ -211,10 +214,10 @@ export class RawNode {
   }
 
   /**
-   * Takes the outstanding work. With synchronous storage writes it must be carried out and concluded
-   * by {@linkcode advance} before the next call.
+   * Returns the pending work. With synchronous storage writes, process it and call {@linkcode
+   * advance} before the next call.
    *
-   * @throws RaftInvariantError when the previous Ready was not concluded.
+   * @throws RaftInvariantError if `advance` was not called for the previous Ready.
    */
   ready(): Ready {
     if (this.#onAdvance !== undefined) {
@@ -247,10 +250,9 @@ export class RawNode {
   }
 
   /**
-   * Concludes the outstanding Ready: all of it is persisted and applied. Only with synchronous
-   * storage writes.
+   * Reports that the last Ready is persisted and applied. Synchronous storage writes only.
    *
-   * @throws RaftInvariantError when no Ready is outstanding, or writes are asynchronous.
+   * @throws RaftInvariantError if no Ready is outstanding, or writes are asynchronous.
    */
   advance(): void {
     const messages = this.#onAdvance;
@@ -258,7 +260,7 @@ export class RawNode {
       throw new RaftInvariantError(
         this.#async
           ? "advance must not be called with asynchronous storage writes"
-          : "advance without a Ready",
+          : "advance was called without an outstanding Ready",
       );
     }
     this.#onAdvance = undefined;
@@ -266,15 +268,15 @@ export class RawNode {
   }
 
   /**
-   * Asks for a linearizable read: once `Ready.readStates` holds `context`, wait until its index is
-   * applied, then read. Without a leader, or when it changes, the request may be dropped silently; ask
-   * again after a while.
+   * Requests a linearizable read. When `context` appears in `Ready.readStates`, wait until its
+   * index is applied, then read. The request may be dropped silently if there is no leader or the
+   * leader changes, so retry after a timeout.
    *
-   * @param context names the read. Never use one twice, not even after a restart: a late response to the
-   *   earlier read would answer the later one with an index that is too old.
-   * @param confirms whether a follower's request confirms its leader as a response to a heartbeat would:
-   *   in a group of three voters no other message is needed then. Never so on a replica that has lost its
-   *   data, as it may have forgotten a later leader. Default false.
+   * @param context Unique request ID. Never reuse an ID, even across restarts: a delayed response
+   * would give the later read a stale index.
+   * @param confirms Whether a follower's request also counts as its heartbeat acknowledgement,
+   * which saves the heartbeat round with three voters. Must be false on a replica that lost its
+   * data, which may have forgotten a newer leader. Defaults to false.
    */
   readIndex(context: Uint8Array, confirms = false): void {
     const entries = [createEntry({ command: context })];
@@ -286,15 +288,18 @@ export class RawNode {
     step(this.#raft, createMessage(message));
   }
 
-  /** Hands leadership to `to` (thesis §3.10). Nothing happens when it is no voter or no leader is known. */
+  /**
+   * Transfers leadership to `to` (thesis §3.10). Ignored if `to` is not a voter or there is no
+   * leader.
+   */
   transferLeader(to: PeerId): void {
     if (to === NO_PEER) return;
     step(this.#raft, createMessage({ type: "transfer-leader", from: to }));
   }
 
   /**
-   * Makes a follower forget its leader, so that it may vote for another before its election timeout.
-   * Nothing happens on other roles and with lease-based reads.
+   * Makes a follower forget its leader, so it can grant votes before its election timeout. Ignored
+   * on non-followers and with lease-based reads.
    */
   forgetLeader(): void {
     forgetLeader(this.#raft);
@@ -305,46 +310,49 @@ export class RawNode {
     noteUnreachable(this.#raft, peer);
   }
 
-  /** Reports how sending a snapshot to a peer ended. Must be called, or the peer gets nothing more. */
+  /**
+   * Reports the outcome of sending a snapshot. Required: replication to the peer stays paused until
+   * then.
+   */
   reportSnapshot(peer: PeerId, outcome: "finish" | "failure"): void {
     noteSnapshotSent(this.#raft, peer, outcome === "finish");
   }
 
   /**
-   * Asks the leader for a snapshot although the log is at hand, because the state behind it is damaged
-   * (as in tikv/raft-rs). Appends are refused until it arrives. Withdraw the request when nothing is
-   * committed any more: where this replica's acknowledgements are needed for that, no snapshot may ever
-   * be new enough.
+   * Requests a snapshot from the leader although the log is intact, to replace a corrupt state
+   * machine (as in tikv/raft-rs). Appends are rejected until the snapshot arrives. Withdraw the
+   * request if commits stall: when the quorum needs this replica, the leader may never have a
+   * recent enough snapshot.
    *
-   * @throws SnapshotRequestDroppedError on a leader, without one, while one is pending, or before an
-   * entry of the current term arrived.
+   * @throws SnapshotRequestDroppedError if this replica is the leader, has no leader, has a pending
+   * snapshot, or has no entry of the current term.
    */
   requestSnapshot(): void {
     const raft = this.#raft;
-    const why = raft.role === "leader"
-      ? "this replica leads"
+    const reason = raft.role === "leader"
+      ? "this replica is the leader"
       : raft.leader === NO_PEER
       ? "no leader is known"
       : raft.log.unstable.snapshot !== undefined || raft.pendingRequestSnapshot !== 0
-      ? "one is pending"
+      ? "a snapshot is already pending"
       : raft.log.lastTerm() !== raft.term
       ? "no entry of the current term has arrived"
       : undefined;
-    if (why !== undefined) throw new SnapshotRequestDroppedError(why);
+    if (reason !== undefined) throw new SnapshotRequestDroppedError(reason);
     raft.pendingRequestSnapshot = raft.log.lastIndex();
     sendSnapshotRequest(raft);
   }
 
-  /** Takes a request for a snapshot back, if there is one: appends are taken again. */
+  /** Cancels any pending snapshot request, so that appends are accepted again. */
   withdrawSnapshotRequest(): void {
     this.#raft.pendingRequestSnapshot = 0;
   }
 
   /**
-   * Assigns peers to commit groups (see `Config.groupCommit`). Kept in memory only: assign again after
-   * a restart and after a snapshot was installed. Unknown peers are skipped.
+   * Assigns peers to commit groups (see `Config.groupCommit`), skipping unknown peers. Assignments
+   * are not persisted: repeat them after a restart or snapshot installation.
    *
-   * @throws ConfigError for a group that is not an integer from 1.
+   * @throws ConfigError if a group is not a positive integer.
    */
   assignCommitGroups(groups: readonly (readonly [peer: PeerId, group: number])[]): void {
     for (const [peer, group] of groups) checkInteger(`the group of peer ${peer}`, group, 1);
@@ -366,17 +374,17 @@ export class RawNode {
     this.#raft.randomizedElectionTimeout = ticks;
   }
 
-  /** Role, term, positions. Cheap. */
+  /** Returns the role, term and log indexes. Cheaper than `status`. */
   basicStatus(): BasicStatus {
     return basicStatus(this.#raft);
   }
 
-  /** All of it, with the leader's view of each peer. */
+  /** Returns the full status, including the leader's progress for each peer. */
   status(): Status {
     return status(this.#raft);
   }
 
-  /** Members may; and a leader that was removed may still lead, and answers reads. */
+  /** Accepts responses from members, and read responses from a removed leader that still leads. */
   #mayRespond(type: MessageType, from: PeerId): boolean {
     const { leader, tracker } = this.#raft;
     return tracker.get(from) !== undefined ||
@@ -386,8 +394,8 @@ export class RawNode {
   #propose(entries: readonly RaftLogEntry[]): void {
     if (entries.length === 0) throw new MessageRejectedError("a proposal needs an entry");
     const message = createMessage({ type: "propose", from: this.id, entries });
-    const refusal = step(this.#raft, message);
-    if (refusal !== undefined) throw refusal;
+    const rejection = step(this.#raft, message);
+    if (rejection !== undefined) throw rejection;
   }
 
   #isHardStateSaved(): boolean {

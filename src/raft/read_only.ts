@@ -1,8 +1,8 @@
 /**
- * Linearizable reads without writing to the log (thesis §6.4, ReadIndex). Each request gets a
- * position in the order of arrival; heartbeats carry the last position, followers echo it, and an
- * echo confirms every request up to it. Positions, not the users' contexts, are what is confirmed:
- * two requests with equal contexts must not confirm each other (etcd#20418).
+ * Tracks ReadIndex requests (thesis §6.4). Each request gets a sequential position. Heartbeats
+ * carry the latest position, and a follower that echoes it acknowledges all requests up to that
+ * position. Positions are used instead of request contexts so that requests with equal contexts
+ * cannot confirm each other (etcd#20418).
  *
  * @module
  */
@@ -10,11 +10,11 @@
 import type { JointQuorum } from "./quorum/mod.ts";
 import type { Message, PeerId } from "./types.ts";
 
-/** A request that waits for its confirmation. */
+/** A read request awaiting confirmation by a quorum. */
 export interface PendingRead {
   /** The `read-index` message, from a follower or from this peer's own host. */
   readonly request: Message;
-  /** The commit index when the leader received it. */
+  /** The commit index when the leader received the request. */
   readonly index: number;
 }
 
@@ -33,20 +33,21 @@ export class ReadOnly {
     return this.#confirmed + this.#unconfirmed.length;
   }
 
-  /** Takes a request that `self` has confirmed by receiving it. */
+  /** Queues a read request and records the leader's own acknowledgement. */
   add(index: number, request: Message, self: PeerId): void {
     this.#unconfirmed.push({ request, index });
     this.#acked.set(self, this.#issued);
   }
 
-  /** What a heartbeat carries: the position of the newest request; nothing when none waits. */
+  /**
+   * Returns the heartbeat context: the latest read position, or undefined if no read is pending.
+   */
   heartbeatContext(): Uint8Array | undefined {
     return this.#unconfirmed.length === 0 ? undefined : encodePosition(this.#issued);
   }
 
   /**
-   * Takes a follower's echo. Bytes that are no position, and positions that were never issued,
-   * confirm nothing.
+   * Records the read position from a heartbeat response. Ignores malformed or unissued positions.
    */
   receiveAck(from: PeerId, context: Uint8Array): void {
     const position = decodePosition(context);

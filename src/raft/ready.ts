@@ -1,5 +1,5 @@
 /**
- * What a replica wants its host to do, taken from it in one piece.
+ * `Ready`: a batch of state to persist, entries to apply and messages to send.
  *
  * @module
  */
@@ -7,15 +7,14 @@
 import type { HardState, Message, RaftLogEntry, ReadState, Snapshot, SoftState } from "./types.ts";
 
 /**
- * The outstanding work of a replica at one moment. See the module documentation of `src/raft/mod.ts`
- * for the order in which the host does it.
+ * A replica's pending work. See `src/raft/mod.ts` for the order in which the host must process it.
  */
 export interface Ready {
   /** Leader and role, when either changed. */
   readonly softState: SoftState | undefined;
   /** The hard state to persist, when it changed. */
   readonly hardState: HardState | undefined;
-  /** Reads that may be answered once their index is applied. */
+  /** Reads that may be served once their index is applied. */
   readonly readStates: readonly ReadState[];
   /** Entries to persist, in one atomic write with `hardState` and `snapshot`. */
   readonly entries: readonly RaftLogEntry[];
@@ -27,20 +26,20 @@ export interface Ready {
    */
   readonly committedEntries: readonly RaftLogEntry[];
   /**
-   * Messages to send at once, without waiting for the disk. With asynchronous storage writes those of
-   * type `vote` wait until the term is durable, and the last ones may be a `storage-append` and a
-   * `storage-apply` message for the local threads.
+   * Messages to send without waiting for the disk. With asynchronous storage writes, `vote`
+   * messages must wait until the term is durable, and the list may end with `storage-append` and
+   * `storage-apply` messages for the local storage threads.
    */
   readonly messages: readonly Message[];
   /**
-   * Messages to send only after `entries`, `hardState` and `snapshot` are durable: votes, requests for
-   * them, and acknowledgements. Always empty with asynchronous storage writes, where the `storage-append`
-   * message carries them.
+   * Vote requests, vote responses and append responses, to send only after `entries`, `hardState`
+   * and `snapshot` are durable. Empty with asynchronous storage writes, where the `storage-append`
+   * message carries the responses.
    */
   readonly messagesAfterAppend: readonly Message[];
   /**
-   * Whether entries, term or vote changed: the write must then be synced before `messagesAfterAppend`
-   * leave. So must one with a `snapshot`, of which this says nothing.
+   * Whether the entries, term or vote changed, so the write must be synced before sending
+   * `messagesAfterAppend`. A write with a `snapshot` must be synced regardless of this flag.
    */
   readonly mustSync: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Sizes of entries, for the limits on messages, on unapplied and on uncommitted entries. The core
- * does not encode anything; the size is that of the eraftpb encoding, computed.
+ * Computes the eraftpb-encoded size of entries without encoding them. Used for the limits on
+ * message size and on unapplied and uncommitted entries.
  *
  * @module
  */
@@ -12,7 +12,7 @@ const VARINT_BYTES_MAX = 10;
 /** The number of bytes of `value` as a protobuf varint, for an integer from 0 to 2^53-1. */
 export function varintSize(value: number): number {
   let size = 1;
-  // No number needs more bytes; a value that is none must not keep this from ending.
+  // Bound the loop so that it terminates for invalid input such as Infinity.
   while (value >= 128 && size < VARINT_BYTES_MAX) {
     value = Math.floor(value / 128);
     size++;
@@ -25,7 +25,7 @@ function bytesFieldSize(bytes: Uint8Array | undefined): number {
   return 1 + varintSize(bytes.length) + bytes.length;
 }
 
-/** The number of bytes of an entry as an eraftpb `Entry`, without the frame around it. */
+/** Returns the size in bytes of an entry encoded as an eraftpb `Entry`, excluding framing. */
 export function entrySize(entry: RaftLogEntry): number {
   let size = bytesFieldSize(entry.command) + bytesFieldSize(entry.context);
   if (entry.type !== "normal") size += 2;
@@ -41,7 +41,9 @@ export function entriesSize(entries: readonly RaftLogEntry[]): number {
   return size;
 }
 
-/** The sum of the lengths of the commands: what a proposal costs whatever its term and index. */
+/**
+ * Returns the total command bytes of `entries`, which does not depend on their terms or indexes.
+ */
 export function commandsSize(entries: readonly RaftLogEntry[]): number {
   let size = 0;
   for (let i = 0; i < entries.length; i++) size += entries[i].command.length;

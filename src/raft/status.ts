@@ -1,5 +1,5 @@
 /**
- * What a replica tells about itself, for status pages, metrics and tests.
+ * Replica status, for dashboards, metrics and tests.
  *
  * @module
  */
@@ -8,19 +8,19 @@ import type { Raft } from "./raft.ts";
 import type { ReplicationMode, ReplicationState } from "./replication/mod.ts";
 import type { ConfState, HardState, PeerId, SoftState } from "./types.ts";
 
-/** The cheap part of a replica's status. */
+/** Replica status without the configuration or per-peer progress. */
 export interface BasicStatus {
-  /** The replica. */
+  /** Replica ID. */
   readonly id: PeerId;
-  /** What it must not forget. */
+  /** Current term, vote and commit index. */
   readonly hardState: HardState;
-  /** Its role, and who leads. */
+  /** Current role and leader. */
   readonly softState: SoftState;
   /** The highest index known to be applied. */
   readonly applied: number;
-  /** The peer that leadership is being transferred to; 0 when it is not. */
+  /** Target of the leadership transfer in progress, or 0. */
   readonly leadTransferee: PeerId;
-  /** The first index at hand; what lies before was compacted. */
+  /** First log index that has not been compacted. */
   readonly firstIndex: number;
   /** The last index of the log, durable or not. */
   readonly lastIndex: number;
@@ -32,35 +32,35 @@ export interface ReplicationStatus {
   readonly matchIndex: number;
   /** The next index to send. */
   readonly nextIndex: number;
-  /** How entries are sent to it. */
+  /** Current replication mode. */
   readonly state: ReplicationMode;
-  /** The index of the snapshot on its way; 0 when none is. */
+  /** Index of the in-flight snapshot, or 0. */
   readonly pendingSnapshot: number;
-  /** Heard from since the last check of the quorum. */
+  /** Whether the peer responded since the last quorum check. */
   readonly recentActive: boolean;
-  /** Nothing is sent at the moment. */
+  /** Whether replication to the peer is paused. */
   readonly paused: boolean;
-  /** Whether it has no vote. */
+  /** Whether the peer is a learner. */
   readonly learner: boolean;
-  /** Appends under way. */
+  /** Number of in-flight appends. */
   readonly inflight: number;
-  /** Bytes of commands under way. */
+  /** In-flight command bytes. */
   readonly inflightBytes: number;
-  /** Whether the window is full. */
+  /** Whether the in-flight window is full. */
   readonly inflightFull: boolean;
-  /** Its commit group; 0 when none is assigned. */
+  /** The peer's commit group, or 0 if unassigned. */
   readonly commitGroup: number;
 }
 
 /** The whole status of a replica. */
 export interface Status extends BasicStatus {
-  /** The configuration in force. */
+  /** The active configuration. */
   readonly confState: ConfState;
   /** On the leader, the peers in ascending order of id; undefined elsewhere. */
   readonly progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined;
 }
 
-/** The status without the peers. */
+/** Returns the replica's status without per-peer progress. */
 export function basicStatus(raft: Raft): BasicStatus {
   return {
     id: raft.id,
@@ -73,7 +73,7 @@ export function basicStatus(raft: Raft): BasicStatus {
   };
 }
 
-/** The status with the peers, as copies. */
+/** Returns the replica's full status, with a copy of each peer's progress. */
 export function status(raft: Raft): Status {
   return {
     ...basicStatus(raft),

@@ -1,6 +1,6 @@
 /**
- * Where every message enters: first the rules about terms that hold in all roles (Raft §5.1), then
- * votes and the responses of the storage, then the role's own handling.
+ * Message dispatch. Applies the term rules common to all roles (Raft §5.1), handles votes and
+ * storage responses, and passes other messages to the current role.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import { becomeFollower } from "./roles/transitions.ts";
 import { commandsSize, entriesSize } from "./size.ts";
 import { type Message, NO_PEER } from "./types.ts";
 
-/** Handles a checked message. Returns why a request was refused, if it was. */
+/** Handles a validated message. Returns an error if the request was rejected. */
 export function step(raft: Raft, message: Message): RaftError | undefined {
   if (raft.config.events !== undefined) {
     raft.emit(messageEventName("Receive", message.type), message);
@@ -52,41 +52,41 @@ export function step(raft: Raft, message: Message): RaftError | undefined {
 }
 
 /**
- * A higher term makes anyone a follower in it (Raft §5.1). Not so a request for a vote while a leader
- * is known to be alive (thesis §6.4.1), nor a pre-vote, which is about a term that may never come, nor
- * the grant of one. False when the message is to be ignored.
+ * Becomes a follower on seeing a higher term (Raft §5.1). Exceptions are vote requests during the
+ * leader lease (thesis §6.4.1), and pre-vote requests and grants, whose term is only prospective.
+ * Returns false if the message must be ignored.
  */
 function handleHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message;
   if (type === "vote" || type === "pre-vote") {
     if (!isTransferVote(message) && isInLease(raft)) {
-      raft.config.logger.info(`${raft.id} ignores ${type} from ${from}: its leader is alive`);
+      raft.config.logger.info(`${raft.id} ignored ${type} from ${from}: leader lease is active`);
       return false;
     }
   }
   if (type === "pre-vote" || (type === "pre-vote-response" && !message.reject)) return true;
   const fromLeader = type === "append" || type === "heartbeat" || type === "snapshot";
-  raft.config.logger.info(`${raft.id} learns of term ${term} by ${type} from ${from}`);
+  raft.config.logger.info(`${raft.id} received ${type} with higher term ${term} from ${from}`);
   becomeFollower(raft, term, fromLeader ? from : NO_PEER);
   return true;
 }
 
-/** A message of an older term is out of date; a few kinds deserve a response all the same. */
+/** Handles a message with a stale term. Most types are ignored. */
 function handleLowerTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.config;
   const { type } = message;
   if ((checkQuorum || preVote) && (type === "heartbeat" || type === "append")) {
-    // This replica is ahead of a living leader, perhaps from a partition, and with these options may
-    // be unable to make anyone follow its term by asking for votes. The response's term lets the leader
-    // step down, so that an election settles it. Removed replicas get no appends, so they do not
-    // disturb anyone this way.
+    // This replica's term is ahead of an active leader's, perhaps after a partition. With
+    // check-quorum or pre-vote, its vote requests may never raise the other replicas' terms.
+    // Responding makes the leader step down and forces an election. Removed replicas receive no
+    // appends, so they cannot disrupt the cluster this way.
     raft.send({ type: "append-response", to: message.from });
   } else if (type === "pre-vote") {
-    // Else a candidate with a shorter log and an older term might never learn that it is behind.
+    // Without a rejection, a pre-candidate with a stale term might never learn that it is behind.
     rejectPreVote(raft, message);
   } else if (type === "storage-append-response" && message.snapshot !== undefined) {
-    // What is stored of another term's entries may be overwritten by a write under way, so it does
-    // not count as stable. A snapshot is committed, whatever the term.
+    // Entries written in an earlier term are not marked stable, because an in-flight write may
+    // overwrite them. A snapshot is committed, so it is valid in any term.
     noteSnapshotApplied(raft, message.snapshot);
   }
 }

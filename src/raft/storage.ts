@@ -1,13 +1,13 @@
 /**
- * What the core asks of a storage: synchronous reads of the stable part of the log. Writing is the
- * host's business (see `RaftStorage` in the storage room).
+ * The core's storage interface: synchronous reads of the stable log. The host performs all writes
+ * (see `RaftStorage` in the storage module).
  *
  * @module
  */
 
 import type { ConfState, HardState, RaftLogEntry, Snapshot } from "./types.ts";
 
-/** What a replica knows when it starts. */
+/** Persisted state that a replica loads at startup. */
 export interface InitialState {
   /** The last durable hard state; `EMPTY_HARD_STATE` when there is none. */
   readonly hardState: HardState;
@@ -22,7 +22,7 @@ export interface InitialState {
  * Any error other than the typed ones named here stops the replica.
  */
 export interface LogStorage {
-  /** The state to start from. */
+  /** Returns the persisted hard state and configuration. */
   initialState(): InitialState;
   /**
    * The entries from `low` (inclusive) to `high` (exclusive), cut to the longest prefix whose

@@ -1,6 +1,6 @@
 /**
- * The messages between the core and its storage: what to write or apply, and the responses that tell
- * the core it is done. With synchronous writes the same responses are stepped by `advance`.
+ * Builds storage append and apply messages and their responses. With synchronous writes, `advance`
+ * steps the same responses.
  *
  * @module
  */
@@ -16,22 +16,22 @@ import {
   type Snapshot,
 } from "./types.ts";
 
-/** What of a Ready goes to stable storage. */
+/** The fields of a Ready that must be persisted. */
 export interface StableWrite {
   readonly entries: readonly RaftLogEntry[];
   readonly hardState: HardState | undefined;
   readonly snapshot: Snapshot | undefined;
 }
 
-/** Whether there is anything to write, or any message that waits for what is being written. */
+/** Whether there is state to persist, or a message that must wait for earlier writes. */
 export function needsAppend(raft: Raft, write: StableWrite): boolean {
   return write.entries.length > 0 || write.hardState !== undefined ||
     write.snapshot !== undefined || raft.messagesAfterAppend.length > 0;
 }
 
 /**
- * Tells the append thread what to write, and carries what to deliver once that is durable. The
- * acknowledgement of stability comes last: the leader's own append response is handled while the
+ * Builds a `storage-append` message, including the responses to deliver once it is durable. The
+ * storage acknowledgement comes last, so the leader handles its own append response while the
  * entries are still in memory.
  */
 export function storageAppend(raft: Raft, write: StableWrite): Message {
@@ -51,10 +51,10 @@ export function storageAppend(raft: Raft, write: StableWrite): Message {
 }
 
 /**
- * The response to a write: all that is unstable now is stable then, as long as the term stays the same.
- * In another term a later write under way may be replacing those entries (and, if the same ones come
- * back, nothing but the term would tell); the response is then ignored. So that the tail is still let
- * go of in the end, each write with a new term acknowledges the whole tail, its own entries or not.
+ * Builds the response that marks the current unstable log as stable. The response is ignored if the
+ * term has changed, because a later in-flight write may be replacing the entries (an ABA problem
+ * that only the term reveals). Each response covers the whole unstable log, not just its own write,
+ * so the entries are still released after a term change.
  */
 export function storageAppendResponse(raft: Raft, write: StableWrite): Message | undefined {
   const hasTail = raft.log.unstable.length > 0;
@@ -70,7 +70,7 @@ export function storageAppendResponse(raft: Raft, write: StableWrite): Message |
   });
 }
 
-/** Tells the apply thread what to apply. Committed entries belong to no term. */
+/** Builds a `storage-apply` message. It carries no term, because committed entries never change. */
 export function storageApply(raft: Raft, entries: readonly RaftLogEntry[]): Message {
   return createMessage({
     type: "storage-apply",
@@ -81,7 +81,7 @@ export function storageApply(raft: Raft, entries: readonly RaftLogEntry[]): Mess
   });
 }
 
-/** The response once they are applied. */
+/** Builds the response that reports `entries` as applied. */
 export function storageApplyResponse(raft: Raft, entries: readonly RaftLogEntry[]): Message {
   return createMessage({
     type: "storage-apply-response",

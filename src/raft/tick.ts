@@ -1,21 +1,21 @@
 /**
- * Logical time (Raft §5.2): the core has no clock; its host ticks it.
+ * Election and heartbeat timers, driven by ticks from the host (Raft §5.2).
  *
  * @module
  */
 
 import type { Raft } from "./raft.ts";
-import { ordinaryCampaign, startCampaign } from "./roles/election.ts";
+import { defaultCampaign, startCampaign } from "./roles/election.ts";
 import { checkQuorum, endTransfer } from "./roles/leader.ts";
 import { broadcastHeartbeat } from "./roles/send.ts";
 
-/** Lets one tick pass. */
+/** Advances the logical clock by one tick. */
 export function tick(raft: Raft): void {
   raft.electionElapsed++;
   if (raft.role === "leader") tickLeader(raft);
   else if (raft.isPromotable() && raft.electionElapsed >= raft.randomizedElectionTimeout) {
     raft.electionElapsed = 0;
-    startCampaign(raft, ordinaryCampaign(raft));
+    startCampaign(raft, defaultCampaign(raft));
   }
 }
 
@@ -25,7 +25,7 @@ function tickLeader(raft: Raft): void {
     raft.electionElapsed = 0;
     if (raft.config.checkQuorum) checkQuorum(raft);
     if (raft.role !== "leader") return;
-    // A transfer that took an election timeout failed.
+    // Abort a leadership transfer that did not finish within an election timeout.
     endTransfer(raft);
   }
   if (raft.heartbeatElapsed >= raft.config.heartbeatTick) {

@@ -1,14 +1,13 @@
 /**
- * The data model of the consensus core: entries, messages, and the durable and volatile state that
- * a replica hands to its host. Everything here is plain data without behaviour.
+ * Data model of the Raft core: entries, messages, and durable and volatile state.
  *
- * All 64-bit quantities are `number`: integers from 0 to 2^53-1. Whoever builds one of these values
- * from bytes (wire, disk, options) checks that first; the core relies on it.
+ * All 64-bit quantities are `number` integers from 0 to 2^53-1. Code that reads them from the
+ * network, disk or options must validate that range; the core relies on it.
  *
  * @module
  */
 
-/** Identifies a replica within its region: an integer from 1 to {@linkcode PEER_ID_MAX}. Never used twice. */
+/** A replica's ID within its region, from 1 to {@linkcode PEER_ID_MAX}. Never reused. */
 export type PeerId = number;
 
 /** The absence of a peer: no leader known, no vote cast. */
@@ -23,7 +22,7 @@ export const APPLY_THREAD: PeerId = Number.MAX_SAFE_INTEGER - 1;
 /** The largest id a peer may have; the two above it are the storage threads. */
 export const PEER_ID_MAX: PeerId = Number.MAX_SAFE_INTEGER - 2;
 
-/** What an entry carries: a command of the application, or a change of the configuration. */
+/** Entry payload type: an application command or a configuration change. */
 export type EntryType = "normal" | "conf-change" | "conf-change-v2";
 
 /**
@@ -35,31 +34,31 @@ export interface RaftLogEntry {
   readonly index: number;
   /** Term of the leader that created the entry; never decreases along the log. */
   readonly term: number;
-  /** What {@linkcode RaftLogEntry.command} holds. */
+  /** Type of the payload in {@linkcode RaftLogEntry.command}. */
   readonly type: EntryType;
   /** The payload: bytes of the application, or an encoded configuration change. May be empty. */
   readonly command: Uint8Array;
-  /** Opaque bytes that travel with the entry, next to the command (a proposal's id, for one). */
+  /** Opaque bytes stored alongside the command, such as a proposal ID. */
   readonly context: Uint8Array | undefined;
 }
 
-/** The state every replica must have on stable storage before it answers (Raft §5.1, figure 2). */
+/** State that a replica must persist before responding to messages (Raft §5.1, figure 2). */
 export interface HardState {
   /** The latest term the replica has seen; 0 at first. */
   readonly currentTerm: number;
-  /** The candidate that received its vote in that term, or {@linkcode NO_PEER}. */
+  /** The candidate voted for in the current term, or {@linkcode NO_PEER}. */
   readonly votedFor: PeerId;
   /** The highest index known to be committed. */
   readonly commitIndex: number;
 }
 
-/** A configuration of the group (thesis §4.3). Id lists are sorted and hold no id twice. */
+/** A group's configuration (thesis §4.3). ID lists are sorted and have no duplicates. */
 export interface ConfState {
-  /** The voters; in a joint configuration, those of the incoming half. */
+  /** Voters. In a joint configuration, the incoming voters. */
   readonly voters: readonly PeerId[];
   /** Replicas that receive the log without a vote. */
   readonly learners: readonly PeerId[];
-  /** The voters of the outgoing half; empty unless the configuration is joint. */
+  /** Outgoing voters. Empty unless the configuration is joint. */
   readonly votersOutgoing: readonly PeerId[];
   /** Outgoing voters that turn into learners when the joint configuration is left. */
   readonly learnersNext: readonly PeerId[];
@@ -67,60 +66,65 @@ export interface ConfState {
   readonly autoLeave: boolean;
 }
 
-/** Where a member lives, as the log has recorded it. The core carries it and reads nothing of it. */
+/** A member's node and addresses, as recorded in the log. Opaque to the Raft core. */
 export interface MemberRecord {
-  /** The replica. */
+  /** Replica ID. */
   readonly peerId: PeerId;
-  /** The node it lives on. */
+  /** ID of the node that hosts the replica. */
   readonly nodeId: number;
-  /** Where its node listens for other nodes, `host:port`, when that is known. */
+  /** The node's peer address as `host:port`, if known. */
   readonly address?: string;
-  /** Where its node listens for clients, when that is known. */
+  /** The node's client address, if known. */
   readonly clientAddress?: string;
   /** The leader makes this learner a voter as soon as it has caught up. */
   readonly becomesVoter?: boolean;
-  /** The voter whose place this learner takes then, in the same step. */
+  /** The voter to remove atomically when this learner is promoted. */
   readonly replaces?: PeerId;
 }
 
-/** What hosts keep beside the configuration: where members live, and which ids are used up. */
+/** Member addresses and removed IDs, which the host stores alongside the configuration. */
 export interface MemberList {
-  /** Those that a change has recorded, in ascending order; first members are not before the first change. */
+  /**
+   * Member records in ascending ID order. Initial members are absent until the first membership
+   * change.
+   */
   readonly records: readonly MemberRecord[];
-  /** The ids of those that were removed, in ascending order: no member may have one of them again. */
+  /** IDs of removed members, in ascending order. They must never be reused. */
   readonly removed: readonly PeerId[];
 }
 
-/** The list of a group whose members never changed. */
+/** The empty member list of a group whose membership has never changed. */
 export const NO_MEMBERS: MemberList = Object.freeze({
   records: Object.freeze([]),
   removed: Object.freeze([]),
 });
 
-/** What a snapshot stands for: the log up to `index` and the configuration at that entry. */
+/** The log position and configuration that a snapshot represents. */
 export interface SnapshotMetadata {
   /** The last entry the snapshot includes. */
   readonly index: number;
-  /** The term of that entry. */
+  /** Term of the last included entry. */
   readonly term: number;
-  /** The configuration as of that entry. */
+  /** Configuration as of the last included entry. */
   readonly confState: ConfState;
-  /** Its members; absent where hosts keep none, or a member of another implementation made it. */
+  /**
+   * Member list. Absent if the host keeps none or another Raft implementation made the snapshot.
+   */
   readonly members?: MemberList;
 }
 
-/** A snapshot (Raft §7). What `data` means is between the hosts; the core only carries it. */
+/** A snapshot (Raft §7). `data` is opaque to the core. */
 export interface Snapshot {
-  /** What it stands for. */
+  /** Index, term and configuration of the snapshot. */
   readonly metadata: SnapshotMetadata;
-  /** The state, as the hosts encode it; may be empty. */
+  /** Host-encoded state machine data. May be empty. */
   readonly data: Uint8Array;
 }
 
-/** The role of a replica. A `precandidate` asks whether it could win before it disturbs anyone (thesis §9.6). */
+/** A replica's role. A `precandidate` is in the pre-vote phase (thesis §9.6). */
 export type Role = "follower" | "candidate" | "leader" | "precandidate";
 
-/** The volatile state a host may want to show: who leads, and what this replica is. Not persisted. */
+/** Volatile state: the current leader and this replica's role. */
 export interface SoftState {
   /** The leader as far as this replica knows, or {@linkcode NO_PEER}. */
   readonly leader: PeerId;
@@ -129,8 +133,8 @@ export interface SoftState {
 }
 
 /**
- * A read request that has been confirmed: once the state machine has applied `index`, it may answer
- * every read that was asked for before (thesis §6.4).
+ * A confirmed read request. Once `index` is applied, the state machine can serve all reads issued
+ * before the request (thesis §6.4).
  */
 export interface ReadState {
   /** The commit index to wait for. */
@@ -147,7 +151,7 @@ export interface ReadState {
  * - `propose`: entries to append; a follower forwards it to the leader.
  * - `append`, `append-response`: AppendEntries (§5.3). `heartbeat`, `heartbeat-response`.
  * - `vote`, `vote-response`: RequestVote (§5.2). `pre-vote`, `pre-vote-response` (thesis §9.6).
- * - `snapshot`: InstallSnapshot (§7). `snapshot-status`, `unreachable` (local): reports of the host.
+ * - `snapshot`: InstallSnapshot (§7). `snapshot-status`, `unreachable` (local): host reports.
  * - `transfer-leader`, `timeout-now`: leadership transfer (thesis §3.10). `forget-leader` (local).
  * - `read-index`, `read-index-response`: linearizable reads (thesis §6.4).
  * - `storage-append`, `storage-append-response`, `storage-apply`, `storage-apply-response`:
@@ -180,12 +184,12 @@ export type MessageType =
   | "forget-leader";
 
 /**
- * A message between replicas. All messages have one shape, so that engines keep one hidden class;
- * a field that a kind does not use holds its zero. Build them with `createMessage`. A message is
- * immutable once it has been handed over.
+ * A message between replicas. All types share one shape, so JavaScript engines use a single hidden
+ * class; unused fields hold their zero value. Build messages with `createMessage`, and do not
+ * modify them after sending.
  */
 export interface Message {
-  /** The kind of message, on which the meaning of all else depends. */
+  /** Message type, which determines the meaning of the other fields. */
   readonly type: MessageType;
   /** The receiver. */
   readonly to: PeerId;
@@ -195,40 +199,40 @@ export interface Message {
   readonly term: number;
   /** The term of the entry at `index`. */
   readonly logTerm: number;
-  /** Of `append`: the entry before the first of `entries`. Of a response: the index it is about. */
+  /** For `append`, the index preceding `entries`. For a response, the index it refers to. */
   readonly index: number;
-  /** The entries it carries, in order. */
+  /** Log entries, in index order. */
   readonly entries: readonly RaftLogEntry[];
-  /** The sender's commit index, as far as the receiver may know it. */
+  /** The sender's commit index. Heartbeats cap it at the receiver's match index. */
   readonly commit: number;
-  /** Of `storage-append`: the vote to persist. */
+  /** For `storage-append`, the vote to persist. */
   readonly vote: PeerId;
-  /** The snapshot it carries. */
+  /** The snapshot to install or persist, if any. */
   readonly snapshot: Snapshot | undefined;
-  /** Whether a response refuses what was asked. */
+  /** Whether this response rejects the request. */
   readonly reject: boolean;
-  /** Of a refused `append`: where the sender's log may still match the leader's. */
+  /** For a rejected `append`, the highest index at which the follower's log may match. */
   readonly rejectHint: number;
-  /** Opaque bytes: a read's context, the position of a read round, the reason of a campaign. */
+  /** Opaque bytes: a read context, a heartbeat's read position, or a campaign type. */
   readonly context: Uint8Array | undefined;
-  /** Of storage messages: what to deliver once the work is done (in memory only). */
+  /** For storage messages, the responses to deliver on completion. Never serialized. */
   readonly responses: readonly Message[] | undefined;
   /** Election priority of the sender (opt-in, as in tikv/raft-rs; may be negative). */
   readonly priority: number;
-  /** Of a refused `append`: the index from which the follower asks for a snapshot (opt-in), or 0. */
+  /** For a rejected `append`, the minimum index of a snapshot requested by the follower, or 0. */
   readonly requestSnapshot: number;
   /** The term of the entry at `commit` (opt-in, commit-by-vote), or 0. */
   readonly commitTerm: number;
 }
 
-/** What is done to one peer: make it a voter, remove it, note an update (no effect), make it a learner. */
+/** Membership operation: add a voter, remove a peer, update a peer (no-op), or add a learner. */
 export type ConfChangeType = "add-node" | "remove-node" | "update-node" | "add-learner";
 
 /** One step of a configuration change. */
 export interface ConfChangeSingle {
-  /** What is done to the peer. */
+  /** Membership operation to perform. */
   readonly type: ConfChangeType;
-  /** The peer concerned. 0 makes the step a no-op. */
+  /** Target peer. 0 makes the change a no-op. */
   readonly peerId: PeerId;
 }
 
@@ -241,9 +245,9 @@ export type ConfChangeTransition = "auto" | "joint-implicit" | "joint-explicit";
 
 /** A change of a single peer: an entry of type `conf-change`. */
 export interface ConfChange {
-  /** What is done to the peer. */
+  /** Membership operation to perform. */
   readonly type: ConfChangeType;
-  /** The peer concerned. */
+  /** Target peer. */
   readonly peerId: PeerId;
   /** Opaque bytes for the application. */
   readonly context: Uint8Array | undefined;
@@ -256,7 +260,7 @@ export interface ConfChange {
 export interface ConfChangeV2 {
   /** Whether the change goes through a joint configuration. */
   readonly transition: ConfChangeTransition;
-  /** The changes, in order; none leaves a joint configuration. */
+  /** Changes to apply in order. An empty list leaves the joint configuration. */
   readonly changes: readonly ConfChangeSingle[];
   /** Opaque bytes for the application. */
   readonly context: Uint8Array | undefined;
@@ -276,7 +280,7 @@ export function createEntry(fields: Partial<RaftLogEntry>): RaftLogEntry {
   };
 }
 
-/** Builds a message of the one shape all messages have; absent fields hold their zero. */
+/** Builds a message. Omitted fields get their zero value. */
 export function createMessage(fields: Partial<Message> & { type: MessageType }): Message {
   return {
     type: fields.type,

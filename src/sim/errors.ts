@@ -1,5 +1,5 @@
 /**
- * The errors of the simulator: a broken promise of the simulated system, and a wrong option.
+ * The invariants that the simulator checks, and the error for a violation.
  *
  * @module
  */
@@ -8,60 +8,60 @@ import { RaftError } from "../raft/mod.ts";
 
 /** The properties a run is checked for. */
 export type Invariant =
-  /** All nodes that take part are of one cluster. */
+  /** All participating nodes have the same cluster identity. */
   | "one-bootstrap"
-  /** At most one leader a term (Raft §5.2). */
+  /** At most one leader is elected per term (Raft §5.2). */
   | "election-safety"
   /** A leader never overwrites or deletes entries of its log (Raft §5.3). */
   | "leader-append-only"
-  /** Entries of equal index and term are equal, and so is all before them (Raft §5.3). */
+  /** Logs that share an entry's index and term are identical up to that entry (Raft §5.3). */
   | "log-matching"
   /** A leader has every entry committed in an earlier term (Raft §5.4). */
   | "leader-completeness"
   /** No two replicas apply different commands at one index (Raft §5.4.3). */
   | "state-machine-safety"
-  /** Term, vote and commit index never go back, not across restarts either. */
+  /** Term, vote and commit index never regress, even across restarts. */
   | "monotonicity"
   /** applied <= commit <= last. */
   | "index-order"
-  /** What is acknowledged or committed is durable where it must be. */
+  /** Acknowledged state is durable locally, and committed entries are durable on a quorum. */
   | "durability"
-  /** At most one configuration change is not applied (thesis §4.1). */
+  /** At most one configuration change is pending (thesis §4.1). */
   | "one-configuration-change"
   /** Quorums of consecutive configurations overlap (thesis §4.3). */
   | "overlapping-quorums"
   /** The id of a member that was removed is never used again. */
   | "unique-peers"
-  /** Equal applied index, equal state. */
+  /** Replicas at the same applied index have the same state. */
   | "equal-state"
-  /** A command is applied once; one that was reported without effect is never applied. */
+  /** A command is applied at most once, and never if it was reported as dropped. */
   | "exactly-once"
   /** Reads and writes take effect at one moment between call and response. */
   | "linearizability"
-  /** Nothing throws; a peer never ends by itself. */
+  /** No unexpected exception is thrown and no peer fails. */
   | "no-exception"
-  /** What a store answers, and tells its watchers, is what the committed commands make of it. */
+  /** Key-value responses and watch events match the committed commands. */
   | "store-semantics"
-  /** A watcher is told of each change that concerns it once, in order. */
+  /** A watcher receives each matching event exactly once, in order. */
   | "watch-order"
-  /** A lease lives as long as was promised, and no longer than it must once its client is gone. */
+  /** A lease lasts for its granted TTL, and expires promptly once keep-alives stop. */
   | "lease-life"
-  /** Once the faults stop, the group comes to rest and serves. */
+  /** After faults stop, the replicas converge and serve requests. */
   | "convergence";
 
-/** A property does not hold: a bug in the simulated system, or in the simulator. */
+/** An invariant was violated, indicating a bug in the simulated system or the simulator. */
 export class InvariantViolation extends RaftError {
-  /** The property. */
+  /** The violated invariant. */
   readonly invariant: Invariant;
 
-  /** Names the invariant and the facts. */
+  /** Creates an error whose message starts with the invariant's name. */
   constructor(invariant: Invariant, message: string, options?: { cause?: unknown }) {
     super("SIM_INVARIANT", `${invariant}: ${message}`, options);
     this.invariant = invariant;
   }
 }
 
-/** Ends a run: `invariant` does not hold. */
+/** Fails the run by throwing an `InvariantViolation`. */
 export function violated(invariant: Invariant, message: string, cause?: unknown): never {
   throw new InvariantViolation(invariant, message, { cause });
 }

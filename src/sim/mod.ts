@@ -1,9 +1,10 @@
 /**
- * The simulator: real `Peer`s, core, log and state machine under a virtual clock, network and disk,
- * driven by one seed, and checked at every step. A run is a pure function of its options.
+ * Deterministic simulation testing. Runs the production node, Raft core and a state machine on a
+ * virtual clock, network and disk, and checks invariants at every step. The same seed and options
+ * always produce the same run.
  *
- * `simulated` tests a state machine of your own; bring a `SimStateMachine` and a `Workload` to check its
- * answers against a specification, too.
+ * Use `simulated` to test your own state machine. Implement `SimStateMachine` and `Workload` to
+ * also check its responses against a sequential model.
  *
  * @example
  * ```ts
@@ -16,11 +17,11 @@
  * @module
  */
 
-export { Chance } from "./world/random.ts";
+export { RandomStream } from "./world/random.ts";
 export { Coverage, RARE_EVENTS, type RareEvent } from "./world/coverage.ts";
 export * from "./world/environment.ts";
 export { type Invariant, InvariantViolation } from "./errors.ts";
-export type { StruckFault } from "./faults/faults.ts";
+export type { InjectedFault } from "./faults/faults.ts";
 export { historyFromJson, type HistoryOperation, historyToJson } from "./checks/history.ts";
 export { KvMachine } from "./workload/kv_machine.ts";
 export {
@@ -41,8 +42,8 @@ export {
   type LinearizabilityResult,
 } from "./checks/linearizability.ts";
 export type { Model, Operation, SimStateMachine, Workload } from "./workload/machine.ts";
-export { shrink, SHRINK_RUNS_MAX, type Shrunk } from "./shrink.ts";
+export { shrink, SHRINK_RUNS_MAX, type ShrinkResult } from "./shrink.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 export { simulated, type SimulatedOptions } from "./workload/machine_adapter.ts";
-export { STEERED_KINDS, type SteeredKind } from "./faults/targeted/kinds.ts";
+export { TARGETED_KINDS, type TargetedKind } from "./faults/targeted/kinds.ts";
 export type { TraceSink } from "./world/trace.ts";

@@ -1,6 +1,6 @@
 /**
- * Makes a failing run smaller while it still breaks the same property: fewer faults, fewer steps, a
- * quieter world, fewer nodes and clients.
+ * Minimizes a failing run while it still violates the same invariant, by reducing faults, steps,
+ * optional features, nodes and clients.
  *
  * @module
  */
@@ -8,20 +8,20 @@
 import type { Environment } from "./world/environment.ts";
 import { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 
-/** A failing run and how it fails. */
-export interface Shrunk {
+/** A minimized failing run. */
+export interface ShrinkResult {
   /** The smallest options that still fail. */
   readonly options: SimulationOptions;
-  /** What they come to. */
+  /** Result of running the minimized options. */
   readonly result: SimulationResult;
-  /** Runs that were tried. */
+  /** Number of simulations run while shrinking. */
   readonly runs: number;
 }
 
-/** Runs tried at most, by default. */
+/** Default limit on simulations run by `shrink`. */
 export const SHRINK_RUNS_MAX = 500;
 
-const QUIETER: readonly Partial<Environment>[] = [
+const SIMPLIFICATIONS: readonly Partial<Environment>[] = [
   { lossPerMille: 0 },
   { duplicatePerMille: 0 },
   { inOrder: true },
@@ -34,20 +34,20 @@ const QUIETER: readonly Partial<Environment>[] = [
 ];
 
 /**
- * Shrinks a failing run. Returns undefined when it does not fail.
+ * Minimizes a failing run. Returns undefined if the run passes.
  *
- * @param runsMax runs tried at most.
+ * @param runsMax Maximum number of simulations to run.
  */
 export async function shrink(
   options: SimulationOptions,
   runsMax: number = SHRINK_RUNS_MAX,
-): Promise<Shrunk | undefined> {
+): Promise<ShrinkResult | undefined> {
   const result = await simulate(options);
   if (result.violation === undefined) return undefined;
-  return await new Shrinking(options, result, runsMax).run();
+  return await new Shrinker(options, result, runsMax).run();
 }
 
-class Shrinking {
+class Shrinker {
   #options: SimulationOptions;
   #result: SimulationResult;
   #runs = 1;
@@ -59,11 +59,11 @@ class Shrinking {
     this.#runsMax = runsMax;
   }
 
-  async run(): Promise<Shrunk> {
+  async run(): Promise<ShrinkResult> {
     await this.#shortenSteps();
     await this.#dropFaults();
-    for (const quieter of QUIETER) {
-      await this.#try({ environment: { ...this.#options.environment, ...quieter } });
+    for (const simplification of SIMPLIFICATIONS) {
+      await this.#try({ environment: { ...this.#options.environment, ...simplification } });
     }
     if ((this.#options.regions ?? 1) > 1) await this.#try({ regions: 1 });
     if ((this.#options.nodes ?? 3) > 3) await this.#try({ nodes: 3 });
@@ -75,7 +75,7 @@ class Shrinking {
     return { options: this.#options, result: this.#result, runs: this.#runs };
   }
 
-  /** Whether a run with these options still fails in the same way; it then takes the place. */
+  /** Tries changed options and adopts them if the same invariant still fails. */
   async #try(change: Partial<SimulationOptions>): Promise<boolean> {
     if (this.#runs >= this.#runsMax) return false;
     this.#runs++;
@@ -98,7 +98,7 @@ class Shrinking {
     }
   }
 
-  /** Leaves out faults: large parts first, then smaller ones, until each is needed. */
+  /** Removes unnecessary faults in progressively smaller groups (delta debugging). */
   async #dropFaults(): Promise<void> {
     let numbers = this.#result.faults.map((fault) => fault.number);
     if (numbers.length > 0 && await this.#withOnly([])) return;

@@ -1,17 +1,17 @@
 /**
- * A run of the simulator: a cluster of real peers in a virtual world, driven by one seed.
+ * Runs one seeded simulation: fault injection, then convergence and linearizability checks.
  *
  * @module
  */
 
 import { checkInteger, ConfigError } from "../raft/mod.ts";
-import { Chance } from "./world/random.ts";
+import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
 import { converge } from "./checks/convergence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
 import { drawEnvironment } from "./world/random_environment.ts";
 import { InvariantViolation, violated } from "./errors.ts";
-import { Faults, type StruckFault } from "./faults/faults.ts";
+import { Faults, type InjectedFault } from "./faults/faults.ts";
 import { traceEnd } from "./world/fingerprint.ts";
 import type { HistoryOperation } from "./checks/history.ts";
 import { KvMachine } from "./workload/kv_machine.ts";
@@ -22,55 +22,82 @@ import { Membership } from "./faults/membership.ts";
 import type { TraceSink } from "./world/trace.ts";
 import { World } from "./world/world.ts";
 
-/** The options of a run. The run is a pure function of them. */
+/** Simulation options. Equal options produce identical runs. */
 export interface SimulationOptions {
-  /** An integer from 0 to 2^53-1. */
+  /** Random seed: an integer from 0 to 2^53-1. */
   readonly seed: number;
-  /** Nodes at the start, from 1 to 7. Default 3. */
+  /**
+   * Initial number of nodes, from 1 to 7.
+   *
+   * @default 3
+   */
   readonly nodes?: number;
-  /** Regions, 1 or 2, each with a replica on every node; they share its disk. Default 1. */
+  /**
+   * Number of regions (Raft groups), 1 or 2. Each has a replica on every node.
+   *
+   * @default 1
+   */
   readonly regions?: number;
-  /** How many events happen before the faults stop. Default 3,000. */
+  /**
+   * Number of events to run before faults stop.
+   *
+   * @default 3000
+   */
   readonly steps?: number;
-  /** Clients a region. Default 4. */
+  /**
+   * Clients per region, from 0 to 64.
+   *
+   * @default 4
+   */
   readonly clients?: number;
-  /** What to know better than the seed about faults. */
+  /** Overrides for the fault settings derived from the seed. */
   readonly faults?: FaultOptions;
-  /** Settings of the world that are not left to the seed. */
+  /** Overrides for the environment settings derived from the seed. */
   readonly environment?: Partial<Environment>;
-  /** Makes an empty state machine. Default: the simulator's own key-value store. */
+  /**
+   * Creates an empty state machine.
+   *
+   * @default () => new KvMachine()
+   */
   readonly stateMachine?: () => SimStateMachine;
-  /** Makes the workload that belongs to it. Default: puts, deletes, conditions and reads. */
+  /**
+   * Creates the client workload for the state machine.
+   *
+   * @default () => new KvWorkload()
+   */
   readonly workload?: () => Workload;
   /** Receives a readable trace. */
   readonly trace?: TraceSink;
-  /** Most steps of the check of a region's linearizability. Default `LINEARIZABILITY_STEPS_MAX`. */
+  /**
+   * Step limit for each region's linearizability check.
+   *
+   * @default LINEARIZABILITY_STEPS_MAX
+   */
   readonly linearizabilityStepsMax?: number;
 }
 
-/** How a run ended. */
+/** Outcome of a simulation run. */
 export interface SimulationResult {
-  /** Decides everything that is left to chance. */
+  /** The run's random seed. */
   readonly seed: number;
-  /** What did not hold; undefined when all was well. */
+  /** The invariant violation, or undefined if the run passed. */
   readonly violation: InvariantViolation | undefined;
   /**
-   * 16 hexadecimal digits over all that happened: the moment of every event, what the peers sent,
-   * wrote, committed and applied, results and states, faults, and what clients were answered. The same
-   * on every runtime.
+   * Hash of the whole run as 16 hex digits, identical on every runtime. Covers event times,
+   * messages, writes, commits, results, state, faults and client responses.
    */
   readonly traceHash: string;
-  /** Events, those after the faults included. */
+  /** Number of events run, including those after faults stopped. */
   readonly steps: number;
-  /** Virtual time, in microseconds. */
+  /** Elapsed virtual time, in microseconds. */
   readonly timeUs: number;
   /** How often each of `RARE_EVENTS` happened. */
   readonly coverage: readonly number[];
-  /** The faults that struck. */
-  readonly faults: readonly StruckFault[];
-  /** The history of each region. */
+  /** The injected faults. */
+  readonly faults: readonly InjectedFault[];
+  /** Client operation history of each region. */
   readonly histories: readonly (readonly HistoryOperation[])[];
-  /** Whether a check of linearizability was given up: the run shows less than others then. */
+  /** Whether a linearizability check hit its step limit and was inconclusive. */
   readonly isUndecided: boolean;
 }
 
@@ -78,15 +105,15 @@ const STEPS_DEFAULT = 3_000;
 const WRITE_DRAWS_MAX = 10_000;
 
 /**
- * Runs a simulation to its end.
+ * Runs a simulation. Failures of the simulated system are returned in `violation`, not thrown.
  *
- * @throws ConfigError by rejection, when an option is invalid, or when the workload gives no write in 10,000
- * operations. What goes wrong in the run is returned.
+ * @throws ConfigError if an option is invalid or the workload generates no write in 10,000
+ * operations.
  */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
   checkOptions(options);
   const { seed } = options;
-  const drawn = drawEnvironment(new Chance(seed, STREAMS.environment), options.faults ?? {});
+  const drawn = drawEnvironment(new RandomStream(seed, STREAMS.environment), options.faults ?? {});
   for (const name of Object.keys(options.environment ?? {})) {
     if (!Object.hasOwn(drawn, name)) throw new ConfigError(`environment has no setting "${name}"`);
   }
@@ -94,7 +121,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const createWorkload = options.workload ??
     ((): Workload => new KvWorkload() as unknown as Workload);
   const workload = createWorkload();
-  const lastWrite = someWrite(workload, new Chance(seed, STREAMS.clients));
+  const lastWrite = drawWrite(workload, new RandomStream(seed, STREAMS.clients));
   const world = new World(environment, options.trace);
   const cluster = new Cluster({
     world,
@@ -131,7 +158,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     steps: world.steps,
     timeUs: world.now,
     coverage,
-    faults: faults.struck,
+    faults: faults.injected,
     histories,
   };
 }
@@ -148,18 +175,18 @@ function checkOptions(options: SimulationOptions): void {
   }
 }
 
-function someWrite(workload: Workload, chance: Chance): Operation {
+function drawWrite(workload: Workload, random: RandomStream): Operation {
   for (let draw = 0; draw < WRITE_DRAWS_MAX; draw++) {
-    const operation = workload.next(chance, 0);
+    const operation = workload.next(random, 0);
     if (operation.kind === "write") return operation;
   }
   throw new ConfigError(
-    `workload must give a write now and then, as a run ends with one: none of ${WRITE_DRAWS_MAX} ` +
+    `workload must generate writes for the convergence check: none of ${WRITE_DRAWS_MAX} ` +
       "operations is a write",
   );
 }
 
-/** Returns whether a check was given up. */
+/** Checks each region's history for linearizability. Returns whether any check was inconclusive. */
 function checkHistories(cluster: Cluster, model: Model | undefined, stepsMax?: number): boolean {
   if (model === undefined) return false;
   let isUndecided = false;
@@ -170,7 +197,7 @@ function checkHistories(cluster: Cluster, model: Model | undefined, stepsMax?: n
     if (found.verdict !== "not linearizable") continue;
     violated(
       "linearizability",
-      `the history of key ${found.partition} of region ${regionId} has no valid order`,
+      `the history of key ${found.partition} of region ${regionId} is not linearizable`,
     );
   }
   return isUndecided;

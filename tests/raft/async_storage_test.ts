@@ -1,4 +1,4 @@
-/** Asynchronous storage writes: appends and applies on queues of their own, and the ABA case. */
+/** Asynchronous storage writes: separate append and apply queues, including the ABA case. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { APPEND_THREAD, APPLY_THREAD, createConfState, createEntry } from "../../src/raft/mod.ts";
@@ -9,14 +9,14 @@ const entries = (from: number, ...terms: number[]) =>
 const append = (term: number, index: number, logTerm: number, ...terms: number[]) =>
   message("append", { term, index, logTerm, entries: entries(index + 1, ...terms) });
 
-/** A member whose storage threads work only when told to. */
+/** Returns a member whose storage queues are processed manually. */
 function held(): Member {
   const member = single({ asyncStorageWrites: true });
   member.holdStorage = true;
   return member;
 }
 
-test("a write carries the entries, the hard state and the answers that wait for it", () => {
+test("a storage append carries the entries, hard state and deferred responses", () => {
   const member = held();
   member.step(append(1, 0, 0, 1, 1));
   assert.deepEqual(member.drive(), []);
@@ -43,7 +43,7 @@ test("an unchanged hard state leaves its fields zero", () => {
   assert.equal(write.entries.length, 1);
 });
 
-test("an answer that needs no write still waits for the writes before it", () => {
+test("a response that needs no write still waits for earlier writes", () => {
   const member = held();
   member.step(append(1, 0, 0, 1));
   member.drive();
@@ -53,7 +53,7 @@ test("an answer that needs no write still waits for the writes before it", () =>
   assert.equal(member.appendQueue[1].responses![0].type, "append-response");
 });
 
-test("an entry is applied only once it is stable here", () => {
+test("an entry is applied only once it is durable locally", () => {
   const member = held();
   member.step({ ...append(1, 0, 0, 1, 1), commit: 2 });
   member.drive();
@@ -67,7 +67,7 @@ test("an entry is applied only once it is stable here", () => {
   assert.equal(member.node.basicStatus().applied, 2);
 });
 
-test("a leader's entry counts for itself only once its own write is done", () => {
+test("a leader counts toward the quorum only after its own write completes", () => {
   const leader = makeLeader(single({ asyncStorageWrites: true }));
   leader.holdStorage = true;
   leader.node.propose(bytes("x"));
@@ -89,7 +89,7 @@ test("a vote for itself counts only once it is written", () => {
   assert.equal(member.role, "leader");
 });
 
-test("writes may be under way one behind the other", () => {
+test("multiple storage writes can be in flight", () => {
   const member = held();
   member.step(append(1, 0, 0, 1));
   member.drive();
@@ -106,8 +106,8 @@ test("writes may be under way one behind the other", () => {
 
 test("stable entries are read from storage, unstable ones from memory (ABA)", () => {
   const member = held();
-  // Entries of term 1, then others of term 2 in their place, then those of term 1 again, from a
-  // leader of term 3: three writes under way.
+  // Three in-flight writes: entries of term 1, conflicting entries of term 2, then the term 1
+  // entries again from a leader of term 3.
   member.step(append(1, 0, 0, 1, 1));
   member.drive();
   member.step(append(2, 0, 0, 2, 2));
@@ -116,8 +116,8 @@ test("stable entries are read from storage, unstable ones from memory (ABA)", ()
   member.drive();
   assert.equal(member.appendQueue.length, 3);
   member.workAppend();
-  // The first write is done. Its entries look just like those in memory, but the second write is
-  // about to replace them: they must not count as stable.
+  // The first write completes. Its entries match those in memory, but the second write is about to
+  // overwrite them, so they must not be marked stable.
   member.workAppend();
   assert.deepEqual(member.storedTerms(), [2, 2]);
   member.step({ ...append(3, 2, 1), commit: 2 });
@@ -129,7 +129,7 @@ test("stable entries are read from storage, unstable ones from memory (ABA)", ()
   assert.deepEqual(member.applyQueue[0].entries.map((entry) => entry.term), [1, 1]);
 });
 
-test("after a change of term the tail is let go of by the write that saves the term", () => {
+test("after a term change, the write that persists the term releases the unstable entries", () => {
   const member = held();
   member.step(append(1, 0, 0, 1));
   member.drive();
@@ -138,13 +138,13 @@ test("after a change of term the tail is let go of by the write that saves the t
   member.workAppend();
   member.step(message("heartbeat", { from: 3, term: 2, commit: 1 }));
   member.drive();
-  assert.equal(member.applyQueue.length, 0, "the answer of term 1 does not count");
+  assert.equal(member.applyQueue.length, 0, "the response of term 1 does not count");
   member.workAppend();
   member.drive();
   assert.equal(member.applyQueue.length, 1);
 });
 
-test("a snapshot is written by the append thread, and applied with its answer", () => {
+test("a snapshot is written by the append thread, and applied with its response", () => {
   const member = held();
   const confState = createConfState({ voters: [1, 2, 3] });
   const snapshot = { metadata: { index: 9, term: 1, confState }, data: new Uint8Array(0) };
@@ -161,7 +161,7 @@ test("a snapshot is written by the append thread, and applied with its answer", 
   assert.deepEqual(member.applyQueue[0].entries.map((entry) => entry.index), [10]);
 });
 
-test("a snapshot counts as applied even when its answer comes in a later term", () => {
+test("a snapshot counts as applied even when its response comes in a later term", () => {
   const member = held();
   const confState = createConfState({ voters: [1, 2, 3] });
   const snapshot = { metadata: { index: 9, term: 1, confState }, data: new Uint8Array(0) };
@@ -173,7 +173,7 @@ test("a snapshot counts as applied even when its answer comes in a later term", 
   assert.equal(member.node.basicStatus().applied, 9);
 });
 
-test("what is being applied is bounded by size, and the next page follows each answer", () => {
+test("unapplied entries are limited by size, and each apply response releases the next batch", () => {
   const member = single({ asyncStorageWrites: true, maxCommittedSizePerReady: 1 });
   member.step({ ...append(1, 0, 0, 1, 1, 1), commit: 3 });
   member.holdStorage = true;
@@ -198,7 +198,7 @@ test("a crash between the writes loses nothing that was acknowledged", () => {
   assert.deepEqual([acknowledged, member.lastIndex], [[1], 1]);
 });
 
-test("nothing is to be done twice: a taken Ready leaves none behind", () => {
+test("ready() does not return the same work twice", () => {
   const member = held();
   member.step(append(1, 0, 0, 1));
   member.drive();

@@ -1,6 +1,6 @@
 /**
- * What the browser runs: three replicas over a storage of arrays, an election, a proposal. The result
- * is left in the page as JSON.
+ * Browser script that runs an election and a proposal on three in-memory replicas, and writes the
+ * result to the DOM as JSON.
  */
 import {
   type ConfState,

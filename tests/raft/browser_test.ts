@@ -1,6 +1,5 @@
 /**
- * The core in a browser: its modules, with nothing but their types taken off, elect a leader among
- * three in headless Chromium. Skipped where there is no Chromium.
+ * Runs the Raft core in headless Chromium, with only its types stripped. Skipped without Chromium.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,7 +14,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = `<!doctype html><meta charset="utf-8"><body>
 <script type="module" src="/tests/raft/browser_page.js"></script></body>`;
 
-/** A module as a browser wants it. */
+/** Returns a module's source with TypeScript types stripped. */
 function withoutTypes(path: string): string {
   return ts.transpileModule(readFileSync(path, "utf8"), {
     compilerOptions: {
@@ -27,7 +26,7 @@ function withoutTypes(path: string): string {
   }).outputText;
 }
 
-/** Serves the page and the modules of the core, and nothing else. */
+/** Serves only the test page and the Raft core's modules. */
 function serve(): Promise<Server> {
   const server = createServer((request, response) => {
     const path = request.url ?? "/";

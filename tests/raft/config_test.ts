@@ -1,4 +1,4 @@
-/** The options: their defaults, and what is said about wrong ones. */
+/** Raft option defaults and validation errors. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -15,7 +15,7 @@ import { newStorage } from "./network.ts";
 const storage = newStorage(1, createConfState({ voters: [1] }));
 const base: Config = { id: 1, storage, random: () => 0 };
 
-function assertWrong(fields: Partial<Config>, text: string): void {
+function assertInvalid(fields: Partial<Config>, text: string): void {
   assert.throws(
     () => checkConfig({ ...base, ...fields }),
     (error: unknown) =>
@@ -24,7 +24,7 @@ function assertWrong(fields: Partial<Config>, text: string): void {
   );
 }
 
-test("every option but three has a default", () => {
+test("all options except id, storage and random have defaults", () => {
   assert.deepEqual(checkConfig(base), {
     ...base,
     electionTick: 10,
@@ -50,7 +50,7 @@ test("every option but three has a default", () => {
   });
 });
 
-test("0 means no limit, or the size of a message, where there is nothing smaller", () => {
+test("a size limit of 0 means unlimited or falls back to maxSizePerMessage", () => {
   const zero = checkConfig({ ...base, maxUncommittedSize: 0, maxInflightBytes: 0 });
   assert.deepEqual([zero.maxUncommittedSize, zero.maxInflightBytes], [Infinity, Infinity]);
   const small = checkConfig({ ...base, maxSizePerMessage: 77, maxCommittedSizePerReady: 0 });
@@ -58,31 +58,31 @@ test("0 means no limit, or the size of a message, where there is nothing smaller
   assert.equal(checkConfig({ ...base, maxSizePerMessage: 0 }).maxCommittedSizePerReady, 1);
 });
 
-test("an option out of its range is named, with what it must be and what it is", () => {
+test("an out-of-range option is reported with its name, valid range and value", () => {
   const max = Number.MAX_SAFE_INTEGER;
-  assertWrong({ id: 0 }, `id must be an integer from 1 to ${PEER_ID_MAX}: current value is 0`);
-  assertWrong(
+  assertInvalid({ id: 0 }, `id must be an integer from 1 to ${PEER_ID_MAX}: current value is 0`);
+  assertInvalid(
     { id: PEER_ID_MAX + 1 },
     `id must be an integer from 1 to ${PEER_ID_MAX}: current value is ${PEER_ID_MAX + 1}`,
   );
-  assertWrong(
+  assertInvalid(
     { heartbeatTick: 0 },
     "heartbeatTick must be an integer >= 1: current value is 0",
   );
-  assertWrong(
+  assertInvalid(
     { electionTick: 2.5 },
     "electionTick must be an integer >= 1: current value is 2.5",
   );
-  assertWrong(
+  assertInvalid(
     { electionTick: 3, heartbeatTick: 3 },
     "electionTick must be greater than heartbeatTick (3): current value is 3",
   );
-  assertWrong({ applied: -1 }, "applied must be an integer >= 0: current value is -1");
-  assertWrong(
+  assertInvalid({ applied: -1 }, "applied must be an integer >= 0: current value is -1");
+  assertInvalid(
     { maxInflightMessages: 0 },
     "maxInflightMessages must be an integer >= 1: current value is 0",
   );
-  assertWrong(
+  assertInvalid(
     { priority: 0.5 },
     `priority must be an integer >= -${max}: current value is 0.5`,
   );
@@ -94,47 +94,47 @@ test("an option out of its range is named, with what it must be and what it is",
       "maxInflightBytes",
     ]
   ) {
-    assertWrong(
+    assertInvalid(
       { [name]: -1 },
       `${name} must be a number of bytes >= 0, or Infinity: current value is -1`,
     );
   }
-  assertWrong(
+  assertInvalid(
     { maxSizePerMessage: 100, maxInflightBytes: 99 },
     "maxInflightBytes must be at least maxSizePerMessage (100): current value is 99",
   );
 });
 
-test("reads by lease need the check of the quorum", () => {
-  assertWrong(
+test("lease-based reads require checkQuorum", () => {
+  assertInvalid(
     { readOnly: "lease-based" },
     "checkQuorum must be enabled when readOnly is lease-based: current value is false",
   );
-  assertWrong(
+  assertInvalid(
     { readOnly: "fast" as "safe" },
     'readOnly must be "safe" or "lease-based": current value is fast',
   );
   checkConfig({ ...base, readOnly: "lease-based", checkQuorum: true });
 });
 
-test("a storage and a source of randomness must be there", () => {
+test("storage and random are required", () => {
   for (const value of [null, undefined, "x"]) {
-    assertWrong(
+    assertInvalid(
       { storage: value as unknown as Config["storage"] },
       `storage must be a LogStorage: current value is ${value}`,
     );
   }
-  assertWrong(
+  assertInvalid(
     { random: 4 as unknown as Config["random"] },
     "random must be a function: current value is 4",
   );
 });
 
-test("a node of a wrong configuration cannot be made", () => {
+test("RawNode rejects an invalid config", () => {
   assert.throws(() => new RawNode({ ...base, id: -1 }), ConfigError);
 });
 
-test("the silent logger says nothing", () => {
+test("SILENT_LOGGER discards messages", () => {
   for (const level of ["debug", "info", "warn", "error"] as const) {
     assert.equal(SILENT_LOGGER[level]("text"), undefined);
   }

@@ -1,6 +1,6 @@
 /**
- * Random schedules over three replicas, with synchronous and with asynchronous storage writes, held
- * to the safety properties of the paper (Raft figure 3), and to an end in which all agree.
+ * Runs random schedules on three replicas with synchronous and asynchronous storage writes,
+ * checking Raft's safety properties (figure 3) and final convergence.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ const schedule: fc.Arbitrary<Schedule> = fc.record({
   small: fc.boolean(),
 });
 
-/** A run with everything that must hold of all that happened in it. */
+/** A random schedule and the history needed to check its safety properties. */
 class Run {
   readonly network: Network;
   readonly #random: (bound: number) => number;
@@ -86,7 +86,7 @@ class Run {
     }
   }
 
-  /** Lets the storage threads of a member do some of their work, or all of it. */
+  /** Processes some or all of a member's queued storage work. */
   work(member: Member, all = false): void {
     this.network.drive(member.id);
     for (let i = 0; all ? member.appendQueue.length + member.applyQueue.length > 0 : i < 2; i++) {
@@ -111,7 +111,7 @@ class Run {
     }
   }
 
-  /** Lets everything come to rest in a healthy network. */
+  /** Heals the network and runs until the replicas converge. */
   end(): void {
     const { network } = this;
     network.heal();
@@ -132,7 +132,7 @@ class Run {
       const ends = [...network.members.values()].map((member) => member.lastIndex);
       if (new Set([...commits, ...ends]).size === 1 && round > 20) return;
     }
-    assert.fail("the replicas do not come to agree");
+    assert.fail("the replicas did not converge");
   }
 }
 

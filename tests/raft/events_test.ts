@@ -1,4 +1,4 @@
-/** The event sink: what a replica reports, with what validation of traces needs. */
+/** Protocol events emitted for trace validation. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { messageEventName, type RaftEvent } from "../../src/raft/mod.ts";
@@ -14,7 +14,7 @@ import {
 } from "./network.ts";
 import { createConfState } from "../../src/raft/mod.ts";
 
-/** A lone member 1 of three, and what it reports from now on. */
+/** Returns standalone member 1 of a three-voter group, and a function that drains its events. */
 function observed(options: MemberOptions = {}): { member: Member; take: () => RaftEvent[] } {
   const events: RaftEvent[] = [];
   const member = single({ ...options, events: (event) => events.push(event) });
@@ -23,7 +23,7 @@ function observed(options: MemberOptions = {}): { member: Member; take: () => Ra
 
 const names = (events: readonly RaftEvent[]) => events.map((event) => event.name);
 
-test("a replica reports its start, with the state it starts from", () => {
+test("a replica reports its initial state", () => {
   const { take } = observed();
   assert.deepEqual(take(), [{
     name: "InitState",
@@ -78,7 +78,7 @@ test("a pre-election is reported", () => {
   ]);
 });
 
-test("proposals, commits and what is received are reported with the message", () => {
+test("proposals, commits and received messages are reported", () => {
   const { member, take } = observed();
   makeLeader(member);
   take();
@@ -144,7 +144,7 @@ test("a change that is not appended is not reported", () => {
   assert.equal(names(take()).filter((name) => name === "ChangeConf").length, 1);
 });
 
-test("an installed snapshot reports the configuration it brings", () => {
+test("installing a snapshot reports its configuration", () => {
   const { member, take } = observed();
   take();
   const confState = createConfState({ voters: [1, 2] });
@@ -154,7 +154,7 @@ test("an installed snapshot reports the configuration it brings", () => {
   assert.deepEqual([applied?.configuration, applied?.logLength], [[[1, 2], []], 5]);
 });
 
-test("requests that are passed on are reported", () => {
+test("forwarded requests are reported", () => {
   const { member, take } = observed();
   member.step(message("heartbeat", { from: 2, term: 1 }));
   take();
@@ -162,7 +162,7 @@ test("requests that are passed on are reported", () => {
   assert.deepEqual(names(take()), ["ReceiveMessage", "SendMessage"]);
 });
 
-test("kinds are named as the specification of Raft does", () => {
+test("message events use the names of Raft's TLA+ specification", () => {
   const expected = {
     append: "AppendEntriesRequest",
     heartbeat: "AppendEntriesRequest",
@@ -181,7 +181,7 @@ test("kinds are named as the specification of Raft does", () => {
   }
 });
 
-test("watching changes nothing: the same run with and without a sink sends the same", () => {
+test("an event sink does not change the messages sent", () => {
   const run = (options: MemberOptions) => {
     const network = Network.of(3, options);
     network.elect(1);

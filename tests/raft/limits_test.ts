@@ -1,4 +1,4 @@
-/** The ends of the number ranges: the last term, the last index, the largest sizes. */
+/** Behavior at the maximum term, index and sizes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createConfState, createEntry, ProposalDroppedError } from "../../src/raft/mod.ts";
@@ -7,7 +7,7 @@ import { bytes, makeLeader, Member, message, newStorage, single, write } from ".
 
 const THREE = createConfState({ voters: [1, 2, 3] });
 
-/** A follower in a term, whose log ends at an index. */
+/** Returns a follower with the given term and last index. */
 function follower(term: number, index: number, options = {}): Member {
   const member = new Member(1, newStorage(1, THREE, { index, term: 1 }), options);
   write(member.storage, { hardState: { currentTerm: term, votedFor: 0, commitIndex: index } });
@@ -15,7 +15,7 @@ function follower(term: number, index: number, options = {}): Member {
   return member;
 }
 
-test("in the last term nobody campaigns any more, with or without pre-vote", () => {
+test("a replica at TERM_MAX does not campaign, with or without pre-vote", () => {
   for (const preVote of [false, true]) {
     const member = follower(TERM_MAX, 5, { preVote });
     member.node.campaign();
@@ -23,7 +23,7 @@ test("in the last term nobody campaigns any more, with or without pre-vote", () 
   }
 });
 
-test("the last term can be won and led", () => {
+test("a leader can be elected at TERM_MAX", () => {
   const member = follower(TERM_MAX - 1, 5);
   makeLeader(member);
   assert.equal(member.term, TERM_MAX);
@@ -31,7 +31,7 @@ test("the last term can be won and led", () => {
   assert.equal(member.lastIndex, 7);
 });
 
-test("a pre-vote for the last term may be asked and answered", () => {
+test("pre-vote works for TERM_MAX", () => {
   const member = follower(TERM_MAX - 1, 5, { preVote: true });
   member.node.campaign();
   assert.deepEqual(member.drive().map((m) => m.term), [TERM_MAX, TERM_MAX]);
@@ -41,7 +41,7 @@ test("a pre-vote for the last term may be asked and answered", () => {
   );
 });
 
-test("a log at its end elects nobody who could not append its first entry", () => {
+test("a replica at INDEX_MAX is not elected, since it could not append an entry", () => {
   const full = follower(5, INDEX_MAX);
   full.node.campaign();
   assert.equal(full.role, "follower");
@@ -49,7 +49,7 @@ test("a log at its end elects nobody who could not append its first entry", () =
   assert.equal(last.lastIndex, INDEX_MAX);
 });
 
-test("a log at its end drops proposals, also those that would cross it", () => {
+test("proposals that would exceed INDEX_MAX are dropped", () => {
   const leader = makeLeader(follower(5, INDEX_MAX - 3));
   const batch = [{ command: bytes("a") }, { command: bytes("b") }, { command: bytes("c") }];
   assert.throws(() => leader.node.proposeBatch(batch), ProposalDroppedError);
@@ -59,7 +59,7 @@ test("a log at its end drops proposals, also those that would cross it", () => {
   assert.throws(() => leader.node.propose(bytes("a")), ProposalDroppedError);
 });
 
-test("a follower at the end of all indices answers and stays whole", () => {
+test("a follower at the maximum index responds and stays consistent", () => {
   const member = follower(5, INDEX_MAX - 1);
   const entry = createEntry({ index: INDEX_MAX, term: 5 });
   member.step(
@@ -80,7 +80,7 @@ test("a follower at the end of all indices answers and stays whole", () => {
   assert.equal(member.sent.at(-1)!.index, INDEX_MAX);
 });
 
-test("a snapshot of the last index is installed", () => {
+test("a snapshot at the maximum index is installed", () => {
   const member = single();
   const snapshot = {
     metadata: { index: INDEX_MAX, term: 2, confState: THREE },

@@ -1,4 +1,4 @@
-/** What is refused before it is handled: typed, and without a trace. */
+/** Invalid messages are rejected with a typed error and without changing state. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -23,7 +23,7 @@ function follower(): Member {
   return member;
 }
 
-/** A leader of term 4 with the same log and its own entry. */
+/** A leader at term 4 with entries 1 to 3 and its own empty entry. */
 const leader = () => makeLeader(follower());
 
 function candidate(): Member {
@@ -33,18 +33,18 @@ function candidate(): Member {
   return member;
 }
 
-function assertRejected(member: Member, what: Message, code: string, why?: RegExp): void {
+function assertRejected(member: Member, what: Message, code: string, reason?: RegExp): void {
   const before = visibleState(member.node);
-  const refusal = member.node.step(what) as RaftError | undefined;
+  const rejection = member.node.step(what) as RaftError | undefined;
   const label = `${what.type} ${JSON.stringify(what)}`;
-  assert.equal(refusal?.code, code, label);
-  if (why !== undefined) assert.match(refusal!.message, why);
+  assert.equal(rejection?.code, code, label);
+  if (reason !== undefined) assert.match(rejection!.message, reason);
   assert.deepEqual(visibleState(member.node), before, label);
 }
 
-/** Refuses `what` in every role. */
-function assertRejectedByAll(what: Message, code: string, why?: RegExp): void {
-  for (const make of [follower, candidate, leader]) assertRejected(make(), what, code, why);
+/** Asserts that replicas in every role reject the message. */
+function assertRejectedByAll(what: Message, code: string, reason?: RegExp): void {
+  for (const make of [follower, candidate, leader]) assertRejected(make(), what, code, reason);
 }
 
 const confState = createConfState({ voters: [1, 2, 3] });
@@ -53,7 +53,7 @@ const snapshot = (index: number, term: number, conf = confState) => ({
   data: new Uint8Array(0),
 });
 
-test("kinds that only the local host makes are refused from anyone", () => {
+test("local message types are rejected from any sender", () => {
   const local: MessageType[] = [
     "hup",
     "beat",
@@ -84,13 +84,13 @@ test("storage messages come from the storage threads, and nothing else does", ()
   }
 });
 
-test("requests to the storage threads are no answers of theirs", () => {
+test("storage requests are rejected as storage responses", () => {
   for (const type of ["storage-append", "storage-apply"] as const) {
     assertRejectedByAll(message(type, { from: APPEND_THREAD }), "MESSAGE_REJECTED", /unknown/);
   }
 });
 
-test("an answer from someone outside the configuration is refused", () => {
+test("a response from a non-member is rejected", () => {
   const responses: MessageType[] = [
     "append-response",
     "vote-response",
@@ -105,12 +105,12 @@ test("an answer from someone outside the configuration is refused", () => {
   }
 });
 
-test("a kind that does not exist is refused", () => {
+test("an unknown message type is rejected", () => {
   const what = message("gossip" as MessageType, { term: 9 });
   assertRejectedByAll(what, "MESSAGE_REJECTED", /unknown message type gossip/);
 });
 
-test("a number that is no integer from 0 to 2^53-1 is refused in every field", () => {
+test("every numeric field must be an integer from 0 to 2^53-1", () => {
   const fields = [
     "from",
     "term",
@@ -134,7 +134,7 @@ test("a number that is no integer from 0 to 2^53-1 is refused in every field", (
   assert.equal(follower().step(message("vote", { term: 9, priority: -5 })), undefined);
 });
 
-test("a term after which there could be no election is refused", () => {
+test("a term above TERM_MAX is rejected", () => {
   const what = message("heartbeat", { term: TERM_MAX + 1 });
   assertRejectedByAll(what, "MESSAGE_REJECTED", /term must be at most/);
   const member = follower();
@@ -142,7 +142,7 @@ test("a term after which there could be no election is refused", () => {
   assert.equal(member.term, TERM_MAX);
 });
 
-test("leaders and candidates have an id, are somebody else and act in a term", () => {
+test("leader and candidate messages need a term and another replica's id", () => {
   const types: MessageType[] = ["append", "heartbeat", "snapshot", "vote", "pre-vote"];
   for (const type of types) {
     assertRejectedByAll(
@@ -153,13 +153,13 @@ test("leaders and candidates have an id, are somebody else and act in a term", (
     assertRejectedByAll(
       message(type, { from: 1, term: 9 }),
       "MESSAGE_REJECTED",
-      /this very replica/,
+      /this replica's own id/,
     );
     assertRejectedByAll(message(type, { term: 0 }), "MESSAGE_REJECTED", /term is missing/);
   }
 });
 
-test("an answer without a term counts for the current one", () => {
+test("a response without a term is treated as current", () => {
   const member = leader();
   const { lastIndex } = member.node.basicStatus();
   assert.equal(member.step(message("append-response", { term: 0, index: lastIndex })), undefined);
@@ -168,7 +168,7 @@ test("an answer without a term counts for the current one", () => {
   assert.equal(member.step(beyond)?.code, "MESSAGE_REJECTED");
 });
 
-test("a replica that has seen no term yet may refuse a pre-vote", () => {
+test("a replica that has seen no term yet may reject a pre-vote", () => {
   const member = single({ preVote: true });
   member.node.campaign();
   member.drive();
@@ -179,20 +179,20 @@ test("a replica that has seen no term yet may refuse a pre-vote", () => {
   assert.equal(member.role, "follower");
 });
 
-test("an answer in a replica's own name is refused where it would send to itself", () => {
+test("a self-addressed response is rejected if it would trigger a send to self", () => {
   assertRejectedByAll(
     message("heartbeat-response", { from: 1, term: 4 }),
     "MESSAGE_REJECTED",
-    /this very replica/,
+    /this replica's own id/,
   );
   assertRejectedByAll(
     message("append-response", { from: 1, term: 4, reject: true, index: 9, requestSnapshot: 3 }),
     "MESSAGE_REJECTED",
-    /this very replica/,
+    /this replica's own id/,
   );
 });
 
-test("a piece of log has no gap, and terms that rise to the leader's at most", () => {
+test("appended entries must be contiguous, with non-decreasing terms up to the leader's", () => {
   const append = (fields: Partial<Message>) => message("append", { term: 9, ...fields });
   const entry = (index: number, term: number, type: EntryType = "normal") =>
     createEntry({ index, term, type });
@@ -212,22 +212,28 @@ test("a piece of log has no gap, and terms that rise to the leader's at most", (
       /beyond 2\^53-1/,
     ],
   ];
-  for (const [fields, why] of cases) assertRejectedByAll(append(fields), "MESSAGE_REJECTED", why);
+  for (const [fields, reason] of cases) {
+    assertRejectedByAll(append(fields), "MESSAGE_REJECTED", reason);
+  }
 });
 
-test("a heartbeat does not commit what this replica does not have", () => {
+test("a heartbeat cannot commit beyond the last index", () => {
   for (const make of [follower, candidate]) {
     const what = message("heartbeat", { term: 4, commit: 4 });
     assertRejected(make(), what, "MESSAGE_REJECTED", /commit 4 is beyond the last index 3/);
   }
   const late = message("heartbeat", { term: 2, commit: 4 });
-  assert.equal(follower().step(late), undefined, "of an earlier term it is only ignored");
+  assert.equal(follower().step(late), undefined, "a stale heartbeat is ignored");
 });
 
-test("a snapshot is of a term that was, and of a configuration that can be", () => {
+test("a snapshot must have a valid index, term and configuration", () => {
   const of = (what: ReturnType<typeof snapshot>) =>
     message("snapshot", { term: 9, snapshot: what });
-  assertRejectedByAll(of(snapshot(9, 10)), "MESSAGE_REJECTED", /snapshot of term 10, beyond 9/);
+  assertRejectedByAll(
+    of(snapshot(9, 10)),
+    "MESSAGE_REJECTED",
+    /snapshot term 10 exceeds message term 9/,
+  );
   assertRejectedByAll(of(snapshot(0.5, 3)), "MESSAGE_REJECTED", /snapshot index must be/);
   assertRejectedByAll(of(snapshot(9, -1)), "MESSAGE_REJECTED", /snapshot term must be/);
   const invalid = [
@@ -245,7 +251,7 @@ test("a snapshot is of a term that was, and of a configuration that can be", () 
   }
 });
 
-test("nobody acknowledges, or asks for, what the leader does not have", () => {
+test("acknowledgements and snapshot requests beyond the leader's log are rejected", () => {
   const ack = message("append-response", { term: 4, index: 5 });
   assertRejected(leader(), ack, "MESSAGE_REJECTED", /index 5 is beyond the last index 4/);
   const request = message("append-response", {
@@ -258,7 +264,7 @@ test("nobody acknowledges, or asks for, what the leader does not have", () => {
   assert.equal(leader().step(message("append-response", { term: 4, index: 4 })), undefined);
 });
 
-test("a proposal has entries, of kinds that exist", () => {
+test("a proposal must have entries of known types", () => {
   assertRejectedByAll(message("propose"), "MESSAGE_REJECTED", /needs an entry/);
   const entries = [createEntry({}), createEntry({ type: "none" as EntryType })];
   assertRejectedByAll(
@@ -268,7 +274,7 @@ test("a proposal has entries, of kinds that exist", () => {
   );
 });
 
-test("a read and its answer carry one context", () => {
+test("a read and its response carry one context", () => {
   for (const type of ["read-index", "read-index-response"] as const) {
     for (const entries of [[], [createEntry({}), createEntry({})]]) {
       const what = message(type, { term: 4, entries });
@@ -277,7 +283,7 @@ test("a read and its answer carry one context", () => {
   }
 });
 
-test("the storage threads cannot have done what they were not given", () => {
+test("storage responses for work that was never issued are rejected", () => {
   const stored = (fields: Partial<Message>) =>
     message("storage-append-response", { from: APPEND_THREAD, ...fields });
   const applied = (fields: Partial<Message>) =>
@@ -289,7 +295,12 @@ test("the storage threads cannot have done what they were not given", () => {
     /handed out/,
   );
   const entries = [createEntry({ index: 3, term: 2 })];
-  assertRejected(follower(), applied({ entries }), "MESSAGE_REJECTED", /entry 3 was never handed/);
+  assertRejected(
+    follower(),
+    applied({ entries }),
+    "MESSAGE_REJECTED",
+    /entry 3 was never part of a Ready/,
+  );
   const half = snapshot(0.5, 2);
   assertRejected(follower(), stored({ snapshot: half }), "MESSAGE_REJECTED", /snapshot index must/);
   const odd = [createEntry({ index: 1.5, term: 2 })];
@@ -298,7 +309,7 @@ test("the storage threads cannot have done what they were not given", () => {
   assertRejectedByAll(applied({ term: 9 }), "MESSAGE_REJECTED", /term 9 is beyond/);
 });
 
-test("entries count as applied only once they were handed out to be applied", () => {
+test("entries can be reported as applied only after they were part of a Ready", () => {
   const member = single({ asyncStorageWrites: true, maxCommittedSizePerReady: 1 });
   const log = [1, 2, 3].map((index) => createEntry({ index, term: 2 }));
   member.step(message("append", { term: 3, entries: log, commit: 3 }));
@@ -308,16 +319,16 @@ test("entries count as applied only once they were handed out to be applied", ()
   member.drive();
   // Entry 1 is being applied; 2 and 3 are committed and wait.
   const early = message("storage-apply-response", { from: APPLY_THREAD, entries: log.slice(0, 2) });
-  assertRejected(member, early, "MESSAGE_REJECTED", /entry 2 was never handed out/);
+  assertRejected(member, early, "MESSAGE_REJECTED", /entry 2 was never part of a Ready/);
 });
 
-test("a number of a wrong kind in an answer of the storage does not keep it from ending", () => {
+test("step() terminates on an invalid number in a storage response", () => {
   const entries = [createEntry({ index: 1, term: Infinity })];
   const what = message("storage-apply-response", { from: APPLY_THREAD, entries });
   assert.equal(follower().step(what), undefined);
 });
 
-test("late and repeated answers of the storage threads are harmless", () => {
+test("delayed and duplicate storage responses are harmless", () => {
   const member = follower();
   const before = member.node.status();
   const entries = [createEntry({ index: 1, term: 2 })];
@@ -327,13 +338,17 @@ test("late and repeated answers of the storage threads are harmless", () => {
     const what = { from: APPEND_THREAD, term, index: 3, logTerm: 2, snapshot: snapshot(1, 2) };
     member.step(message("storage-append-response", what));
   }
-  assert.deepEqual(member.refusals, []);
+  assert.deepEqual(member.rejections, []);
   assert.deepEqual(member.node.status(), before);
 });
 
 test("a candidate cannot have an entry of a term that it has not seen", () => {
-  const why = /its last entry is of term 6, beyond 5/;
+  const reason = /last log term 6 exceeds message term 5/;
   for (const type of ["vote", "pre-vote"] as const) {
-    assertRejectedByAll(message(type, { term: 5, logTerm: 6, index: 9 }), "MESSAGE_REJECTED", why);
+    assertRejectedByAll(
+      message(type, { term: 5, logTerm: 6, index: 9 }),
+      "MESSAGE_REJECTED",
+      reason,
+    );
   }
 });

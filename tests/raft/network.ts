@@ -1,6 +1,6 @@
 /**
- * A deterministic network of replicas for tests of the core: `RawNode`s over memory storage, driven by
- * hand, with messages that wait in a queue until they are delivered, and may be lost on the way.
+ * A deterministic test network of `RawNode`s with memory storage. Tests control when queued
+ * messages are delivered or dropped.
  */
 import assert from "node:assert/strict";
 import {
@@ -26,7 +26,7 @@ import { MemoryStorage } from "../../src/storage/mod.ts";
 /** The options of a member, besides those the network fills in. */
 export type MemberOptions = Partial<Omit<Config, "id" | "storage">>;
 
-/** A generator of integers below a bound that always gives the same ones for a seed (mulberry32). */
+/** Returns a seeded generator of integers below a bound (mulberry32). */
 export function seededRandom(seed: number): (bound: number) => number {
   let state = seed >>> 0;
   return (bound) => {
@@ -49,17 +49,17 @@ export function newStorage(
   return new MemoryStorage({ regionId: 1, peerId: id, initial: { ...initial, confState } });
 }
 
-/** Writes, and fails at once when the storage refuses: the core must never ask for a wrong write. */
+/** Writes to storage and asserts success, because the core must never issue an invalid write. */
 export function write(storage: MemoryStorage, parts: Parameters<MemoryStorage["append"]>[0]): void {
   storage.append(parts).catch(() => {});
   const entries = parts.entries ?? [];
   const last = entries[entries.length - 1]?.index ?? parts.snapshot?.metadata.index;
   if (last === undefined) return;
-  assert.equal(storage.lastIndex(), last, "the storage refused the write");
+  assert.equal(storage.lastIndex(), last, "the storage rejected the write");
   if (entries.length > 0) assert.equal(storage.term(last), entries[entries.length - 1].term);
 }
 
-/** One replica with its storage, its state machine (a list) and what its host keeps across a restart. */
+/** A test replica with its storage and a state machine that lists the applied entries. */
 export class Member {
   readonly id: PeerId;
   readonly storage: MemoryStorage;
@@ -71,16 +71,16 @@ export class Member {
   /** Every configuration that was applied. */
   configurations: ConfState[] = [];
   readStates: ReadState[] = [];
-  /** Everything it wanted to send, in order. */
+  /** All outgoing messages, in order. */
   sent: Message[] = [];
   /** Rejections that `step` returned. */
-  refusals: RaftError[] = [];
+  rejections: RaftError[] = [];
   /** With asynchronous writes: work that the storage threads have not done yet. */
   appendQueue: Message[] = [];
   applyQueue: Message[] = [];
   /** Whether the storage threads wait for `workAppend` and `workApply`. */
   holdStorage = false;
-  /** Whether nothing is taken from it, as of a process that is down. */
+  /** Whether the member is down, so its Readys are not processed. */
   down = false;
 
   constructor(id: PeerId, storage: MemoryStorage, options: MemberOptions = {}) {
@@ -101,7 +101,7 @@ export class Member {
     });
   }
 
-  /** Starts over from what is on disk. What was not written is lost. */
+  /** Restarts from storage, losing unwritten state. */
   restart(): void {
     this.appendQueue = [];
     this.applyQueue = [];
@@ -149,7 +149,7 @@ export class Member {
     return terms;
   }
 
-  /** Carries out every Ready there is, and returns the messages for others. */
+  /** Processes all pending Readys and returns the messages for other members. */
   drive(): Message[] {
     const out: Message[] = [];
     if (this.down) return out;
@@ -188,7 +188,7 @@ export class Member {
     while (this.applyQueue.length > 0) out.push(...this.workApply());
   }
 
-  /** Does the oldest write; returns the messages for others that waited for it. */
+  /** Completes the oldest queued write and returns its responses for other members. */
   workAppend(): Message[] {
     const message = this.appendQueue.shift();
     if (message === undefined) return [];
@@ -226,7 +226,7 @@ export class Member {
 
   apply(entries: readonly RaftLogEntry[]): void {
     for (const entry of entries) {
-      // Entries below a snapshot that came in between are part of it.
+      // Skip entries covered by a snapshot that was installed in the meantime.
       if (entry.index <= this.appliedIndex) continue;
       assert.equal(entry.index, this.appliedIndex + 1, "entries are applied in order");
       this.appliedIndex = entry.index;
@@ -240,18 +240,18 @@ export class Member {
 
   step(message: Message): RaftError | undefined {
     if (this.down) return undefined;
-    const refusal = this.node.step(message);
-    if (refusal !== undefined) this.refusals.push(refusal);
-    return refusal;
+    const rejection = this.node.step(message);
+    if (rejection !== undefined) this.rejections.push(rejection);
+    return rejection;
   }
 }
 
 /** Replicas and the messages between them. */
 export class Network {
   readonly members = new Map<PeerId, Member>();
-  /** Messages on their way, oldest first. */
+  /** In-flight messages, oldest first. */
   wire: Message[] = [];
-  /** Whether a message is lost; asked when it is sent. */
+  /** Decides at send time whether to drop a message. */
   loses: (message: Message) => boolean = () => false;
   readonly #cut = new Set<string>();
 
@@ -310,12 +310,12 @@ export class Network {
     this.loses = () => false;
   }
 
-  /** Loses messages of these kinds from now on. */
+  /** Drops all future messages of these types. */
   lose(...types: MessageType[]): void {
     this.loses = (message) => types.includes(message.type);
   }
 
-  /** Carries out what `id` has to do; its messages are then on their way. */
+  /** Processes a member's Readys and queues its messages. */
   drive(id: PeerId): void {
     this.send(this.member(id).drive());
   }
@@ -331,23 +331,23 @@ export class Network {
     }
   }
 
-  /** Delivers everything, in order, until nothing is on its way and nobody has anything to do. */
+  /** Delivers messages in order until the network is idle. */
   settle(): void {
     this.driveAll();
     for (let steps = 0; this.wire.length > 0; steps++) {
-      assert.ok(steps < 100_000, "the network does not come to rest");
+      assert.ok(steps < 100_000, "the network did not become idle");
       this.deliverAt(0);
     }
   }
 
-  /** Delivers the message at a position of the queue, and carries out what follows from it. */
+  /** Delivers the message at a queue position and processes the resulting Readys. */
   deliverAt(position: number): RaftError | undefined {
     const [message] = this.wire.splice(position, 1);
     const receiver = this.members.get(message.to);
     if (receiver === undefined) return undefined;
-    const refusal = receiver.step(message);
+    const rejection = receiver.step(message);
     this.drive(receiver.id);
-    return refusal;
+    return rejection;
   }
 
   tick(id: PeerId, count = 1): void {
@@ -357,7 +357,7 @@ export class Network {
     }
   }
 
-  /** Lets `id` win an election, and everything that follows settle. */
+  /** Elects `id` and runs until the network is idle. */
   elect(id: PeerId): Member {
     this.node(id).campaign();
     this.settle();
@@ -375,7 +375,7 @@ export class Network {
   }
 }
 
-/** A message to replica `to`, for tests that speak to one replica directly. */
+/** Builds a message for tests that step a single replica directly. */
 export function message(type: MessageType, fields: Partial<Message> = {}): Message {
   return createMessage({ type, to: 1, from: 2, ...fields });
 }
@@ -388,7 +388,7 @@ export function single(
   return new Member(1, newStorage(1, createConfState(fields)), options);
 }
 
-/** Makes a lone member leader by answering for the others. Its messages are discarded. */
+/** Elects a standalone member by faking the other votes. Discards its messages. */
 export function makeLeader(member: Member): Member {
   member.node.campaign();
   member.drive();
@@ -411,7 +411,7 @@ export function makeLeader(member: Member): Member {
   return member;
 }
 
-/** All that can be seen of a replica from outside, for comparing before and after. */
+/** Returns a replica's observable state, for before-and-after comparisons. */
 export function visibleState(node: RawNode): unknown {
   return structuredClone({ status: node.status(), hasReady: node.hasReady() });
 }

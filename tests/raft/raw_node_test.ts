@@ -1,4 +1,4 @@
-/** `RawNode` itself: what it starts from, what a Ready holds, what it refuses of its host. */
+/** `RawNode` startup, Ready contents and API misuse. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -44,7 +44,7 @@ test("a fresh node has nothing to do", () => {
   });
 });
 
-test("a restarted node goes on from its storage, and applies again what is above applied", () => {
+test("a restarted node resumes from storage and redelivers entries after the applied index", () => {
   const storage = newStorage(1, THREE);
   write(storage, {
     entries: entries(1, 1, 1, 2),
@@ -59,14 +59,14 @@ test("a restarted node goes on from its storage, and applies again what is above
   assert.equal(start(2).hasReady(), false);
 });
 
-test("what was applied was committed, though the commit index was not saved in time", () => {
+test("the applied index raises a stale stored commit index", () => {
   const storage = newStorage(1, THREE);
   write(storage, { entries: entries(1, 1, 1) });
   const node = new RawNode({ id: 1, storage, random: () => 0, applied: 2 });
   assert.deepEqual([node.basicStatus().applied, node.basicStatus().hardState.commitIndex], [2, 2]);
 });
 
-test("what was compacted was committed, though the commit index was not saved in time", () => {
+test("the compacted index raises a stale stored commit index", () => {
   const storage = newStorage(1, THREE, { index: 7, term: 2 });
   const hardState = { currentTerm: 3, votedFor: 2, commitIndex: 5 };
   storage.initialState = () => ({ hardState, confState: THREE });
@@ -74,13 +74,13 @@ test("what was compacted was committed, though the commit index was not saved in
   assert.deepEqual(node.basicStatus().hardState, { ...hardState, commitIndex: 7 });
 });
 
-test("applied below the snapshot counts as the snapshot", () => {
+test("an applied index below the snapshot is raised to the snapshot index", () => {
   const storage = newStorage(1, THREE, { index: 7, term: 2 });
   const node = new RawNode({ id: 1, storage, random: () => 0, applied: 3 });
   assert.equal(node.basicStatus().applied, 7);
 });
 
-test("a storage that contradicts itself is refused at the start", () => {
+test("inconsistent storage is rejected at startup", () => {
   const start = (fields: Partial<Config["storage"]>, applied = 0) => {
     const storage = newStorage(1, THREE);
     return new RawNode({
@@ -116,7 +116,7 @@ test("a storage that contradicts itself is refused at the start", () => {
   );
 });
 
-test("two Readys without an advance, and an advance without a Ready, are bugs of the host", () => {
+test("unpaired ready() and advance() calls throw", () => {
   const { node } = single();
   assert.throws(() => node.advance(), RaftInvariantError);
   node.campaign();
@@ -145,7 +145,7 @@ test("a Ready holds the soft state when it changed, and the hard state when it c
   assert.deepEqual([second.hardState, second.mustSync], [undefined, false]);
 });
 
-test("only the commit index changed: it is written, but need not be synced", () => {
+test("a change to only the commit index is persisted without a sync", () => {
   const member = single();
   member.step(message("append", { term: 1, entries: entries(1, 1) }));
   member.drive();
@@ -175,7 +175,7 @@ test("committed entries come in pages over several Readys", () => {
   assert.deepEqual(pages, [[1], [2], [3]]);
 });
 
-test("what arrives between a Ready and its advance is in the next Ready", () => {
+test("input between ready() and advance() appears in the next Ready", () => {
   const member = single();
   member.step(message("append", { term: 1, entries: entries(1, 1) }));
   const ready = member.node.ready();
@@ -196,7 +196,7 @@ test("a command and its context travel to the applied entry unchanged", () => {
   assert.deepEqual([text(applied.command), text(applied.context!)], ["command", "context"]);
 });
 
-test("a batch without proposals is refused", () => {
+test("a batch without proposals is rejected", () => {
   const leader = makeLeader(single());
   assert.throws(() => leader.node.proposeBatch([]), MessageRejectedError);
 });
@@ -248,7 +248,7 @@ test("a hard state is empty when nothing was ever recorded", () => {
   assert.equal(isEmptyHardState({ currentTerm: 0, votedFor: 0, commitIndex: 0 }), true);
 });
 
-test("a logger is told what happens, and the errors have names and codes", () => {
+test("events are logged, and errors have names and codes", () => {
   const lines: string[] = [];
   const log = (line: string) => lines.push(line);
   const logger = { debug: log, info: log, warn: log, error: log };
@@ -262,7 +262,7 @@ test("a logger is told what happens, and the errors have names and codes", () =>
   ]);
 });
 
-test("the same inputs give the same outputs, always", () => {
+test("the same inputs produce the same outputs", () => {
   const run = () => {
     const random = seededRandom(7);
     const member = new Member(1, newStorage(1, THREE), { random, preVote: true });

@@ -1,4 +1,4 @@
-/** Linearizable reads: ReadIndex by position and by lease (thesis §6.4). */
+/** Read-only requests: ReadIndex and lease-based reads (thesis §6.4). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -28,7 +28,7 @@ const names = (reads: readonly { request: Message }[]) =>
   reads.map((read) => text(read.request.entries[0].command));
 const position = (value: number) => Uint8Array.from([value, 0, 0, 0, 0, 0, 0, 0]);
 
-test("an echo confirms every request up to its position, in order", () => {
+test("an acknowledgement confirms all reads up to its position, in order", () => {
   const reads = new ReadOnly();
   assert.equal(reads.heartbeatContext(), undefined);
   for (const name of ["a", "b", "c"]) reads.add(5, request(name), 1);
@@ -44,7 +44,7 @@ test("an echo confirms every request up to its position, in order", () => {
   assert.equal(reads.heartbeatContext(), undefined);
 });
 
-test("a late echo does not take back a newer one", () => {
+test("a delayed acknowledgement does not override a newer one", () => {
   const reads = new ReadOnly();
   for (const name of ["a", "b"]) reads.add(5, request(name), 1);
   reads.receiveAck(2, position(2));
@@ -52,7 +52,7 @@ test("a late echo does not take back a newer one", () => {
   assert.deepEqual(names(reads.takeConfirmed(voters(1, 2, 3))), ["a", "b"]);
 });
 
-test("a position that was never issued, or no position at all, confirms nothing", () => {
+test("an unissued or malformed position confirms no reads", () => {
   const reads = new ReadOnly();
   reads.add(5, request("a"), 1);
   const useless = [
@@ -119,7 +119,7 @@ test("a read is served at the commit index of its arrival, after a quorum confir
   assert.deepEqual(leader.readStates, [{ index: 1, context: bytes("r") }]);
 });
 
-test("equal contexts of the users do not confirm each other (etcd#20418)", () => {
+test("reads with equal contexts do not confirm each other (etcd#20418)", () => {
   const leader = servingLeader();
   leader.node.readIndex(bytes("same"));
   const [first] = leader.drive();
@@ -129,7 +129,7 @@ test("equal contexts of the users do not confirm each other (etcd#20418)", () =>
   assert.deepEqual(readNames(leader), ["same"]);
 });
 
-test("the echoes of learners do not confirm a read", () => {
+test("learner acknowledgements do not confirm a read", () => {
   const leader = makeLeader(single({}, { voters: [1, 2, 3], learners: [4] }));
   leader.step(message("append-response", { from: 2, index: 1, term: 1 }));
   leader.drive();
@@ -147,10 +147,10 @@ test("a context of any length from a peer is harmless", () => {
   leader.drive();
   for (const length of [0, 1, 7, 9, 5000]) echo(leader, 2, new Uint8Array(length).fill(7));
   assert.deepEqual(leader.readStates, []);
-  assert.deepEqual(leader.refusals, []);
+  assert.deepEqual(leader.rejections, []);
 });
 
-test("a heartbeat whose echo was lost is repeated while reads wait", () => {
+test("heartbeats repeat the read position while reads are pending", () => {
   const leader = servingLeader();
   leader.node.readIndex(bytes("r"));
   leader.drive();
@@ -163,7 +163,7 @@ test("a heartbeat whose echo was lost is repeated while reads wait", () => {
   assert.equal(leader.drive()[0].context, undefined);
 });
 
-test("before the first commit of its term a leader lets reads wait (Raft §8)", () => {
+test("a leader postpones reads until the first commit of its term (Raft §8)", () => {
   const leader = makeLeader(single());
   leader.node.readIndex(bytes("r"));
   assert.deepEqual(leader.drive(), []);
@@ -174,7 +174,7 @@ test("before the first commit of its term a leader lets reads wait (Raft §8)", 
   assert.deepEqual(leader.readStates, [{ index: 1, context: bytes("r") }]);
 });
 
-test("reads that wait are forgotten when the leader is deposed", () => {
+test("pending reads are dropped when the leader steps down", () => {
   const leader = makeLeader(single());
   leader.node.readIndex(bytes("postponed"));
   leader.step(message("append-response", { from: 2, index: 1, term: 1 }));
@@ -206,7 +206,7 @@ test("a request that confirms its leader needs no heartbeat in a group of three 
   assert.equal(types(5, true).filter((type) => type === "heartbeat").length, 4);
 });
 
-test("such a request confirms no other read: that may have been asked for later", () => {
+test("a request that confirms its leader does not confirm other reads", () => {
   const leader = servingLeader();
   leader.node.readIndex(bytes("own"));
   leader.drive();
@@ -216,7 +216,7 @@ test("such a request confirms no other read: that may have been asked for later"
   assert.deepEqual(leader.readStates, []);
 });
 
-test("a follower's read is answered by its leader, in the follower's name", () => {
+test("the leader responds to a read forwarded by a follower", () => {
   const network = Network.of(3);
   network.elect(1);
   network.propose(1, "a");
@@ -249,15 +249,15 @@ test("a leader that was cut off serves no read in safe mode", () => {
   assert.deepEqual(network.member(1).readStates, []);
 });
 
-test("with a lease a leader serves reads at once, without messages (thesis §6.4.1)", () => {
+test("with a lease a leader serves reads immediately, without messages (thesis §6.4.1)", () => {
   const leader = servingLeader({ checkQuorum: true, readOnly: "lease-based" });
   leader.node.readIndex(bytes("r"));
   assert.deepEqual(leader.drive(), []);
   assert.deepEqual(leader.readStates, [{ index: 1, context: bytes("r") }]);
   leader.step(request("remote"));
-  const [answer] = leader.drive();
-  assert.deepEqual([answer.type, answer.to, answer.index], ["read-index-response", 2, 1]);
-  assert.equal(text(answer.entries[0].command), "remote");
+  const [response] = leader.drive();
+  assert.deepEqual([response.type, response.to, response.index], ["read-index-response", 2, 1]);
+  assert.equal(text(response.entries[0].command), "remote");
 });
 
 test("with a lease a new leader still waits for its first commit", () => {
@@ -291,7 +291,7 @@ test("the only incoming voter of a joint configuration does not serve reads alon
   assert.deepEqual(readNames(leader), ["r"]);
 });
 
-test("a leader that was removed does not answer for the one voter that is left", () => {
+test("a leader that was removed does not response for the one voter that is left", () => {
   const network = Network.of(2);
   network.elect(1);
   network.node(1).proposeConfChange({ type: "remove-node", peerId: 1, context: undefined });
@@ -303,7 +303,7 @@ test("a leader that was removed does not answer for the one voter that is left",
   assert.deepEqual(network.member(1).readStates, []);
 });
 
-test("a follower hands on the answer to its read", () => {
+test("a follower reports a read response as a read state", () => {
   const follower = single();
   follower.step(message("heartbeat", { term: 1 }));
   follower.step(
@@ -318,7 +318,7 @@ test("a follower hands on the answer to its read", () => {
   assert.deepEqual(follower.node.status().confState, createConfState({ voters: [1, 2, 3] }));
 });
 
-test("a leader that was removed still answers the reads of those who follow it", () => {
+test("a removed leader still serves its followers' reads", () => {
   const network = Network.of(3);
   const leader = network.elect(1);
   leader.node.proposeConfChange({ type: "remove-node", peerId: 1, context: undefined });
@@ -331,7 +331,7 @@ test("a leader that was removed still answers the reads of those who follow it",
   assert.deepEqual(network.member(2).readStates, [{ index: 2, context: bytes("r") }]);
 });
 
-test("a read is answered when those who had not confirmed it are removed", () => {
+test("a read completes when the voters that had not confirmed it are removed", () => {
   const network = Network.of(2);
   const leader = network.elect(1);
   leader.node.proposeConfChange({ type: "remove-node", peerId: 2, context: undefined });

@@ -20,7 +20,7 @@ import {
   type Workload,
 } from "../../src/sim/mod.ts";
 
-/** Runs the command; what it prints is collected. */
+/** Runs the simulator command and captures its output. */
 async function run(...args: string[]): Promise<{ code: number; out: string; errors: string }> {
   const lines: string[] = [];
   const errors: string[] = [];
@@ -32,7 +32,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; erro
   return { code, out: lines.join("\n"), errors: errors.join("\n") };
 }
 
-test("the command of a run repeats it", async () => {
+test("a run's printed command reproduces it", async () => {
   for (const environment of [{ inOrder: true, limits: {} }, { lossPerMille: 0 }]) {
     const faults = "lossPerMille" in environment ? {} : { only: [1, 2], lossPerMille: 0 };
     const options = { ...runOfSeed(7, {}), steps: 900, faults, environment };
@@ -47,7 +47,7 @@ test("the command of a run repeats it", async () => {
   }
 });
 
-const REJECTED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
+const REJECTED: readonly (readonly [args: readonly string[], reason: RegExp])[] = [
   [["--seed", "x"], /--seed .* must be an integer >= 0/],
   [["--seeds", "0"], /--seeds .* must be an integer >= 1/],
   [["--stop-after", "0"], /--stop-after .* must be an integer >= 1/],
@@ -69,17 +69,17 @@ const REJECTED: readonly (readonly [args: readonly string[], why: RegExp])[] = [
   [["--merge", "a.json", "--seeds", "2"], /--merge .* cannot be used with option '--seeds/],
 ];
 
-for (const [args, why] of REJECTED) {
-  test(`${args.join(" ")} is refused`, async () => {
+for (const [args, reason] of REJECTED) {
+  test(`${args.join(" ")} is rejected`, async () => {
     const { code, out, errors } = await run(...args);
     assert.equal(code, 2);
     assert.equal(out, "");
-    assert.match(errors, why);
+    assert.match(errors, reason);
     assert.match(errors, /deno task sim \[options\]/);
   });
 }
 
-test("no faults at all may be wanted", () => {
+test("all faults can be disabled", () => {
   assert.deepEqual(parseSimArguments(["--only", ""]).options.faults, { only: [] });
 });
 
@@ -98,19 +98,19 @@ test("a sweep that is interrupted fails, as not all of its seeds ran", async () 
   assert.match(errors, /FAILED: \d+ of 100000 seeds ran/);
 });
 
-/** A summary of so many seeds, in which all was well. */
+/** Returns the summary of a passing sweep over `seeds` seeds. */
 function summaryOf(seeds: number, change: Partial<Summary> = {}): Summary {
   return { ...emptySummary(), seeds, coverage: RARE_EVENTS.map(() => 1), ...change };
 }
 
-test("a sweep fails by violations, missing seeds, checks given up, and what was never reached", () => {
+test("a sweep fails on violations, missing seeds, inconclusive checks and coverage gaps", () => {
   assert.deepEqual(shortcomings(summaryOf(5_000, { undecided: 10 }), 5_000), []);
   assert.deepEqual(shortcomings(summaryOf(10, { undecided: 1 }), 10), []);
   const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
   const coverage = RARE_EVENTS.map((_, position) => position === 0 ? 0 : 1);
   assert.deepEqual(shortcomings(summaryOf(4_999, { coverage }), 4_999), []);
   for (
-    const [change, why] of [
+    const [change, reason] of [
       [{ failed }, /^1 seeds broke a property/],
       [{ undecided: 11 }, /^11 checks of linearizability were given up/],
       [{ seeds: 4_999 }, /^4999 of 5000 seeds ran/],
@@ -119,28 +119,28 @@ test("a sweep fails by violations, missing seeds, checks given up, and what was 
   ) {
     const found = shortcomings(summaryOf(5_000, change), 5_000);
     assert.equal(found.length, 1);
-    assert.match(found[0], why);
+    assert.match(found[0], reason);
   }
 });
 
-/** What `--merge` makes of summaries of sweeps, each from a seed on. */
+/** Runs `--merge` on sweep summaries, each with its first seed. */
 async function merge(
   ...sweeps: readonly (readonly [from: number, summary: Summary, steps?: number])[]
 ): Promise<{ code: number; out: string; errors: string }> {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-summaries-"));
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-summaries-"));
   try {
     const files = sweeps.map(([from, summary, steps], position) => {
-      const file = join(folder, `${position}.json`);
+      const file = join(directory, `${position}.json`);
       writeSummary(file, summary, { from, seeds: 100, options: { steps } }, 1);
       return file;
     });
     return await run("--merge", files.join());
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
-test("sweeps of different seeds, or of other worlds, are merged", async () => {
+test("sweeps with different seeds or environments are merged", async () => {
   const { code, out, errors } = await merge(
     [0, summaryOf(100)],
     [100, summaryOf(100)],
@@ -154,7 +154,7 @@ test("sweeps of different seeds, or of other worlds, are merged", async () => {
 test("a merge fails where a sweep of all the seeds would have failed", async () => {
   const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
   for (
-    const [sweeps, why] of [
+    const [sweeps, reason] of [
       [[[0, summaryOf(100, { failed })]], /FAILED: 1 seeds broke a property/],
       [[[0, summaryOf(99)], [100, summaryOf(100)]], /FAILED: 199 of 200 seeds ran/],
       [[[0, summaryOf(100)], [99, summaryOf(100)]], /0\.json and .*1\.json are of the same seeds/],
@@ -162,24 +162,24 @@ test("a merge fails where a sweep of all the seeds would have failed", async () 
   ) {
     const { code, errors } = await merge(...sweeps);
     assert.equal(code, 1);
-    assert.match(errors, why);
+    assert.match(errors, reason);
   }
 });
 
-test("what is no summary of a sweep cannot be merged", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-summaries-"));
+test("--merge rejects a file that is not a sweep summary", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-summaries-"));
   try {
-    const file = join(folder, "history.json");
+    const file = join(directory, "history.json");
     writeFileSync(file, '{"version": 1, "operations": []}');
     const { code, out, errors } = await run("--merge", file);
     assert.deepEqual([code, out], [2, ""]);
     assert.match(errors, /history\.json must be the summary of a sweep/);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 
-/** Answers reads with a revision that never was, once so much is applied that a check takes steps. */
+/** Returns an impossible revision for reads, once the history is long enough to need a search. */
 class LyingWorkload extends KvWorkload {
   override read(machine: SimStateMachine, input: KvInput): KvOutput {
     if (machine.lastApplied() < 20) return super.read(machine, input);
@@ -187,7 +187,7 @@ class LyingWorkload extends KvWorkload {
   }
 }
 
-test("a run whose check is given up does not pass for one without a violation", async () => {
+test("a run with an inconclusive linearizability check does not pass", async () => {
   const workload = (): Workload => new LyingWorkload() as unknown as Workload;
   const options = { ...runOfSeed(2, {}), faults: { intervalUs: Infinity }, workload };
   const args = parseSimArguments(["--seed", "1"]);

@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { runOfSeed } from "../harness/sim/arguments.ts";
 import {
-  type Chance,
   type KvInput,
   type KvOperation,
   KvWorkload,
   type Operation,
+  type RandomStream,
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
@@ -22,7 +22,7 @@ const RUNTIMES: readonly (readonly [command: string, ...args: string[]])[] = [
   ["bun"],
 ];
 
-/** What a runtime prints; undefined when it is not installed, or too old to run the sources. */
+/** Returns the trace hashes printed by a runtime, or undefined if it is missing or too old. */
 function hashesOf([command, ...args]: readonly [string, ...string[]]): string | undefined {
   const env = { ...process.env, NO_COLOR: "1" };
   const ran = spawnSync(command, [...args, SCRIPT], { encoding: "utf8", env });
@@ -32,7 +32,7 @@ function hashesOf([command, ...args]: readonly [string, ...string[]]): string | 
   return ran.stdout;
 }
 
-fullTest("the same seed gives the same trace on every runtime at hand", async (context) => {
+fullTest("the same seed gives the same trace on every installed runtime", async (context) => {
   const here: string[] = [];
   for (let seed = 0; seed < 12; seed++) {
     const { traceHash, steps } = await simulate(runOfSeed(seed, {}));
@@ -40,7 +40,7 @@ fullTest("the same seed gives the same trace on every runtime at hand", async (c
   }
   for (const runtime of RUNTIMES) {
     const there = hashesOf(runtime);
-    if (there === undefined) context.diagnostic?.(`${runtime[0]} is not at hand`);
+    if (there === undefined) context.diagnostic?.(`${runtime[0]} is not available`);
     else assert.equal(there, here.join(""), runtime[0]);
   }
 });
@@ -59,10 +59,10 @@ test("another seed gives another trace", async () => {
   assert.notEqual(one.traceHash, other.traceHash);
 });
 
-/** Puts the same values, higher by a number. */
+/** The default workload with a constant added to every put value. */
 class RaisedWorkload extends KvWorkload {
-  override next(chance: Chance, client: number): Operation<KvInput> {
-    const { kind, input: { compare, then, else: otherwise } } = super.next(chance, client);
+  override next(random: RandomStream, client: number): Operation<KvInput> {
+    const { kind, input: { compare, then, else: otherwise } } = super.next(random, client);
     return { kind, input: { compare, then: then.map(raised), else: otherwise.map(raised) } };
   }
 }
@@ -71,7 +71,7 @@ function raised(operation: KvOperation): KvOperation {
   return operation.type === "put" ? { ...operation, value: operation.value + 100_000 } : operation;
 }
 
-test("other values give another trace, where all else is the same", async () => {
+test("changing only the written values changes the trace hash", async () => {
   const workload = (): Workload => new RaisedWorkload() as unknown as Workload;
   for (const seed of [3, 7, 8]) {
     const plain = await simulate(runOfSeed(seed, {}));
@@ -84,10 +84,10 @@ test("other values give another trace, where all else is the same", async () => 
   }
 });
 
-test("a readable trace changes nothing", async () => {
+test("enabling the readable trace does not change the run", async () => {
   const lines: string[] = [];
   const silent = await simulate(runOfSeed(8, {}));
-  const told = await simulate({ ...runOfSeed(8, {}), trace: (line) => lines.push(line) });
-  assert.equal(told.traceHash, silent.traceHash);
+  const traced = await simulate({ ...runOfSeed(8, {}), trace: (line) => lines.push(line) });
+  assert.equal(traced.traceHash, silent.traceHash);
   assert.ok(lines.length > 1000);
 });

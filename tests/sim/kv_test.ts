@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  Chance,
   KV_HISTORY_REVISIONS,
   type KvInput,
   KvMachine,
@@ -9,9 +8,10 @@ import {
   type KvOperation,
   type KvOutput,
   KvWorkload,
+  RandomStream,
 } from "../../src/sim/mod.ts";
 
-/** A machine that is given transactions one by one. */
+/** Applies transactions to a `KvMachine` one at a time. */
 class Store {
   readonly machine: KvMachine = new KvMachine();
   readonly #workload: KvWorkload = new KvWorkload();
@@ -39,14 +39,14 @@ const read = (key: number, end = key + 1, revision = 0): KvOperation => ({
   revision,
 });
 
-test("the machine and the model agree on whatever clients do, across snapshots", () => {
-  const chance = new Chance(4, 1);
+test("the state machine matches the model for a random workload, across snapshots", () => {
+  const random = new RandomStream(4, 1);
   const workload = new KvWorkload();
   const model = new KvModel();
   let state = model.initial();
   let machine = new KvMachine();
   for (let index = 1; index <= 3000; index++) {
-    const { input } = workload.next(chance, 0);
+    const { input } = workload.next(random, 0);
     const command = { index, term: 1, bytes: workload.encode(input) };
     const [found] = machine.apply({ commands: [command], lastApplied: index });
     const next = model.step(state, input);
@@ -86,11 +86,11 @@ test("version counts the puts since a key was created, and starts again after a 
   ]]);
 });
 
-test("deleting what is absent makes no revision", () => {
+test("deleting an absent key does not create a revision", () => {
   assert.equal(new Store().do({ type: "delete", key: 0, end: 4 }).revision, 0);
 });
 
-test("the past is read as it was, until it is compacted", () => {
+test("past revisions are readable until compacted", () => {
   const store = new Store();
   for (let value = 1; value <= KV_HISTORY_REVISIONS + 2; value++) store.do(put(0, value));
   assert.equal(store.do(read(0, 1, 3)).results[0][0].value, 3);
@@ -98,7 +98,7 @@ test("the past is read as it was, until it is compacted", () => {
   assert.equal(store.do(read(0, 1, 99)).failure, "future-revision");
 });
 
-test("a transaction that reads what is compacted changes nothing", () => {
+test("a transaction that reads a compacted revision changes nothing", () => {
   const store = new Store();
   for (let value = 1; value <= KV_HISTORY_REVISIONS + 2; value++) store.do(put(0, value));
   const { revision } = store.do(put(1, 1), read(0, 1, 1));
@@ -124,7 +124,7 @@ test("every field can be compared, and the value of an absent key equals nothing
   assert.equal(holds("version", 0, 3), false);
 });
 
-test("all comparisons must hold, and otherwise the other branch is done", () => {
+test("the else branch runs unless all comparisons succeed", () => {
   const store = new Store();
   store.do(put(0, 1));
   const compare = [

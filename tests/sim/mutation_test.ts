@@ -1,44 +1,46 @@
 /**
- * The mutation task itself: that its rules still name texts of the sources, and that it tells a rule
- * which the simulator notices from one that survives, and from one with which nothing runs.
+ * Tests the mutation runner: each mutant must match the source, and the runner must distinguish
+ * detected, surviving and unusable mutants.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkRules } from "../harness/mutation/workspace.ts";
-import { MUTANTS, tryRules } from "../harness/mutation/simulation.ts";
-import { type TrialLimits, tryRule } from "../harness/mutation/trial.ts";
+import { CORE_MUTANTS } from "../harness/mutation/core_mutants.ts";
+import { SIM_MUTANTS } from "../harness/mutation/main.ts";
+import { checkMutants, runMutant, runMutants } from "../harness/mutation/runner.ts";
+import { simDetector, type TrialLimits } from "../harness/mutation/sim_detector.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-const LIMITS: TrialLimits = { seedsMax: 8, silenceMsMax: 240_000 };
+const LIMITS: TrialLimits = { seedsMax: 8, seedTimeoutMs: 240_000 };
 const LONG = { timeout: 300_000 };
 
-const NOTICED = MUTANTS.find(({ name }) => name === "the state machine depends on the batch")!;
+const DETECTED = SIM_MUTANTS.find(({ name }) => name === "the state machine depends on the batch")!;
 
-/** A rule whose text is put before the function that simulates. */
+/** Returns a mutant that inserts `text` before `simulate`. */
 function before(text: string) {
   const search = "export async function simulate(";
   return { name: `has ${text}`, file: "sim/simulation.ts", search, replace: `${text}\n${search}` };
 }
 
-test("each rule that the simulator has to notice names a text that occurs once", () => {
-  assert.ok(MUTANTS.length > 100);
-  checkRules(MUTANTS, "src");
-  const stale = { ...MUTANTS[0], search: "a text that is nowhere" };
-  assert.throws(() => checkRules([stale], "src"), /its text occurs 0 times in/);
-  assert.throws(() => checkRules([MUTANTS[0], MUTANTS[0]], "src"), /two rules are called/);
+test("each mutant's search text occurs exactly once", () => {
+  assert.ok(SIM_MUTANTS.length > 100);
+  checkMutants(SIM_MUTANTS);
+  checkMutants(CORE_MUTANTS);
+  const stale = { ...SIM_MUTANTS[0], search: "a text that is nowhere" };
+  assert.throws(() => checkMutants([stale]), /its text occurs 0 times in/);
+  assert.throws(() => checkMutants([SIM_MUTANTS[0], SIM_MUTANTS[0]]), /duplicate mutant name/);
 });
 
 fullTest(
-  "a rule that the simulator notices is told from one that survives and one that breaks all",
+  "the runner distinguishes detected, surviving and unusable mutants",
   LONG,
   async () => {
     const survivor = before("// nothing that matters");
     const unusable = before("const = 1;");
     const rows: string[] = [];
-    const failures = await tryRules(
-      [NOTICED, survivor, unusable],
+    const failures = await runMutants(
+      [DETECTED, survivor, unusable],
       1,
-      LIMITS,
+      simDetector(LIMITS),
       (row) => rows.push(row),
     );
     assert.equal(rows.length, 4);
@@ -52,26 +54,32 @@ fullTest(
 );
 
 fullTest(
-  "a broken rule that only warns is not taken for one that is noticed, nor for a survivor",
+  "a mutant that only prints a warning is unusable",
   LONG,
   async () => {
-    const verdict = await tryRule(before('console.error("a warning");'), LIMITS);
+    const verdict = await runMutant(before('console.error("a warning");'), simDetector(LIMITS));
     assert.equal(verdict.kind, "unusable");
     assert.match(verdict.message, /after \d seeds: a warning$/);
   },
 );
 
 fullTest(
-  "a broken rule that uses a name which does not exist is not taken for one that is noticed",
+  "a mutant that references an undefined name is unusable",
   LONG,
   async () => {
-    const verdict = await tryRule({ ...NOTICED, replace: "return nowhere;" }, LIMITS);
+    const verdict = await runMutant(
+      { ...DETECTED, replace: "return nowhere;" },
+      simDetector(LIMITS),
+    );
     assert.equal(verdict.kind, "unusable");
     assert.match(verdict.message, /^no-exception: [^]*nowhere is not defined/);
   },
 );
 
-fullTest("a broken rule with which a run never ends is given up", LONG, async () => {
-  const verdict = await tryRule(before("for (;;);"), { ...LIMITS, silenceMsMax: 2_000 });
+fullTest("a mutant that hangs the simulation times out", LONG, async () => {
+  const verdict = await runMutant(
+    before("for (;;);"),
+    simDetector({ ...LIMITS, seedTimeoutMs: 2_000 }),
+  );
   assert.deepEqual(verdict, { kind: "unusable", message: "no answer within 2 s after 0 seeds" });
 });

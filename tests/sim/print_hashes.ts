@@ -1,5 +1,6 @@
 /**
- * Prints the trace hashes of a few seeds; run by `determinism_test.ts` on every runtime at hand.
+ * Prints the trace hashes of a few seeds. `determinism_test.ts` runs this on each installed
+ * runtime.
  *
  * @module
  */

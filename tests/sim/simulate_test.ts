@@ -20,7 +20,7 @@ import {
 } from "../../src/sim/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-/** A counter that answers each increment with its new value. */
+/** A counter that returns its new value for each increment. */
 class CounterMachine implements SimStateMachine<number> {
   #value = 0;
   #lastApplied = 0;
@@ -66,8 +66,8 @@ const COUNTER: Model<Input, number, number> = {
 class CounterWorkload implements Workload<Input, number, number> {
   readonly model = COUNTER;
 
-  next(chance: { hits(perMille: number): boolean }): Operation<Input> {
-    return chance.hits(500)
+  next(random: { hits(perMille: number): boolean }): Operation<Input> {
+    return random.hits(500)
       ? { kind: "read", input: "read" }
       : { kind: "write", input: "increment" };
   }
@@ -90,7 +90,7 @@ const COUNTING = {
   workload: () => new CounterWorkload() as unknown as Workload,
 };
 
-fullTest("a state machine and a workload of one's own are simulated", async () => {
+fullTest("a custom state machine and workload can be simulated", async () => {
   let operations = 0;
   for (let seed = 0; seed < 20; seed++) {
     const { violation, histories } = await simulate({ seed, ...COUNTING });
@@ -100,14 +100,14 @@ fullTest("a state machine and a workload of one's own are simulated", async () =
   assert.ok(operations > 1000, `only ${operations} operations`);
 });
 
-/** Forgets its value when it is restored. */
+/** A faulty counter that loses its value on restore. */
 class ForgetfulMachine extends CounterMachine {
   override save(): Uint8Array {
     return new TextEncoder().encode("0");
   }
 }
 
-test("a state machine that loses its state is found", async () => {
+test("a state machine that loses its state is detected", async () => {
   const found = new Set<string | undefined>();
   for (let seed = 0; seed < 20; seed++) {
     const stateMachine = (): SimStateMachine => new ForgetfulMachine();
@@ -117,7 +117,7 @@ test("a state machine that loses its state is found", async () => {
   assert.ok(found.has("equal-state"));
 });
 
-/** Answers by the size of its batches, which differ between replicas. */
+/** A faulty state machine whose results depend on batch sizes, which differ between replicas. */
 class BatchDependentMachine extends KvMachine {
   #digest = 0;
 
@@ -151,7 +151,7 @@ test("a run that does not fail cannot be shrunk", async () => {
   assert.equal(await shrink({ seed: 1, steps: 300 }), undefined);
 });
 
-test("faults are left out by their numbers without moving the others", async () => {
+test("omitting faults by number does not change the other faults", async () => {
   const { faults: all } = await simulate({ seed: 5 });
   const only = [all[1].number, all[3].number];
   const { faults: some } = await simulate({ seed: 5, faults: { only } });
@@ -166,7 +166,7 @@ test("weights decide which faults happen", async () => {
   assert.deepEqual([...new Set(faults.map(({ kind }) => kind))], ["crash"]);
 });
 
-test("without faults nothing is lost, nobody crashes, and the first leader stays", async () => {
+test("without faults there are no losses, crashes or leader changes", async () => {
   const quiet = { intervalUs: Infinity, lossPerMille: 0, duplicatePerMille: 0 };
   for (let seed = 0; seed < 10; seed++) {
     const environment = { diskMaxUs: 1_000, delayMaxUs: 1_000, diskMinUs: 100, delayMinUs: 100 };
@@ -177,11 +177,11 @@ test("without faults nothing is lost, nobody crashes, and the first leader stays
     counted.addAll(coverage);
     assert.equal(counted.get("packets lost"), 0);
     assert.equal(counted.get("leaders stepped down"), 0);
-    assert.ok(counted.get("writes answered") > 0);
+    assert.ok(counted.get("writes acknowledged") > 0);
   }
 });
 
-test("options out of range are refused", async () => {
+test("options out of range are rejected", async () => {
   await assert.rejects(simulate({ seed: 1, nodes: 8 }), /nodes must be an integer from 1 to 7/);
   await assert.rejects(simulate({ seed: 1, steps: 0 }), /steps must be an integer/);
   await assert.rejects(simulate({ seed: -1 }), /seed must be an integer/);
@@ -191,22 +191,22 @@ test("options out of range are refused", async () => {
   await assert.rejects(simulate({ seed: 1, environment }), /environment has no setting "nosuch"/);
 });
 
-/** Never writes. */
+/** A read-only workload. */
 class ReadingWorkload extends CounterWorkload {
   override next(): Operation<Input> {
     return { kind: "read", input: "read" };
   }
 }
 
-test("a workload that never writes is refused", async () => {
+test("a workload that never writes is rejected", async () => {
   const workload = (): Workload => new ReadingWorkload() as unknown as Workload;
   await assert.rejects(
     simulate({ seed: 1, ...COUNTING, workload }),
-    (error) => error instanceof ConfigError && /workload must give a write/.test(error.message),
+    (error) => error instanceof ConfigError && /workload must generate writes/.test(error.message),
   );
 });
 
-test("a report names what was never reached and how failing seeds are repeated", () => {
+test("a report lists coverage gaps and the commands that reproduce failing seeds", () => {
   const summary = emptySummary();
   assert.deepEqual(missedEvents(summary), [...RARE_EVENTS]);
   summary.failed.push({ seed: 3, message: "broken", command: "deno task sim --seed 3" });

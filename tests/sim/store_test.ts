@@ -9,7 +9,7 @@ import { fullTest } from "../harness/tiers.ts";
 const SEEDS = 80;
 
 fullTest(
-  "the store keeps its promises to clients, watchers and leases through faults",
+  "the store preserves its key-value, watch and lease invariants under faults",
   async () => {
     const summary = await runStoreSeeds(0, SEEDS);
     assert.deepEqual(summary.failed, []);
@@ -18,7 +18,7 @@ fullTest(
   },
 );
 
-test("a seed of the simulated store gives the same run again", async () => {
+test("the store simulation is deterministic", async () => {
   const [first, second] = [await simulateStore({ seed: 3 }), await simulateStore({ seed: 3 })];
   assert.equal(first.traceHash, second.traceHash);
   assert.deepEqual(first, second);

@@ -5,11 +5,11 @@ import { Coverage, RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod
 import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 500;
-/** What 500 seeds reach for certain, as they reach each many times over. */
+/** Threshold for a coverage event to count as reliably reached by 500 seeds. */
 const OFTEN = 20;
 
 fullTest(
-  "500 seeds of 3 and 5 nodes keep every promise, with three elections each on average",
+  "500 seeds of 3 and 5 nodes satisfy all invariants, averaging three elections each",
   async () => {
     const summary = await runSeeds(0, SEEDS, {});
     assert.deepEqual(summary.failed, []);
@@ -25,7 +25,7 @@ fullTest(
   },
 );
 
-/** A world of three nodes whose disks stall while their members are replaced one after the other. */
+/** Three nodes whose disks stall while the members are replaced one by one. */
 const REPLACING: Partial<SimulationOptions> = {
   nodes: 3,
   regions: 1,
@@ -52,9 +52,10 @@ const REPLACING: Partial<SimulationOptions> = {
 };
 
 /**
- * Runs that once broke a promise, with what it was. Smoke tests: worlds have changed since, and a seed
- * need not reach its old situation any more. What 671 showed is a rule of the mutation task, what 80
- * showed is held by `tests/node/membership/superseded_changes_test.ts`; the others were flaws of the simulator.
+ * Seeds thimmediately violated an invariant, with the cause. These are only smoke tests, because
+ * simulator changes may have altered their scenarios. A mutant covers the bug of seed 671, and
+ * `tests/node/membership/superseded_changes_test.ts` covers seed 80. The others were simulator
+ * bugs.
  */
 const REGRESSIONS: readonly (readonly [
   seed: number,
@@ -62,14 +63,14 @@ const REGRESSIONS: readonly (readonly [
   options?: Partial<SimulationOptions>,
 ])[] = [
   [671, "a candidate that forgot its term was elected again in it"],
-  [3177, "the writes at the end had no deadline, and filled the queues of all members"],
+  [3177, "the final writes had no deadline and filled all members' queues"],
   [39113, "a check took the state machine of a new region to be behind the initial index"],
-  [46369, "an election by hand beat a leader's lease before all had heard the leader"],
-  [80, "a change that a snapshot had overtaken was answered as one without effect", REPLACING],
-  [196359, "nobody but a removed leader knew that it was removed, and all waited for its vote", {
+  [46369, "a forced election preempted the leader lease before all followers knew the leader"],
+  [80, "a change superseded by a snapshot was reported as dropped", REPLACING],
+  [196359, "only the removed leader knew of its removal, so the others waited for its vote", {
     steps: 2000,
   }],
-  [175682, "a node that crashed in a turn within a turn went on with the outer one", {
+  [175682, "a node that crashed in a nested turn continued the outer turn", {
     steps: 2000,
   }],
   [124649, "operators did not see a leader that was a learner and had lost its data", {

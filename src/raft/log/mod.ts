@@ -1,5 +1,5 @@
 /**
- * The log: the stable part in storage and the unstable tail as one.
+ * The Raft log: stable storage plus the unstable in-memory tail.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The log as the protocol sees it: the stable part in storage and the unstable tail in memory as
- * one, with the positions up to which it is committed, being applied and applied.
+ * Presents stable storage and the unstable in-memory tail as one log, and tracks the committed,
+ * applying and applied indexes.
  *
  * @module
  */
@@ -15,7 +15,7 @@ const NONE: readonly RaftLogEntry[] = Object.freeze([]);
 
 /** The replicated log of one peer (Raft §5.3). applied ≤ applying ≤ committed ≤ lastIndex. */
 export class RaftLog {
-  /** The tail that is not known to be stable. */
+  /** Entries and snapshot not yet known to be durable. */
   readonly unstable: Unstable;
   readonly #storage: LogStorage;
   readonly #applyingSizeMax: number;
@@ -25,9 +25,7 @@ export class RaftLog {
   #applyingSize = 0;
   #applyingPaused = false;
 
-  /**
-   * @param applyingSizeMax most bytes of committed entries handed out and not yet applied.
-   */
+  /** @param applyingSizeMax Maximum bytes of entries delivered to the host but not yet applied. */
   constructor(storage: LogStorage, applyingSizeMax: number) {
     this.#storage = storage;
     this.#applyingSizeMax = applyingSizeMax;
@@ -40,7 +38,7 @@ export class RaftLog {
     return this.#committed;
   }
 
-  /** The highest index handed out to be applied. */
+  /** The highest index delivered to the host for applying. */
   get applying(): number {
     return this.#applying;
   }
@@ -50,18 +48,16 @@ export class RaftLog {
     return this.#applied;
   }
 
-  /** The first index whose entry is at hand. */
+  /** Returns the first index that has not been compacted. */
   firstIndex(): number {
     const snapshot = this.unstable.snapshot;
     return snapshot !== undefined ? snapshot.metadata.index + 1 : this.#storage.firstIndex();
   }
 
-  /** The last index of the log. */
   lastIndex(): number {
     return this.unstable.lastIndex() ?? this.#storage.lastIndex();
   }
 
-  /** The term of the last entry. */
   lastTerm(): number {
     const index = this.lastIndex();
     const term = this.term(index);
@@ -99,9 +95,9 @@ export class RaftLog {
   }
 
   /**
-   * Appends a leader's entries after (`previousTerm`, `previousIndex`) if the log matches there,
-   * cutting off what conflicts, and commits up to `commit` as far as the entries reach (Raft §5.3).
-   * Returns the last new index, or undefined when the log does not match.
+   * Appends a leader's entries if the log matches at (`previousTerm`, `previousIndex`), truncating
+   * conflicting entries, and commits up to `commit` or the last new entry, whichever is lower (Raft
+   * §5.3). Returns the last new index, or undefined if the log does not match.
    */
   maybeAppend(
     previousTerm: number,
@@ -117,7 +113,11 @@ export class RaftLog {
     return lastNew;
   }
 
-  /** Appends entries, cutting off what they replace. @throws RaftInvariantError for committed ones. */
+  /**
+   * Appends entries, truncating the log at the first new index.
+   *
+   * @throws RaftInvariantError if a committed entry would be replaced.
+   */
   append(entries: readonly RaftLogEntry[]): void {
     if (entries.length === 0) return;
     if (entries[0].index <= this.#committed) {
@@ -129,9 +129,9 @@ export class RaftLog {
   }
 
   /**
-   * Where this log may match another of which only one entry is known: the largest index up to
-   * `index` whose term is at most `term`, with that term (0 when it is not known). Log terms never
-   * decrease, so nothing above it can match. Lets a leader skip a whole term a probe (Raft §5.3).
+   * Returns the largest index up to `index` whose term is at most `term`, and its term (0 if
+   * unknown). Terms never decrease, so no later entry can match the other replica's log. This lets
+   * a leader skip a whole term per probe (Raft §5.3).
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number } {
     for (; index > 0; index--) {
@@ -142,7 +142,11 @@ export class RaftLog {
     return { index: 0, term: 0 };
   }
 
-  /** Raises the commit index; never lowers it. @throws RaftInvariantError beyond the end. */
+  /**
+   * Raises the commit index; never lowers it.
+   *
+   * @throws RaftInvariantError if `index` is beyond the last index.
+   */
   commitTo(index: number): void {
     if (index <= this.#committed) return;
     if (index > this.lastIndex()) {
@@ -153,14 +157,14 @@ export class RaftLog {
     this.#committed = index;
   }
 
-  /** Commits up to `index` if it is new and its entry is of `term`; whether it did. */
+  /** Commits up to `index` if that entry has `term`. Returns whether the commit index advanced. */
   maybeCommit(index: number, term: number): boolean {
     if (term === 0 || index <= this.#committed || !this.matchesTerm(index, term)) return false;
     this.commitTo(index);
     return true;
   }
 
-  /** Notes that entries up to `index`, of `size` bytes, were applied. */
+  /** Records that entries up to `index`, totaling `size` bytes, were applied. */
   appliedTo(index: number, size: number): void {
     if (index > this.#committed || index < this.#applied) {
       throw new RaftInvariantError(
@@ -173,29 +177,29 @@ export class RaftLog {
     this.#applyingPaused = this.#applyingSize >= this.#applyingSizeMax;
   }
 
-  /** Notes that entries up to `index`, of `size` bytes, were handed out to be applied. */
+  /** Records that entries up to `index`, totaling `size` bytes, were delivered for applying. */
   acceptApplying(index: number, size: number, allowUnstable: boolean): void {
     if (index > this.#committed) {
       throw new RaftInvariantError(`applying ${index} is beyond committed ${this.#committed}`);
     }
     this.#applying = index;
     this.#applyingSize += size;
-    // A page that ends early was cut by the limit: wait until some of it is applied.
+    // A batch that ends early hit the size limit. Pause until some entries are applied.
     this.#applyingPaused = this.#applyingSize >= this.#applyingSizeMax ||
       index < this.#appliableIndex(allowUnstable);
   }
 
-  /** Whether committed entries wait to be handed out. */
+  /** Whether committed entries are ready to be applied. */
   hasNextCommitted(allowUnstable: boolean): boolean {
-    // A snapshot comes first: nothing after it may be applied before.
+    // A pending snapshot must be applied before any later entry.
     if (this.#applyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.#applying < this.#appliableIndex(allowUnstable);
   }
 
   /**
-   * The next page of committed entries to apply.
+   * Returns the next batch of committed entries to apply.
    *
-   * @param allowUnstable whether entries may be applied that are not stable here yet.
+   * @param allowUnstable Whether to include entries that are not yet durable locally.
    */
   nextCommitted(allowUnstable: boolean): readonly RaftLogEntry[] {
     if (!this.hasNextCommitted(allowUnstable)) return NONE;
@@ -203,12 +207,16 @@ export class RaftLog {
     return this.slice(this.#applying + 1, this.#appliableIndex(allowUnstable) + 1, sizeMax);
   }
 
-  /** The newest snapshot, received or from storage. @throws SnapshotTemporarilyUnavailableError */
+  /**
+   * Returns the latest snapshot, unstable or stored.
+   *
+   * @throws SnapshotTemporarilyUnavailableError while storage prepares a snapshot.
+   */
   snapshot(): Snapshot {
     return this.unstable.snapshot ?? this.#storage.snapshot();
   }
 
-  /** Replaces the log by a snapshot, which is committed by nature. */
+  /** Replaces the log with a snapshot and commits up to its index. */
   restore(snapshot: Snapshot): void {
     this.#committed = snapshot.metadata.index;
     this.unstable.restore(snapshot);
@@ -225,10 +233,9 @@ export class RaftLog {
   }
 
   /**
-   * The entries from `low` (inclusive) to `high` (exclusive), cut to `sizeMax` bytes but at least
-   * one.
+   * Returns entries in [`low`, `high`), limited to `sizeMax` bytes but at least one entry.
    *
-   * @throws CompactedError when `low` was compacted.
+   * @throws CompactedError if `low` was compacted.
    */
   slice(low: number, high: number, sizeMax: number): readonly RaftLogEntry[] {
     if (low > high || high > this.lastIndex() + 1) {
@@ -246,12 +253,12 @@ export class RaftLog {
     const left = sizeMax - entriesSize(stable);
     if (left <= 0) return stable;
     const unstable = limited(this.unstable.slice(offset, high), left);
-    // limited() yields at least one entry, which may not fit behind the stable ones.
+    // limited() returns at least one entry, even if it exceeds the remaining size budget.
     if (unstable.length === 1 && entriesSize(unstable) > left) return stable;
     return stable.concat(unstable);
   }
 
-  /** Visits the entries of [`low`, `high`) in pages of `pageSize` bytes, until `visit` returns false. */
+  /** Visits entries in [`low`, `high`) in pages of `pageSize` bytes until `visit` returns false. */
   scan(
     low: number,
     high: number,

@@ -1,7 +1,6 @@
 /**
- * The unstable tail of the log: entries and a snapshot that are not known to be on stable storage.
- * Part of it may be on its way there already (in progress); it stays here until the write is
- * confirmed, so that what is read from storage is never ahead of what is durable.
+ * The unstable tail of the log: entries and a snapshot not yet known to be durable. They stay in
+ * memory until their write is acknowledged, so the core only reads durable data from storage.
  *
  * @module
  */
@@ -11,7 +10,7 @@ import type { RaftLogEntry, Snapshot } from "../types.ts";
 
 const NONE: readonly RaftLogEntry[] = Object.freeze([]);
 
-/** Entries from `offset` on, and the snapshot before them when one was received. */
+/** Unstable entries starting at `offset`, optionally preceded by a received snapshot. */
 export class Unstable {
   #snapshot: Snapshot | undefined = undefined;
   #snapshotInProgress = false;
@@ -43,18 +42,18 @@ export class Unstable {
     return this.#snapshot;
   }
 
-  /** How many entries are unstable, in progress or not. */
+  /** Number of unstable entries, including those being written. */
   get length(): number {
     return this.#entries.length;
   }
 
-  /** The last index that this tail knows of; undefined when it is empty. */
+  /** Returns the index of the last unstable entry or snapshot, if any. */
   lastIndex(): number | undefined {
     if (this.#entries.length > 0) return this.#offset + this.#entries.length - 1;
     return this.#snapshot?.metadata.index;
   }
 
-  /** The term at `index`; undefined when this tail does not know it. */
+  /** Returns the term at `index`, or undefined if the index is outside the unstable log. */
   term(index: number): number | undefined {
     if (index >= this.#offset) return this.#entries[index - this.#offset]?.term;
     const metadata = this.#snapshot?.metadata;
@@ -77,16 +76,16 @@ export class Unstable {
     return this.#snapshotInProgress ? undefined : this.#snapshot;
   }
 
-  /** Marks everything as being written. */
+  /** Marks all unstable entries and the snapshot as being written. */
   acceptInProgress(): void {
     this.#offsetInProgress = this.#offset + this.#entries.length;
     if (this.#snapshot !== undefined) this.#snapshotInProgress = true;
   }
 
   /**
-   * Forgets the entries up to (`term`, `index`), which are stable now. Nothing happens when they
-   * were replaced in the meantime or never written. Only to be called when no write under way can
-   * still overwrite them.
+   * Releases entries up to (`term`, `index`) once they are durable. Does nothing if they have since
+   * been replaced or were never written. Must not be called while an in-flight write could still
+   * overwrite them.
    */
   stableTo(term: number, index: number): void {
     if (index < this.#offset || index >= this.#offsetInProgress) return;
@@ -96,14 +95,14 @@ export class Unstable {
     this.#offset = index + 1;
   }
 
-  /** Forgets the snapshot of `index`, which is stable and applied now. */
+  /** Releases the snapshot at `index` once it is durable and applied. */
   stableSnapshotTo(index: number): void {
     if (this.#snapshot?.metadata.index !== index) return;
     this.#snapshot = undefined;
     this.#snapshotInProgress = false;
   }
 
-  /** Replaces everything by a snapshot. */
+  /** Replaces the unstable log with a snapshot. */
   restore(snapshot: Snapshot): void {
     this.#offset = snapshot.metadata.index + 1;
     this.#offsetInProgress = this.#offset;
@@ -112,7 +111,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Appends `entries` (at least one), after cutting off whatever they replace. */
+  /** Appends `entries`, which must not be empty, truncating the log at the first new index. */
   truncateAndAppend(entries: readonly RaftLogEntry[]): void {
     const from = entries[0].index;
     const end = this.#offset + this.#entries.length;
@@ -132,9 +131,9 @@ export class Unstable {
   }
 
   /**
-   * The entries from `low` (inclusive) to `high` (exclusive); the caller owns the array.
+   * Returns entries in [`low`, `high`). The caller owns the array.
    *
-   * @throws RaftInvariantError when they are not all here.
+   * @throws RaftInvariantError if the range is outside the unstable log.
    */
   slice(low: number, high: number): RaftLogEntry[] {
     const end = this.#offset + this.#entries.length;

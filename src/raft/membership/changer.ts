@@ -1,7 +1,6 @@
 /**
- * The changer: what a configuration becomes by a change (thesis §4.1 for single changes, §4.3 for
- * joint consensus). A pure function of the configuration and the peers' states: it returns new ones
- * or throws, and never touches what it was given.
+ * Computes the result of a configuration change (thesis §4.1 for simple changes, §4.3 for joint
+ * consensus). The functions are pure and never modify their arguments.
  *
  * @module
  */
@@ -18,25 +17,25 @@ import {
 
 /** A configuration and the replication states of exactly its peers. */
 export interface Membership {
-  /** The configuration. */
+  /** Voters and learners. */
   readonly confState: ConfState;
   /** The leader's view of its peers. */
   readonly progress: Progress;
 }
 
-/** What new peers start from. */
+/** Initial replication settings for added peers. */
 export interface NewPeers {
   /** The last index of the log: new peers are probed from there. */
   readonly lastIndex: number;
-  /** The limits of the window of each peer. */
+  /** Per-peer in-flight limits. */
   readonly limits: WindowLimits;
 }
 
 /**
- * Applies a change of the general kind, by the protocol it asks for: an empty one leaves the joint
- * configuration, more than one step (or an explicit wish) enters one, a single step is simple.
+ * Applies a `ConfChangeV2`. An empty change leaves the joint configuration. Multiple changes, or a
+ * joint transition, enter a joint configuration. A single change is applied directly.
  *
- * @throws ConfChangeError when the change does not fit the configuration.
+ * @throws ConfChangeError if the change is invalid for the configuration.
  */
 export function applyChange(from: Membership, change: ConfChangeV2, peers: NewPeers): Membership {
   const { transition, changes } = change;
@@ -46,10 +45,11 @@ export function applyChange(from: Membership, change: ConfChangeV2, peers: NewPe
 }
 
 /**
- * Applies changes that together change at most one voter. Quorums of the old and the new
- * configuration then overlap, so no joint configuration is needed (thesis §4.1).
+ * Applies changes that alter at most one voter. The old and new quorums then overlap, so no joint
+ * configuration is needed (thesis §4.1).
  *
- * @throws ConfChangeError when the configuration is joint, more than one voter changes, or none is left.
+ * @throws ConfChangeError if the configuration is joint, more than one voter changes, or no voter
+ * would remain.
  */
 export function applySimple(
   from: Membership,
@@ -68,10 +68,10 @@ export function applySimple(
 }
 
 /**
- * Enters a joint configuration: today's voters become the outgoing half, and the changes make the
- * incoming half (thesis §4.3, C_old,new).
+ * Enters a joint configuration. The current voters become the outgoing set, and the changes produce
+ * the incoming set (thesis §4.3, C_old,new).
  *
- * @throws ConfChangeError when the configuration is joint or empty, or no voter would be left.
+ * @throws ConfChangeError if the configuration is joint or empty, or no voter would remain.
  */
 export function enterJoint(
   from: Membership,
@@ -91,10 +91,10 @@ export function enterJoint(
 }
 
 /**
- * Leaves a joint configuration: the incoming half decides alone (thesis §4.3, C_new). Outgoing
- * voters that were to become learners do so now; peers in neither half are gone.
+ * Leaves a joint configuration (thesis §4.3, C_new). Peers in `learnersNext` become learners. Other
+ * peers that were only outgoing voters are removed.
  *
- * @throws ConfChangeError when the configuration is not joint.
+ * @throws ConfChangeError if the configuration is not joint.
  */
 export function leaveJoint(from: Membership): Membership {
   const draft = new Draft(from);
@@ -112,7 +112,7 @@ export function leaveJoint(from: Membership): Membership {
   return draft.finish();
 }
 
-/** A configuration in the making. Peers' states are copied before they are changed. */
+/** A mutable working copy of a configuration and its replication states. */
 class Draft {
   readonly incoming: Set<PeerId>;
   outgoing: Set<PeerId>;
@@ -144,7 +144,7 @@ class Draft {
 
   apply(changes: readonly ConfChangeSingle[], peers: NewPeers): void {
     for (const { type, peerId } of changes) {
-      // Id 0 is how an application voids a step of a change it refuses when applying it.
+      // An application cancels a change at apply time by setting its peer ID to 0.
       if (peerId === 0) continue;
       if (type === "add-node") this.#makeVoter(peerId, peers);
       else if (type === "add-learner") this.#makeLearner(peerId, peers);
@@ -179,8 +179,8 @@ class Draft {
   }
 
   /**
-   * A voter of the outgoing half cannot be a learner as well: it stays a voter until the joint
-   * configuration is left, and is only marked for then.
+   * An outgoing voter cannot also be a learner, so it is staged in `learnersNext` until the joint
+   * configuration is left.
    */
   #makeLearner(id: PeerId, peers: NewPeers): void {
     const state = this.progress.get(id);
@@ -211,7 +211,7 @@ class Draft {
 
   #add(id: PeerId, isLearner: boolean, peers: NewPeers): void {
     const state = new ReplicationState(id, Math.max(peers.lastIndex, 1), isLearner, peers.limits);
-    // Else the next check of the quorum could depose a leader whose new voter had no time to answer.
+    // Otherwise check-quorum could make the leader step down before the new voter can respond.
     state.recentActive = true;
     this.progress.set(id, state);
   }
@@ -223,7 +223,7 @@ function symmetricDifference(before: readonly PeerId[], after: ReadonlySet<PeerI
   return before.length - common + (after.size - common);
 }
 
-/** Checks what must hold of every configuration, given or returned. */
+/** Checks the configuration invariants, before and after each change. */
 function checkMembership({ confState, progress }: Membership): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
   for (const id of [...voters, ...votersOutgoing, ...learners, ...learnersNext]) {
@@ -244,6 +244,6 @@ function checkMembership({ confState, progress }: Membership): void {
   }
 }
 
-function check(holds: boolean, otherwise: string): void {
-  if (!holds) throw new RaftInvariantError(otherwise);
+function check(condition: boolean, message: string): void {
+  if (!condition) throw new RaftInvariantError(message);
 }

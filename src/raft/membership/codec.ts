@@ -1,8 +1,7 @@
 /**
- * The bytes of configuration changes in log entries: the protobuf encoding of eraftpb's `ConfChange`
- * and `ConfChangeV2`, so that peers in other languages can read the log. Held equal to the .proto
- * file by tests. `update-node` has no number in eraftpb (2 is add-learner there) and cannot be
- * encoded.
+ * Encodes configuration changes as eraftpb `ConfChange` and `ConfChangeV2` protobufs, so other
+ * implementations can read the log. Tests check the encoding against the .proto file. `update-node`
+ * cannot be encoded: eraftpb has no such value (2 means add-learner).
  *
  * @module
  */
@@ -27,12 +26,12 @@ const WIRE_FIXED64 = 1;
 const WIRE_BYTES = 2;
 const WIRE_FIXED32 = 5;
 
-/** Whether a change is of the kind that holds any number of steps. */
+/** Whether `change` is a `ConfChangeV2`. */
 export function isConfChangeV2(change: ConfChange | ConfChangeV2): change is ConfChangeV2 {
   return "changes" in change;
 }
 
-/** A change of a single peer as a change of the general kind. */
+/** Converts a `ConfChange` to the equivalent `ConfChangeV2`. */
 export function toConfChangeV2(change: ConfChange | ConfChangeV2): ConfChangeV2 {
   if (isConfChangeV2(change)) return change;
   return {
@@ -43,9 +42,9 @@ export function toConfChangeV2(change: ConfChange | ConfChangeV2): ConfChangeV2 
 }
 
 /**
- * Encodes a change of a single peer.
+ * Encodes a single-peer change.
  *
- * @throws ConfChangeError for a type that has no number, or an id out of range.
+ * @throws ConfChangeError for an unsupported type or an ID out of range.
  */
 export function encodeConfChange(change: ConfChange): Uint8Array {
   const out: number[] = [];
@@ -56,9 +55,9 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
 }
 
 /**
- * Encodes a change of any number of peers. The empty change takes no bytes.
+ * Encodes a multi-peer change. An empty change encodes to zero bytes.
  *
- * @throws ConfChangeError for a type or transition that has no number, or an id out of range.
+ * @throws ConfChangeError for an unsupported type or transition, or an ID out of range.
  */
 export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
   const out: number[] = [];
@@ -180,10 +179,10 @@ function writeBytesField(out: number[], field: number, bytes: Uint8Array | undef
   for (const byte of bytes) out.push(byte);
 }
 
-/** Walks over the fields of one message; every read is checked against its end. */
+/** Bounds-checked reader for the fields of a protobuf message. */
 class FieldReader {
   readonly #bytes: Uint8Array;
-  #at = 0;
+  #offset = 0;
   #field = 0;
   #wireType = 0;
 
@@ -193,7 +192,7 @@ class FieldReader {
 
   /** Reads the next tag; false at the end. */
   next(): boolean {
-    if (this.#at === this.#bytes.length) return false;
+    if (this.#offset === this.#bytes.length) return false;
     const tag = this.varint();
     this.#field = Math.floor(tag / 8);
     this.#wireType = tag % 8;
@@ -209,8 +208,8 @@ class FieldReader {
     let value = 0;
     let factor = 1;
     for (let i = 0; i < 10; i++) {
-      if (this.#at === this.#bytes.length) throw malformed("truncated number");
-      const byte = this.#bytes[this.#at++];
+      if (this.#offset === this.#bytes.length) throw malformed("truncated number");
+      const byte = this.#bytes[this.#offset++];
       value += (byte & 127) * factor;
       if (byte < 128) {
         if (!Number.isSafeInteger(value)) throw malformed("number beyond 2^53-1");
@@ -241,14 +240,14 @@ class FieldReader {
   }
 
   #take(length: number): Uint8Array {
-    const end = this.#at + length;
+    const end = this.#offset + length;
     if (end > this.#bytes.length) throw malformed("truncated field");
-    const taken = this.#bytes.subarray(this.#at, end);
-    this.#at = end;
+    const taken = this.#bytes.subarray(this.#offset, end);
+    this.#offset = end;
     return taken;
   }
 }
 
-function malformed(what: string): ConfChangeError {
-  return new ConfChangeError(`cannot decode a configuration change: ${what}`);
+function malformed(reason: string): ConfChangeError {
+  return new ConfChangeError(`cannot decode a configuration change: ${reason}`);
 }

@@ -1,5 +1,5 @@
 /**
- * Membership: configurations, how they change, and their bytes. Pure functions.
+ * Pure functions that apply, restore and encode configuration changes.
  *
  * @module
  */

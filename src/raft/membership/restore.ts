@@ -1,5 +1,5 @@
 /**
- * Restoring a configuration from its durable form: the peers it names get fresh replication states.
+ * Restores a configuration from a `ConfState`, with a fresh replication state for each peer.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import type { Membership, NewPeers } from "./changer.ts";
 /**
  * Builds the membership that `confState` describes.
  *
- * @throws ConfChangeError when no sequence of changes leads to such a configuration: ids out of
- * range or named twice, a learner that votes, a joint configuration without incoming voters, parts
- * of a joint configuration in one that is not joint.
+ * @throws ConfChangeError if the configuration is invalid: out-of-range or duplicate IDs, a learner
+ * that is also a voter, a joint configuration without incoming voters, or joint-only fields in a
+ * non-joint configuration.
  */
 export function restoreMembership(confState: ConfState, peers: NewPeers): Membership {
   checkConfState(confState);
@@ -32,9 +32,9 @@ export function restoreMembership(confState: ConfState, peers: NewPeers): Member
 }
 
 /**
- * Checks that a configuration is one that changes can lead to.
+ * Validates a configuration.
  *
- * @throws ConfChangeError as {@linkcode restoreMembership}.
+ * @throws ConfChangeError in the same cases as {@linkcode restoreMembership}.
  */
 export function checkConfState(confState: ConfState): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
@@ -50,7 +50,7 @@ export function checkConfState(confState: ConfState): void {
   if (votersOutgoing.length > 0) {
     if (voters.length === 0) throw invalid("a joint configuration needs incoming voters");
   } else if (autoLeave) {
-    throw invalid("autoLeave belongs to joint configurations");
+    throw invalid("autoLeave requires a joint configuration");
   } else if (voters.length === 0 && learners.length > 0) {
     throw invalid("learners without voters");
   }
@@ -62,9 +62,9 @@ function checkIds(name: string, ids: readonly PeerId[]): void {
       throw invalid(`${name} must hold integers from 1 to ${PEER_ID_MAX}: found ${String(id)}`);
     }
   }
-  if (new Set(ids).size !== ids.length) throw invalid(`${name} holds an id twice`);
+  if (new Set(ids).size !== ids.length) throw invalid(`${name} contains a duplicate id`);
 }
 
-function invalid(what: string): ConfChangeError {
-  return new ConfChangeError(`invalid configuration: ${what}`);
+function invalid(reason: string): ConfChangeError {
+  return new ConfChangeError(`invalid configuration: ${reason}`);
 }

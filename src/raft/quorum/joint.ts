@@ -1,6 +1,6 @@
 /**
- * Joint quorums: decisions need a majority of the incoming and of the outgoing voters, so that no
- * two configurations ever decide apart (Raft §6, thesis §4.3).
+ * Joint quorums. Decisions require a majority of both the incoming and the outgoing voters, so the
+ * two configurations cannot decide independently (Raft §6, thesis §4.3).
  *
  * @module
  */
@@ -14,38 +14,41 @@ import {
   type VoteResult,
 } from "./majority.ts";
 
-/** Two majorities that must agree. With an empty outgoing half it is the plain incoming majority. */
+/** Two majorities that must agree. Without outgoing voters, a simple majority quorum. */
 export class JointQuorum {
-  /** The half that stays. */
+  /** Voters of the new configuration. */
   readonly incoming: MajorityQuorum;
-  /** The half that goes; empty unless the configuration is joint. */
+  /** Voters of the old configuration. Empty unless the configuration is joint. */
   readonly outgoing: MajorityQuorum;
 
-  /** Without an outgoing half, a simple majority. */
+  /** Creates a joint quorum. Omit `outgoing` for a simple majority. */
   constructor(incoming: MajorityQuorum, outgoing: MajorityQuorum = new MajorityQuorum()) {
     this.incoming = incoming;
     this.outgoing = outgoing;
   }
 
-  /** The voters of both halves, ascending, without duplicates. */
+  /** Returns the union of incoming and outgoing voters, in ascending order. */
   ids(): readonly PeerId[] {
     if (this.outgoing.ids.length === 0) return this.incoming.ids;
     return new MajorityQuorum([...this.incoming.ids, ...this.outgoing.ids]).ids;
   }
 
-  /** Whether `id` votes in either half. */
+  /** Whether `id` is an incoming or outgoing voter. */
   has(id: PeerId): boolean {
     return this.incoming.has(id) || this.outgoing.has(id);
   }
 
-  /** The largest index that both halves have committed; `Infinity` when both are empty. */
+  /** Returns the largest index committed by both majorities, or `Infinity` without voters. */
   committedIndex(acked: AckedIndex): number {
     const incoming = this.incoming.committedIndex(acked);
     if (this.outgoing.ids.length === 0) return incoming;
     return Math.min(incoming, this.outgoing.committedIndex(acked));
   }
 
-  /** The same with commit groups; see {@linkcode MajorityQuorum.groupCommittedIndex}. */
+  /**
+   * Returns the commit index under group commit. See {@linkcode
+   * MajorityQuorum.groupCommittedIndex}.
+   */
   groupCommittedIndex(acked: AckedIndex, group: CommitGroup): GroupCommit {
     const incoming = this.incoming.groupCommittedIndex(acked, group);
     const outgoing = this.outgoing.groupCommittedIndex(acked, group);
@@ -55,7 +58,7 @@ export class JointQuorum {
     };
   }
 
-  /** Won when both halves have won, lost as soon as one has lost. */
+  /** Tallies votes. An election is won if both majorities are won, and lost if either is lost. */
   voteResult(votes: ReadonlyMap<PeerId, boolean>): VoteResult {
     const incoming = this.incoming.voteResult(votes);
     const outgoing = this.outgoing.voteResult(votes);

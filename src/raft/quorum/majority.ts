@@ -1,35 +1,34 @@
 /**
- * Majority quorums: which index is committed, and which election is won, by more than half of a set
- * of voters (Raft §5.2, §5.4).
+ * Computes the commit index and election results for a majority quorum (Raft §5.2, §5.4).
  *
  * @module
  */
 
 import type { PeerId } from "../types.ts";
 
-/** What the votes known so far amount to. */
+/** Election outcome, given the votes received so far. */
 export type VoteResult = "pending" | "lost" | "won";
 
-/** What a voter has acknowledged. */
+/** Returns the highest index that a voter has acknowledged, if any. */
 export type AckedIndex = (id: PeerId) => number | undefined;
 
-/** The commit group (a zone, for one) of a voter; 0 when it was not assigned one. */
+/** Returns a voter's commit group (such as an availability zone), or 0 if unassigned. */
 export type CommitGroup = (id: PeerId) => number;
 
-/** The outcome of a commit by groups. */
+/** Commit index computed under group commit. */
 export interface GroupCommit {
   /** The index that is committed. */
   readonly index: number;
-  /** Whether two groups hold it, as group commit wants. */
+  /** Whether at least two commit groups have stored the index. */
   readonly byGroups: boolean;
 }
 
-/** A set of voters that decides by majority. The empty set agrees to everything. */
+/** A set of voters that decides by majority. An empty set always has quorum. */
 export class MajorityQuorum {
   /** The voters, ascending, without duplicates. */
   readonly ids: readonly PeerId[];
 
-  /** Of these voters, in any order. */
+  /** Creates a quorum from voter IDs in any order. */
   constructor(ids: Iterable<PeerId> = []) {
     this.ids = [...new Set(ids)].sort((a, b) => a - b);
   }
@@ -45,8 +44,8 @@ export class MajorityQuorum {
   }
 
   /**
-   * The largest index that a majority has acknowledged; `Infinity` for the empty set, so that in a
-   * joint quorum the other half decides. Voters not heard from count as 0.
+   * Returns the largest index acknowledged by a majority. Voters that have not responded count as
+   * 0. An empty set returns `Infinity`, so the other majority of a joint quorum decides.
    */
   committedIndex(acked: AckedIndex): number {
     const count = this.ids.length;
@@ -58,9 +57,9 @@ export class MajorityQuorum {
   }
 
   /**
-   * As {@linkcode committedIndex}, but the index must be held by two commit groups as well (as in
-   * tikv/raft-rs). Voters without a group hold it back to what all have acknowledged; when all
-   * belong to one group, the majority alone decides.
+   * Like {@linkcode committedIndex}, but two commit groups must also have stored the index, as in
+   * tikv/raft-rs. If all voters share one group, the majority decides. If there are fewer than two
+   * groups and a voter is unassigned, all voters must acknowledge.
    */
   groupCommittedIndex(acked: AckedIndex, group: CommitGroup): GroupCommit {
     if (this.ids.length === 0) return { index: Infinity, byGroups: true };
@@ -77,7 +76,7 @@ export class MajorityQuorum {
     return { index: ungrouped ? voters[voters.length - 1].index : quorumIndex, byGroups: false };
   }
 
-  /** What the votes amount to. Votes of others are ignored. The empty set has won. */
+  /** Tallies votes, ignoring non-voters. An empty set always wins. */
   voteResult(votes: ReadonlyMap<PeerId, boolean>): VoteResult {
     if (this.ids.length === 0) return "won";
     let granted = 0;
@@ -92,7 +91,7 @@ export class MajorityQuorum {
   }
 }
 
-/** Quorums are small: inserting beats a general sort and its comparator. */
+/** Insertion sort, which is faster than `Array.sort` for quorum-sized arrays. */
 function insertDescending(sorted: number[], value: number): void {
   let i = sorted.length;
   sorted.push(value);

@@ -1,5 +1,5 @@
 /**
- * Quorums: the arithmetic of majorities, simple and joint. Pure functions of what is passed in.
+ * Pure calculations for majority and joint quorums.
  *
  * @module
  */

@@ -1,6 +1,5 @@
 /**
- * The window of append messages under way to one follower: bounds how much is sent ahead of
- * acknowledgements (thesis §10.2.1, pipelining).
+ * Flow control: limits unacknowledged append messages to a follower (thesis §10.2.1).
  *
  * @module
  */
@@ -8,37 +7,37 @@
 import { RaftInvariantError } from "../errors.ts";
 
 /**
- * A queue of the last index and the bytes of each message under way, oldest first, limited by count
- * and by bytes. The byte limit is soft: the message that crosses it still fits.
+ * A FIFO queue of the last index and size of each in-flight message, limited by count and bytes.
+ * The byte limit is soft: the message that crosses it is accepted.
  */
 export class Inflights {
-  /** Most messages under way. */
+  /** Maximum number of in-flight messages. */
   readonly countMax: number;
-  /** Bytes from which on the window is full. */
+  /** In-flight bytes at which the window is full. */
   readonly bytesMax: number;
-  // Two parallel queues with a common head: no object a message, no shifting on every release.
+  // Parallel arrays with a shared head avoid an allocation per message and a shift per release.
   #indices: number[] = [];
   #sizes: number[] = [];
   #head = 0;
   #bytes = 0;
 
-  /** An empty window; 0 bytes means no limit on them. */
+  /** Creates an empty window. Pass `Infinity` as `bytesMax` for no byte limit. */
   constructor(countMax: number, bytesMax: number) {
     this.countMax = countMax;
     this.bytesMax = bytesMax;
   }
 
-  /** How many messages are under way. */
+  /** Number of in-flight messages. */
   get count(): number {
     return this.#indices.length - this.#head;
   }
 
-  /** The bytes under way. */
+  /** Total size of in-flight messages, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Whether nothing more may be sent. */
+  /** Whether the in-flight count or byte limit has been reached. */
   isFull(): boolean {
     return this.count >= this.countMax || this.#bytes >= this.bytesMax;
   }
@@ -55,7 +54,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Releases every message up to and including `index`: an acknowledgement covers all before it. */
+  /** Releases all in-flight messages up to and including `index`. */
   freeUpTo(index: number): void {
     while (this.#head < this.#indices.length && this.#indices[this.#head] <= index) {
       this.#bytes -= this.#sizes[this.#head];
@@ -65,7 +64,7 @@ export class Inflights {
     else if (this.#head >= 64 && this.#head * 2 >= this.#indices.length) this.#trim();
   }
 
-  /** Forgets everything under way. */
+  /** Clears the in-flight window. */
   reset(): void {
     this.#indices.length = 0;
     this.#sizes.length = 0;

@@ -1,6 +1,5 @@
 /**
- * Replication bookkeeping: what a leader knows about each peer. Decides nothing by itself; the role
- * logic asks.
+ * Per-peer replication progress, tracked by the leader and used by the logic in `roles/`.
  *
  * @module
  */

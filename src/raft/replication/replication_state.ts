@@ -1,6 +1,6 @@
 /**
- * What a leader knows about one peer's log, and how it sends to it: a small state machine (probe,
- * replicate, snapshot) that decides what is sent next and when to pause.
+ * A peer's replication progress as seen by the leader. Its state (probe, replicate or snapshot)
+ * determines what to send next and when to pause.
  *
  * @module
  */
@@ -10,54 +10,56 @@ import type { PeerId } from "../types.ts";
 import { Inflights } from "./inflights.ts";
 
 /**
- * How a leader sends to a peer. `probe`: one append per heartbeat interval, to find where the logs
- * match. `replicate`: ahead of acknowledgements, within the window. `snapshot`: a snapshot is on its
- * way and nothing else is sent.
+ * How the leader replicates to a peer.
+ *
+ * - `probe`: one append per heartbeat interval, to find where the logs match.
+ * - `replicate`: pipelined appends, limited by the in-flight window.
+ * - `snapshot`: appends are paused while a snapshot is in flight.
  */
 export type ReplicationMode = "probe" | "replicate" | "snapshot";
 
 /** The limits of a peer's in-flight window. */
 export interface WindowLimits {
-  /** Most messages under way. */
+  /** Maximum number of in-flight messages. */
   readonly countMax: number;
-  /** Most bytes of commands under way. */
+  /** Maximum in-flight command bytes. */
   readonly bytesMax: number;
 }
 
 /** The leader's view of one peer, itself included. Kept in memory only. */
 export class ReplicationState {
-  /** The peer. */
+  /** Peer ID. */
   readonly id: PeerId;
   /** The highest index known to be stored, and to match, on the peer (Raft figure 2). */
   matchIndex = 0;
   /**
-   * The next index to send; what lies between match and next is under way. Always above
-   * `matchIndex`. In snapshot mode `pendingSnapshot + 1`.
+   * Next index to send, always above `matchIndex`. Entries between the two are in flight. Equals
+   * `pendingSnapshot + 1` in snapshot mode.
    */
   nextIndex: number;
-  /** How entries are sent to it. */
+  /** Current replication mode. */
   state: ReplicationMode = "probe";
-  /** In snapshot mode: the index of the snapshot on its way; else 0. */
+  /** Index of the in-flight snapshot in snapshot mode, otherwise 0. */
   pendingSnapshot = 0;
-  /** Heard from since the last check of the quorum; always true for the leader itself. */
+  /** Whether the peer responded since the last quorum check. Always true for the leader. */
   recentActive = false;
   /**
-   * Appends are held back until the peer answers: a probe is out, or the window is full. A heartbeat
-   * response releases it, so that progress goes on although every message may have been lost.
+   * Whether appends are paused because a probe is in flight or the window is full. A heartbeat
+   * response clears the flag, so replication resumes even if all appends were lost.
    */
   appendPaused = false;
-  /** The peer receives the log without a vote. */
+  /** Whether the peer is a non-voting learner. */
   isLearner: boolean;
-  /** Its commit group (opt-in, group commit); 0 when none is assigned. */
+  /** The peer's commit group (see `Config.groupCommit`), or 0 if unassigned. */
   commitGroup = 0;
-  /** The index from which the peer asked for a snapshot (opt-in); 0 when it did not. */
+  /** Minimum index of the snapshot that the peer requested, or 0. */
   pendingRequestSnapshot = 0;
-  /** The appends under way in replicate mode. */
+  /** In-flight appends in replicate mode. */
   inflights: Inflights;
-  /** The highest commit index under way to the peer. */
+  /** Highest commit index sent to the peer. */
   #sentCommit = 0;
 
-  /** A peer of which nothing is known yet. */
+  /** Creates a peer's state in probe mode, with no known match. */
   constructor(id: PeerId, nextIndex: number, isLearner: boolean, limits: WindowLimits) {
     this.id = id;
     this.nextIndex = nextIndex;
@@ -65,7 +67,7 @@ export class ReplicationState {
     this.inflights = new Inflights(limits.countMax, limits.bytesMax);
   }
 
-  /** A copy that may be changed in what a configuration decides (learner or not); shares the window. */
+  /** Returns a shallow copy for use in a configuration change. The in-flight window is shared. */
   copy(): ReplicationState {
     const copy = new ReplicationState(this.id, this.nextIndex, this.isLearner, {
       countMax: this.inflights.countMax,
@@ -83,7 +85,7 @@ export class ReplicationState {
     return copy;
   }
 
-  /** Starts over at a change of term, knowing nothing but the end of the leader's own log. */
+  /** Resets progress for a new term, to probe from the end of the leader's log. */
   reset(lastIndex: number): void {
     this.#enter("probe");
     this.matchIndex = 0;
@@ -93,12 +95,12 @@ export class ReplicationState {
     this.#sentCommit = 0;
   }
 
-  /** Whether nothing may be sent now. */
+  /** Whether replication to the peer is paused. */
   isPaused(): boolean {
     return this.state === "snapshot" || this.appendPaused;
   }
 
-  /** Looks for the match anew, from what is known to match or from the snapshot that arrived. */
+  /** Enters probe mode, starting after the match index or the delivered snapshot. */
   becomeProbe(): void {
     const snapshot = this.state === "snapshot" ? this.pendingSnapshot : 0;
     this.#enter("probe");
@@ -106,13 +108,13 @@ export class ReplicationState {
     this.#sentCommit = Math.min(this.#sentCommit, this.nextIndex - 1);
   }
 
-  /** Sends ahead of acknowledgements from now on. */
+  /** Enters replicate mode, which pipelines appends. */
   becomeReplicate(): void {
     this.#enter("replicate");
     this.nextIndex = this.matchIndex + 1;
   }
 
-  /** Waits for a snapshot of `index` to arrive. */
+  /** Enters snapshot mode until the snapshot at `index` is delivered. */
   becomeSnapshot(index: number): void {
     this.#enter("snapshot");
     this.pendingSnapshot = index;
@@ -121,9 +123,9 @@ export class ReplicationState {
   }
 
   /**
-   * Notes that an append with `count` entries of `bytes` bytes of commands was sent from `nextIndex`.
+   * Records that `count` entries with `bytes` command bytes were sent, starting at `nextIndex`.
    *
-   * @throws RaftInvariantError in snapshot mode, in which nothing is sent.
+   * @throws RaftInvariantError in snapshot mode, where appends are not allowed.
    */
   sentEntries(count: number, bytes: number): void {
     if (this.state === "replicate") {
@@ -140,17 +142,20 @@ export class ReplicationState {
     }
   }
 
-  /** Notes that `commit` was sent. */
+  /** Records the commit index sent to the peer. */
   sentCommit(commit: number): void {
     this.#sentCommit = commit;
   }
 
-  /** Whether sending `commit` now could raise the peer's commit index: it reaches to `nextIndex - 1` at most. */
+  /**
+   * Whether sending `commit` could raise the peer's commit index, which is capped at `nextIndex -
+   * 1`.
+   */
   canRaiseCommit(commit: number): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.nextIndex - 1;
   }
 
-  /** Takes an acknowledgement up to `index`; false when it is old news. */
+  /** Records an acknowledgement up to `index`. Returns false if it is stale. */
   maybeUpdate(index: number): boolean {
     if (index <= this.matchIndex) return false;
     this.matchIndex = index;
@@ -160,16 +165,15 @@ export class ReplicationState {
   }
 
   /**
-   * Takes the rejection of an append that followed `rejected`, with the peer's hint at where the
-   * logs may match, and steps back; false when the rejection is stale (messages may arrive late,
-   * twice or out of order).
+   * Lowers `nextIndex` after the peer rejected the append at `rejected`, using the peer's match
+   * hint. Returns false if the rejection is stale (delayed, duplicated or reordered).
    */
   maybeDecreaseTo(rejected: number, matchHint: number): boolean {
     if (this.state === "replicate") {
       if (rejected <= this.matchIndex) return false;
       this.nextIndex = this.matchIndex + 1;
     } else {
-      // A peer that is probed has one append out, so a rejection of any other is stale.
+      // Only one probe is in flight at a time, so a rejection of any other index is stale.
       if (this.nextIndex - 1 !== rejected) return false;
       this.nextIndex = Math.max(Math.min(rejected, matchHint + 1), this.matchIndex + 1);
       this.appendPaused = false;
@@ -179,8 +183,8 @@ export class ReplicationState {
   }
 
   /**
-   * Takes a peer's request for a snapshot of at least `index` (opt-in, as in tikv/raft-rs); false
-   * when it is stale.
+   * Records a peer's request for a snapshot at `index` or later, as in tikv/raft-rs. Returns false
+   * if the request is stale.
    */
   maybeRequestSnapshot(rejected: number, index: number): boolean {
     if (this.state === "replicate" && rejected < this.matchIndex) return false;

@@ -1,6 +1,6 @@
 /**
- * The tracker: the active configuration together with what is known about each peer in it, and the
- * what needs both: what is committed, who has won, is the quorum alive.
+ * Tracks the active configuration and each peer's progress, and derives the commit index, election
+ * results and quorum liveness from them.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import type { ReplicationState, WindowLimits } from "./replication_state.ts";
 /** The replication states of the peers of a configuration, by id. */
 export type Progress = ReadonlyMap<PeerId, ReplicationState>;
 
-/** The configuration and the peers in it. */
+/** The active configuration, per-peer progress and received votes. */
 export class Tracker {
-  /** The limits that new peers' windows get. */
+  /** In-flight limits for added peers. */
   readonly limits: WindowLimits;
   /** Whether commits need two commit groups (opt-in). */
   readonly groupCommit: boolean;
@@ -23,7 +23,7 @@ export class Tracker {
   #progress: Progress = new Map();
   #peers: readonly ReplicationState[] = [];
   readonly #votes = new Map<PeerId, boolean>();
-  // One closure each for the life of the tracker: commit is computed at every acknowledgement.
+  // Allocate these closures once, because the commit index is computed on every acknowledgement.
   readonly #matchIndex = (id: PeerId) => this.#progress.get(id)?.matchIndex;
   readonly #commitGroup = (id: PeerId) => this.#progress.get(id)?.commitGroup ?? 0;
 
@@ -37,7 +37,6 @@ export class Tracker {
     return this.#confState;
   }
 
-  /** Its voters. */
   get voters(): JointQuorum {
     return this.#voters;
   }
@@ -57,7 +56,7 @@ export class Tracker {
     return this.#progress.get(id);
   }
 
-  /** Makes another configuration the active one. */
+  /** Replaces the active configuration. */
   use(confState: ConfState, progress: Progress): void {
     this.#confState = confState;
     this.#voters = new JointQuorum(
@@ -80,7 +79,7 @@ export class Tracker {
       : this.#voters.committedIndex(this.#matchIndex);
   }
 
-  /** Whether a quorum was heard from lately (thesis §6.2). */
+  /** Whether a quorum has been recently active (thesis §6.2). */
   isQuorumActive(): boolean {
     const active = new Map<PeerId, boolean>();
     for (const peer of this.#peers) {
@@ -89,12 +88,13 @@ export class Tracker {
     return this.#voters.voteResult(active) === "won";
   }
 
-  /** Forgets all votes, for a new campaign. */
   resetVotes(): void {
     this.#votes.clear();
   }
 
-  /** Counts a vote; a voter's first response stands. Returns what the votes amount to. */
+  /**
+   * Records a vote and returns the election result so far. Only a voter's first response counts.
+   */
   recordVote(id: PeerId, granted: boolean): VoteResult {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
     return this.#voters.voteResult(this.#votes);

@@ -1,6 +1,6 @@
 /**
- * The candidate and the pre-candidate (Raft §5.2, thesis §9.6): count responses, and yield to a leader
- * of the same term.
+ * Candidate and pre-candidate logic: counts votes, and becomes follower on a message from a leader
+ * of the same term (Raft §5.2, thesis §9.6).
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { handleVoteResponse } from "./election.ts";
 import { handleLeaderMessage } from "./follower.ts";
 import { becomeFollower } from "./transitions.ts";
 
-/** Handles a message of the candidate's own term, or of none. */
+/** Handles a message on a candidate. The message's term is the current term or 0. */
 export function stepCandidate(raft: Raft, message: Message): RaftError | undefined {
   switch (message.type) {
     case "append":
@@ -22,7 +22,7 @@ export function stepCandidate(raft: Raft, message: Message): RaftError | undefin
       handleLeaderMessage(raft, message);
       return undefined;
     case "vote-response":
-      // Responses to the pre-campaign may still arrive after it was won, and the other way round.
+      // Ignore delayed pre-vote responses during an election, and vice versa.
       if (raft.role === "candidate") handleVoteResponse(raft, message);
       return undefined;
     case "pre-vote-response":

@@ -1,6 +1,6 @@
 /**
- * What follows when something is committed or applied on a leader: releasing reads, telling the
- * peers, leaving a joint configuration.
+ * Advances the commit and applied indexes, and then releases reads, notifies followers and leaves
+ * joint configurations.
  *
  * @module
  */
@@ -11,9 +11,9 @@ import { releasePostponedReads } from "./read_index.ts";
 import { broadcastAppend } from "./send.ts";
 
 /**
- * Commits what a quorum has stored by now, if its last entry is of this term: older terms are
- * committed along with it, never by counting (Raft §5.4.2, figure 8). Tells everybody if anything
- * was; whether it was.
+ * Commits the highest index stored by a quorum if that entry is from the current term. Entries of
+ * earlier terms commit only indirectly (Raft §5.4.2, figure 8). If the commit index advanced,
+ * notifies the followers and returns true.
  */
 export function advanceCommit(raft: Raft): boolean {
   const index = raft.tracker.committedIndex();
@@ -24,14 +24,14 @@ export function advanceCommit(raft: Raft): boolean {
   return true;
 }
 
-/** Notes that entries up to `index`, of `size` bytes, were applied. */
+/** Records that entries up to `index`, totaling `size` bytes, were applied. */
 export function noteApplied(raft: Raft, index: number, size: number): void {
   const applied = Math.max(index, raft.log.applied);
   raft.log.appliedTo(applied, size);
   leaveJointAutomatically(raft);
 }
 
-/** Notes that a received snapshot is durable and applied. */
+/** Records that a received snapshot is durable and applied. */
 export function noteSnapshotApplied(raft: Raft, snapshot: Snapshot): void {
   const { index } = snapshot.metadata;
   raft.log.unstable.stableSnapshotTo(index);
@@ -39,9 +39,9 @@ export function noteSnapshotApplied(raft: Raft, snapshot: Snapshot): void {
 }
 
 /**
- * Proposes the empty change that leaves a joint configuration (thesis §4.3), on a leader that has
- * applied the change which entered it. While leadership is being transferred it waits for the end of
- * the transfer, or for the next leader.
+ * Proposes the empty change that leaves a joint configuration, once the leader has applied the
+ * change that entered it (thesis §4.3). Deferred during a leadership transfer, until the transfer
+ * is aborted or the next leader takes over.
  */
 export function leaveJointAutomatically(raft: Raft): void {
   if (raft.role !== "leader" || !raft.tracker.confState.autoLeave) return;
@@ -50,6 +50,6 @@ export function leaveJointAutomatically(raft: Raft): void {
   const index = raft.log.lastIndex() + 1;
   if (!raft.appendEntries([createEntry({ type: "conf-change-v2" })])) return;
   raft.pendingConfIndex = index;
-  raft.config.logger.info(`${raft.id} leaves the joint configuration`);
+  raft.config.logger.info(`${raft.id} is leaving the joint configuration`);
   broadcastAppend(raft);
 }

@@ -9,15 +9,15 @@ import { applyChange, type Membership } from "../membership/mod.ts";
 import type { Raft } from "../raft.ts";
 import { type ConfChangeV2, type ConfState, NO_PEER } from "../types.ts";
 import { advanceCommit } from "./commit.ts";
-import { answerConfirmedReads } from "./read_index.ts";
+import { respondToConfirmedReads } from "./read_index.ts";
 import { becomeFollower } from "./transitions.ts";
 import { sendAppend } from "./send.ts";
 
 /**
- * Applies a committed change and returns the configuration it makes. A snapshot that arrived since the
- * change was handed out has brought a later configuration already, which stays.
+ * Applies a committed change and returns the resulting configuration. If a snapshot arrived after
+ * the change was delivered to the host, the snapshot's newer configuration stays active.
  *
- * @throws ConfChangeError when it does not fit; nothing changes then.
+ * @throws ConfChangeError if the change is invalid. The configuration is left unchanged.
  */
 export function applyConfChange(raft: Raft, change: ConfChangeV2): ConfState {
   if (raft.log.unstable.snapshot !== undefined && raft.replaced !== undefined) {
@@ -39,17 +39,18 @@ function switchTo(raft: Raft, { confState, progress }: Membership): void {
   if (raft.role !== "leader") return;
   const self = raft.self();
   if (self === undefined || self.isLearner) {
-    // A leader that is no voter goes on without counting itself, unless told to step down.
+    // Without `stepDownOnRemoval`, a removed or demoted leader keeps leading but does not count
+    // toward the quorum.
     if (raft.config.stepDownOnRemoval) becomeFollower(raft, raft.term, NO_PEER);
     return;
   }
-  // A smaller quorum may commit more; else at least probe the new peers without waiting.
+  // A smaller quorum may advance the commit index. Otherwise, probe any new peers immediately.
   if (!advanceCommit(raft)) {
     for (const peer of raft.tracker.peers) {
       if (peer.id !== raft.id) sendAppend(raft, peer, false);
     }
   }
-  answerConfirmedReads(raft);
+  respondToConfirmedReads(raft);
   if (raft.leadTransferee !== NO_PEER && !raft.tracker.voters.has(raft.leadTransferee)) {
     raft.leadTransferee = NO_PEER;
   }

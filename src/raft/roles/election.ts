@@ -1,7 +1,6 @@
 /**
- * Elections (Raft §5.2, §5.4.1): who campaigns, who votes for whom, who has won. With pre-vote
- * (thesis §9.6), leader lease (thesis §6.4.1), and the opt-in priority and commit-by-vote of
- * tikv/raft-rs.
+ * Leader election (Raft §5.2, §5.4.1), with pre-vote (thesis §9.6), leader leases (thesis §6.4.1),
+ * and the optional priority and commit-by-vote extensions of tikv/raft-rs.
  *
  * @module
  */
@@ -18,43 +17,43 @@ import {
 import { broadcastAppend } from "./send.ts";
 
 /**
- * Why a replica campaigns: to see whether it could win, to win, or because the leader handed over,
- * in which case voters ignore the leader's lease.
+ * Campaign type: pre-vote, normal election, or leadership transfer. Voters ignore the leader lease
+ * for a transfer.
  */
 export type CampaignReason = "pre-election" | "election" | "transfer";
 
-/** What a vote request carries when the leader handed over, as bytes of eraftpb's `CampaignTransfer`. */
+/** Vote request context that marks a leadership transfer (`CampaignTransfer`). */
 const TRANSFER_CONTEXT = Uint8Array.from("CampaignTransfer", (char) => char.charCodeAt(0));
 
 /**
- * Campaigns, unless this replica must not: it leads already, has no vote, has a snapshot to apply, or
- * has committed configuration changes to apply, by which the quorum may be another (thesis §4.1).
+ * Starts a campaign unless this replica is the leader, is not a voter, has a pending snapshot, or
+ * has unapplied committed configuration changes that may alter the quorum (thesis §4.1).
  */
 export function startCampaign(raft: Raft, reason: CampaignReason): void {
   const { logger } = raft.config;
   if (raft.role === "leader") {
-    logger.debug(`${raft.id} does not campaign: it leads already`);
+    logger.debug(`${raft.id} cannot campaign: already the leader`);
   } else if (!raft.isPromotable()) {
-    logger.warn(`${raft.id} is unpromotable and does not campaign`);
+    logger.warn(`${raft.id} is unpromotable and cannot campaign`);
   } else if (hasUnappliedConfChange(raft, raft.log.applied)) {
-    logger.warn(`${raft.id} does not campaign: configuration changes are still to be applied`);
+    logger.warn(`${raft.id} cannot campaign: configuration changes are still to be applied`);
   } else if (raft.term >= TERM_MAX || raft.log.lastIndex() >= INDEX_MAX) {
-    logger.error(`${raft.id} does not campaign: terms or indices are exhausted`);
+    logger.error(`${raft.id} cannot campaign: terms or indices are exhausted`);
   } else {
-    logger.info(`${raft.id} starts a campaign (${reason}) at term ${raft.term}`);
+    logger.info(`${raft.id} is starting a campaign (${reason}) at term ${raft.term}`);
     campaign(raft, reason);
   }
 }
 
-/** The reason of a campaign after an election timeout. */
-export function ordinaryCampaign(raft: Raft): CampaignReason {
+/** Returns the campaign type to use after an election timeout. */
+export function defaultCampaign(raft: Raft): CampaignReason {
   return raft.config.preVote ? "pre-election" : "election";
 }
 
 /**
- * Answers a request for a vote (Raft §5.2, §5.4.1): at most one vote a term, first come first served,
- * and only for a candidate whose log is at least as up to date. Learners vote too: a learner may have
- * been promoted without knowing it yet, and its vote may be needed to elect who will tell it.
+ * Handles a vote request (Raft §5.2, §5.4.1). Grants at most one vote per term, to the first
+ * candidate whose log is at least as up to date. Learners also vote: a learner may not yet know it
+ * was promoted, and the election may need its vote.
  */
 export function handleVoteRequest(raft: Raft, message: Message): void {
   const preVote = message.type === "pre-vote";
@@ -63,9 +62,10 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
     (preVote && message.term > raft.term);
   const type = voteResponseType(message.type);
   if (
-    canVote && raft.log.isUpToDate(message.logTerm, message.index) && yieldsTo(raft, message)
+    canVote && raft.log.isUpToDate(message.logTerm, message.index) &&
+    priorityAllowsVote(raft, message)
   ) {
-    // A pre-vote is granted for the term asked about, which is not this replica's own.
+    // A pre-vote is granted with the request's term, not the local term.
     raft.send({ type, to: message.from, term: message.term });
     if (!preVote) {
       raft.electionElapsed = 0;
@@ -74,19 +74,19 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
     return;
   }
   raft.config.logger.info(
-    `${raft.id} rejects ${message.type} from ${message.from} at term ${raft.term}`,
+    `${raft.id} rejected ${message.type} from ${message.from} at term ${raft.term}`,
   );
   const { commit, commitTerm } = commitInfo(raft);
   raft.send({ type, to: message.from, term: raft.term, reject: true, commit, commitTerm });
   commitByVote(raft, message);
 }
 
-/** Refuses a pre-vote for a past term, so that a candidate that is behind learns of the term. */
+/** Rejects a pre-vote with a stale term, so that the candidate learns the current term. */
 export function rejectPreVote(raft: Raft, message: Message): void {
   raft.send({ type: "pre-vote-response", to: message.from, term: raft.term, reject: true });
 }
 
-/** Counts a response to the campaign under way (Raft §5.2). */
+/** Counts a vote response for the current campaign (Raft §5.2). */
 export function handleVoteResponse(raft: Raft, message: Message): void {
   const result = raft.tracker.recordVote(message.from, !message.reject);
   if (result === "won") {
@@ -110,8 +110,8 @@ export function isTransferVote(message: Message): boolean {
 }
 
 /**
- * Whether a follower has heard from its leader within an election timeout. With check-quorum the
- * leader may count on that, so votes must not be given meanwhile (thesis §6.4.1).
+ * Whether the leader lease is active: check-quorum is enabled and the leader was heard from within
+ * an election timeout. No votes may be granted during the lease (thesis §6.4.1).
  */
 export function isInLease(raft: Raft): boolean {
   return raft.config.checkQuorum && raft.leader !== NO_PEER &&
@@ -129,7 +129,7 @@ function campaign(raft: Raft, reason: CampaignReason): void {
   const { commit, commitTerm } = commitInfo(raft);
   for (const to of raft.tracker.voters.ids()) {
     if (to === raft.id) {
-      // Its own vote counts like any other: once it is durable.
+      // The candidate's own vote counts only once it is durable.
       raft.send({ type: voteResponseType(type), to, term });
     } else {
       raft.send({ type, to, term, logTerm, index, context, commit, commitTerm });
@@ -142,15 +142,15 @@ function voteResponseType(type: MessageType): "vote-response" | "pre-vote-respon
 }
 
 /**
- * Whether priorities allow the vote of a replica whose log is not ahead of the candidate's. They decide
- * between equal logs only: this replica could not win against a better one, whatever its priority.
+ * Whether election priority allows voting for an up-to-date candidate. Priority only breaks ties
+ * between equal logs, since this replica could not win against a more up-to-date log.
  */
-function yieldsTo(raft: Raft, message: Message): boolean {
+function priorityAllowsVote(raft: Raft, message: Message): boolean {
   return raft.priority <= message.priority || message.index !== raft.log.lastIndex() ||
     message.logTerm !== raft.log.lastTerm();
 }
 
-/** What a candidate or a refusing voter says about its commit index, when so configured. */
+/** Returns the commit index and term for vote messages, or zeros if `commitByVote` is disabled. */
 function commitInfo(raft: Raft): { commit: number; commitTerm: number } {
   const commit = raft.log.committed;
   const commitTerm = raft.config.commitByVote ? raft.log.term(commit) : undefined;
@@ -158,9 +158,9 @@ function commitInfo(raft: Raft): { commit: number; commitTerm: number } {
 }
 
 /**
- * Learns from a vote message what is committed, if its own log has that very entry (etcd#12359): else
- * a replica that missed the leader's last message could neither win nor learn why it loses. A
- * candidate whose quorum may change by that steps down.
+ * Adopts the commit index from a vote message if the local log has that entry (etcd#12359).
+ * Otherwise a replica that missed the leader's last commit could lose elections forever. A
+ * candidate steps down if this commits a configuration change.
  */
 function commitByVote(raft: Raft, message: Message): void {
   if (!raft.config.commitByVote || message.commitTerm === 0 || raft.role === "leader") return;
@@ -172,7 +172,7 @@ function commitByVote(raft: Raft, message: Message): void {
   }
 }
 
-/** Whether a committed configuration change lies above `applied`. Read in pages. */
+/** Scans the committed entries after `applied` for a configuration change. */
 function hasUnappliedConfChange(raft: Raft, applied: number): boolean {
   const { log, config } = raft;
   if (applied >= log.committed) return false;
@@ -181,7 +181,7 @@ function hasUnappliedConfChange(raft: Raft, applied: number): boolean {
     found = page.some((entry) => entry.type !== "normal");
     return !found;
   };
-  // A snapshot that waits to be applied has replaced the entries below it; it is no change itself.
+  // Start after any pending snapshot, which has replaced the entries up to its index.
   const low = Math.max(applied + 1, log.firstIndex());
   log.scan(low, log.committed + 1, config.maxCommittedSizePerReady, visit);
   return found;

@@ -1,6 +1,6 @@
 /**
- * The follower (Raft §5.3, figure 2 "Followers"): appends what the leader sends if the log matches,
- * and forwards to the leader what only it can do. Also what a candidate does with a leader's messages.
+ * Follower logic (Raft §5.3, figure 2): handles appends, heartbeats and snapshots, and forwards
+ * requests to the leader. Candidates use the same handlers for messages from a leader.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { type Message, NO_PEER } from "../types.ts";
 import { startCampaign } from "./election.ts";
 import { handleSnapshot } from "./install_snapshot.ts";
 
-/** Handles a message of the follower's own term, or of none. */
+/** Handles a message on a follower. The message's term is the current term or 0. */
 export function stepFollower(raft: Raft, message: Message): RaftError | undefined {
   switch (message.type) {
     case "append":
@@ -31,7 +31,7 @@ export function stepFollower(raft: Raft, message: Message): RaftError | undefine
       raft.readStates.push({ index: message.index, context: message.entries[0].command });
       return undefined;
     case "timeout-now":
-      // No pre-vote: the leader itself asked, so this is no return from a partition.
+      // Skip pre-vote: the leader requested this election, so it is not disruptive.
       startCampaign(raft, "transfer");
       return undefined;
     default:
@@ -39,7 +39,7 @@ export function stepFollower(raft: Raft, message: Message): RaftError | undefine
   }
 }
 
-/** Handles an append, heartbeat or snapshot of the leader that is followed. */
+/** Handles an append, heartbeat or snapshot from the current leader. */
 export function handleLeaderMessage(raft: Raft, message: Message): void {
   if (message.type === "append") handleAppend(raft, message);
   else if (message.type === "heartbeat") handleHeartbeat(raft, message);
@@ -47,19 +47,19 @@ export function handleLeaderMessage(raft: Raft, message: Message): void {
 }
 
 /**
- * Forgets the leader without a new term, so that it may vote for another one; refused with
- * lease-based reads, which rely on followers remembering.
+ * Makes a follower forget its leader without changing term, so it can grant votes. Ignored with
+ * lease-based reads, which rely on followers honoring the lease.
  */
 export function forgetLeader(raft: Raft): void {
   if (raft.role !== "follower") return;
   if (raft.config.readOnly === "lease-based") {
-    raft.config.logger.error(`${raft.id} does not forget its leader: reads rely on its lease`);
+    raft.config.logger.error(`${raft.id} ignored forgetLeader: unsafe with lease-based reads`);
     return;
   }
   raft.leader = NO_PEER;
 }
 
-/** Asks the leader for a snapshot (opt-in, as in tikv/raft-rs); repeated until one arrives. */
+/** Requests a snapshot from the leader, as in tikv/raft-rs. Resent until a snapshot arrives. */
 export function sendSnapshotRequest(raft: Raft): void {
   const rejectHint = raft.log.lastIndex();
   raft.send({
@@ -73,7 +73,7 @@ export function sendSnapshotRequest(raft: Raft): void {
   });
 }
 
-/** Appends if the log matches before the first entry; else says where it may match (Raft §5.3). */
+/** Appends entries if the preceding entry matches, otherwise rejects with a hint (Raft §5.3). */
 function handleAppend(raft: Raft, message: Message): void {
   const { log } = raft;
   const { from: to, index, logTerm, entries, commit } = message;
@@ -82,7 +82,7 @@ function handleAppend(raft: Raft, message: Message): void {
     return;
   }
   if (index < log.committed) {
-    // Old news: what is committed matches already.
+    // Stale append: the logs already match up to the commit index.
     raft.send({ type: "append-response", to, index: log.committed });
     return;
   }
@@ -91,9 +91,11 @@ function handleAppend(raft: Raft, message: Message): void {
     raft.send({ type: "append-response", to, index: lastNew });
     return;
   }
-  // Nothing of this log above the hint can match: its terms there exceed the leader's.
+  // Local entries after the hint have higher terms than the leader's, so they cannot match.
   const hint = log.findConflictByTerm(Math.min(index, log.lastIndex()), logTerm);
-  raft.config.logger.debug(`${raft.id} rejects an append after ${logTerm}/${index} from ${to}`);
+  raft.config.logger.debug(
+    `${raft.id} rejected append (term ${logTerm}, index ${index}) from ${to}`,
+  );
   raft.send({
     type: "append-response",
     to,
@@ -104,7 +106,7 @@ function handleAppend(raft: Raft, message: Message): void {
   });
 }
 
-/** Learns the commit index, and echoes the position of the leader's reads. */
+/** Updates the commit index and echoes the heartbeat's ReadIndex context. */
 function handleHeartbeat(raft: Raft, message: Message): void {
   raft.log.commitTo(message.commit);
   if (raft.pendingRequestSnapshot !== 0) {
@@ -117,16 +119,18 @@ function handleHeartbeat(raft: Raft, message: Message): void {
 function forwardProposal(raft: Raft, message: Message): RaftError | undefined {
   if (raft.leader === NO_PEER) return new ProposalDroppedError("no leader is known");
   if (raft.config.disableProposalForwarding) {
-    return new ProposalDroppedError("not the leader, and forwarding is off");
+    return new ProposalDroppedError("not the leader, and proposal forwarding is disabled");
   }
   forward(raft, message);
   return undefined;
 }
 
-/** Passes a request on to the leader; without one it is dropped, and the host asks again. */
+/**
+ * Forwards a request to the leader. Without a leader, the request is dropped and the host retries.
+ */
 function forward(raft: Raft, message: Message): void {
   if (raft.leader === NO_PEER) {
-    raft.config.logger.info(`${raft.id} drops ${message.type}: no leader at term ${raft.term}`);
+    raft.config.logger.info(`${raft.id} dropped ${message.type}: no leader at term ${raft.term}`);
     return;
   }
   raft.forward(message, raft.leader);

@@ -1,6 +1,6 @@
 /**
- * Installing a snapshot on a follower (Raft §7): it replaces the log and the configuration, unless
- * the log has all of it already.
+ * Snapshot installation on a follower (Raft §7). The snapshot replaces the log and configuration,
+ * unless the log already contains its last entry.
  *
  * @module
  */
@@ -9,7 +9,10 @@ import { restoreMembership } from "../membership/mod.ts";
 import type { Raft } from "../raft.ts";
 import type { ConfState, Message, PeerId, Snapshot } from "../types.ts";
 
-/** Installs the snapshot, or says up to where the log is committed without it. */
+/**
+ * Installs a snapshot and acknowledges it. If the snapshot is ignored, responds with the commit
+ * index.
+ */
 export function handleSnapshot(raft: Raft, message: Message): void {
   const { snapshot, from: to } = message;
   const installed = snapshot !== undefined && install(raft, snapshot);
@@ -17,24 +20,25 @@ export function handleSnapshot(raft: Raft, message: Message): void {
   raft.send({ type: "append-response", to, index });
 }
 
-/** False when the snapshot is old, matches the log already, or leaves this replica out. */
+/** Returns false if the snapshot is stale, already matches the log, or excludes this replica. */
 function install(raft: Raft, snapshot: Snapshot): boolean {
   const { log } = raft;
   const { index, term, confState } = snapshot.metadata;
-  // One that was asked for may repeat what is committed: the state behind it is what is wanted. An
-  // older one would throw away entries that were acknowledged before the request.
+  // A requested snapshot may be at the commit index, because its purpose is to replace the state
+  // machine. A snapshot older than the request would discard acknowledged entries.
   const requested = raft.pendingRequestSnapshot !== 0 && index >= raft.pendingRequestSnapshot;
   if (index < log.committed || (index === log.committed && !requested)) return false;
   if (!includes(confState, raft.id)) {
-    raft.config.logger.warn(`${raft.id} refuses a snapshot that leaves it out`);
+    raft.config.logger.warn(`${raft.id} rejected a snapshot: not in the snapshot's configuration`);
     return false;
   }
   if (!requested && log.matchesTerm(index, term)) {
-    // The log has it all: only the commit index is news.
+    // The log already contains the snapshot's entries, so only advance the commit index.
     log.commitTo(index);
     return false;
   }
-  // A second one that arrives before the first is applied replaces nothing that the host knows.
+  // If an earlier snapshot is still pending, the host has not seen its configuration, so keep
+  // `replaced`.
   if (log.unstable.snapshot === undefined) {
     raft.replaced = { confState: raft.tracker.confState, progress: raft.tracker.progress };
   }
@@ -43,7 +47,7 @@ function install(raft: Raft, snapshot: Snapshot): boolean {
   const { confState: restored, progress } = restoreMembership(confState, raft.newPeers());
   raft.tracker.use(restored, progress);
   raft.emit("ApplyConfChange");
-  raft.config.logger.info(`${raft.id} restored snapshot ${term}/${index}`);
+  raft.config.logger.info(`${raft.id} restored snapshot (term ${term}, index ${index})`);
   return true;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The leader (Raft §5.3, figure 2 "Leaders"): takes acknowledgements and refusals, commits, keeps
- * each peer supplied, checks that it still has a quorum, and hands over leadership.
+ * Leader logic (Raft §5.3, figure 2): append and heartbeat responses, check-quorum and leadership
+ * transfer.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { handleReadAck, handleReadRequest } from "./read_index.ts";
 import { becomeFollower } from "./transitions.ts";
 import { sendAppend } from "./send.ts";
 
-/** Handles a message of the leader's own term, or of none. */
+/** Handles a message on the leader. The message's term is the current term or 0. */
 export function stepLeader(raft: Raft, message: Message): RaftError | undefined {
   switch (message.type) {
     case "propose":
@@ -45,7 +45,7 @@ export function stepLeader(raft: Raft, message: Message): RaftError | undefined 
 /** Steps down unless a quorum was heard from since the last check (thesis §6.2). */
 export function checkQuorum(raft: Raft): void {
   if (!raft.tracker.isQuorumActive()) {
-    raft.config.logger.warn(`${raft.id} steps down: the quorum is not active`);
+    raft.config.logger.warn(`${raft.id} stepped down: the quorum is not active`);
     becomeFollower(raft, raft.term, NO_PEER);
   }
   for (const peer of raft.tracker.peers) {
@@ -53,20 +53,20 @@ export function checkQuorum(raft: Raft): void {
   }
 }
 
-/** Takes the host's word that messages to a peer were lost: what is under way to it probably is. */
+/** Moves an unreachable peer to probe mode, since its in-flight appends were probably lost. */
 export function noteUnreachable(raft: Raft, id: PeerId): void {
   const peer = raft.tracker.get(id);
   if (raft.role === "leader" && peer?.state === "replicate") peer.becomeProbe();
 }
 
 /**
- * Takes the host's report of how sending a snapshot ended. Either way the next append waits, for the
- * peer's own acknowledgement or for a heartbeat interval.
+ * Handles the outcome of a snapshot transfer. On success or failure, appends stay paused until the
+ * peer acknowledges the snapshot or a heartbeat.
  */
 export function noteSnapshotSent(raft: Raft, id: PeerId, ok: boolean): void {
   const peer = raft.tracker.get(id);
   if (raft.role !== "leader" || peer?.state !== "snapshot") return;
-  // A snapshot that failed was never applied: probe from what is known to match.
+  // The peer did not apply the failed snapshot, so probe from its match index.
   if (!ok) peer.pendingSnapshot = 0;
   peer.becomeProbe();
   peer.appendPaused = true;
@@ -74,9 +74,9 @@ export function noteSnapshotSent(raft: Raft, id: PeerId, ok: boolean): void {
 }
 
 /**
- * Steps back to where the peer's log may match. The refusal says up to where, and of which term the
- * peer's entry there is; whatever of the leader's log above has a larger term cannot match either, so
- * one probe a term is enough (Raft §5.3, end).
+ * Lowers a peer's next index after a rejected append. The rejection carries an index hint and the
+ * peer's term at that index. Leader entries with a higher term cannot match, so one probe per term
+ * is enough (Raft §5.3).
  */
 function handleRejection(raft: Raft, peer: ReplicationState, message: Message): void {
   if (message.requestSnapshot !== 0) {
@@ -87,15 +87,15 @@ function handleRejection(raft: Raft, peer: ReplicationState, message: Message): 
       : message.rejectHint;
     if (!peer.maybeDecreaseTo(message.index, hint)) return;
   }
-  raft.config.logger.debug(`${raft.id} steps back to ${peer.nextIndex} for ${peer.id}`);
+  raft.config.logger.debug(`${raft.id} decreased next index of ${peer.id} to ${peer.nextIndex}`);
   if (peer.state === "replicate") peer.becomeProbe();
   sendAppend(raft, peer, true);
 }
 
-/** Notes that a peer has everything up to `index`, commits what that allows, and sends on. */
+/** Updates a peer's match index, advances the commit index and sends further entries. */
 function handleAcknowledgement(raft: Raft, peer: ReplicationState, index: number): void {
-  // An acknowledgement that brings nothing new still ends a probe whose append was lost, and the
-  // wait for a snapshot that was asked for although nothing was missing.
+  // An acknowledgement at the existing match index still ends probe mode (the probe was lost) or
+  // snapshot mode (an up-to-date peer requested the snapshot).
   const endsWait = peer.matchIndex === index &&
     (peer.state === "probe" || (peer.state === "snapshot" && index >= peer.pendingSnapshot));
   if (!peer.maybeUpdate(index) && !endsWait) return;
@@ -104,7 +104,7 @@ function handleAcknowledgement(raft: Raft, peer: ReplicationState, index: number
   } else if (peer.state === "replicate") {
     peer.inflights.freeUpTo(index);
   } else if (peer.matchIndex + 1 >= raft.log.firstIndex()) {
-    // By whatever snapshot it got there, the log can take over from here.
+    // The peer can now catch up from the log, whichever snapshot it applied.
     peer.becomeProbe();
     peer.becomeReplicate();
     if (index >= peer.pendingRequestSnapshot) peer.pendingRequestSnapshot = 0;
@@ -114,14 +114,16 @@ function handleAcknowledgement(raft: Raft, peer: ReplicationState, index: number
     sendAppend(raft, peer, true);
   }
   if (isSelf) return;
-  // The window may have room for several messages now.
+  // The in-flight window may now have capacity for several messages.
   while (sendAppend(raft, peer, false));
   if (peer.id === raft.leadTransferee && peer.matchIndex === raft.log.lastIndex()) {
     raft.send({ type: "timeout-now", to: peer.id });
   }
 }
 
-/** Knows the peer is alive: tries again what may have been lost, and counts it for reads. */
+/**
+ * Marks the peer active, retries appends that may have been lost, and acknowledges pending reads.
+ */
 function handleHeartbeatResponse(raft: Raft, peer: ReplicationState, message: Message): void {
   peer.recentActive = true;
   peer.appendPaused = false;
@@ -135,13 +137,15 @@ function handleHeartbeatResponse(raft: Raft, peer: ReplicationState, message: Me
 }
 
 /**
- * Hands leadership to `target` (thesis §3.10): brings its log up to date, then tells it to campaign at
- * once. Proposals are dropped meanwhile. Must be done within an election timeout.
+ * Transfers leadership (thesis §3.10): catches up the target's log, then sends `timeout-now`.
+ * Proposals are dropped during the transfer, which is aborted after an election timeout.
  */
 function transferLeadership(raft: Raft, target: ReplicationState): void {
   if (target.isLearner || target.id === raft.leadTransferee) return;
   if (target.id === raft.id) return endTransfer(raft);
-  raft.config.logger.info(`${raft.id} transfers leadership to ${target.id} at term ${raft.term}`);
+  raft.config.logger.info(
+    `${raft.id} is transferring leadership to ${target.id} at term ${raft.term}`,
+  );
   raft.electionElapsed = 0;
   raft.leadTransferee = target.id;
   if (target.matchIndex === raft.log.lastIndex()) {
@@ -151,7 +155,7 @@ function transferLeadership(raft: Raft, target: ReplicationState): void {
   }
 }
 
-/** Gives up a transfer, if there is one: proposals are taken again (thesis §3.10). */
+/** Aborts any leadership transfer, so that proposals are accepted again (thesis §3.10). */
 export function endTransfer(raft: Raft): void {
   if (raft.leadTransferee === NO_PEER) return;
   raft.leadTransferee = NO_PEER;

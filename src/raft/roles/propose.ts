@@ -1,6 +1,6 @@
 /**
- * Proposals on the leader (Raft §5.3): what is appended, what is refused, and the gate for
- * configuration changes: one at a time, and only such as fit (thesis §4.1, §4.3).
+ * Proposal handling on the leader (Raft §5.3). Configuration changes are validated and accepted one
+ * at a time (thesis §4.1, §4.3).
  *
  * @module
  */
@@ -12,12 +12,14 @@ import { type ConfChangeV2, createEntry, type Message, type RaftLogEntry } from 
 import { broadcastAppend } from "./send.ts";
 
 /**
- * Appends the proposed entries and replicates them. All of them or none: bytes that are no
- * configuration change refuse the whole message. A change that does not fit now is replaced by an
- * empty entry, so that the entries around it keep their places.
+ * Appends and replicates the proposed entries, all or none. An undecodable configuration change
+ * rejects the whole message. A change that is currently invalid becomes an empty entry, so the
+ * other entries keep their indexes.
  */
 export function handleProposal(raft: Raft, message: Message): RaftError | undefined {
-  if (raft.self() === undefined) return new ProposalDroppedError("not a member any more");
+  if (raft.self() === undefined) {
+    return new ProposalDroppedError("this replica is no longer a member");
+  }
   if (raft.leadTransferee !== 0) return new ProposalDroppedError("leadership is being transferred");
   let entries = message.entries;
   let pendingConfIndex = raft.pendingConfIndex;
@@ -26,14 +28,14 @@ export function handleProposal(raft: Raft, message: Message): RaftError | undefi
     if (message.entries[i].type === "normal") continue;
     const change = decodeChange(message.entries[i]);
     if (change instanceof ConfChangeError) return change;
-    const refusal = raft.config.disableConfChangeValidation
+    const rejection = raft.config.disableConfChangeValidation
       ? undefined
-      : whyNot(raft, change, pendingConfIndex);
-    if (refusal === undefined) {
+      : rejectionReason(raft, change, pendingConfIndex);
+    if (rejection === undefined) {
       pendingConfIndex = raft.log.lastIndex() + 1 + i;
       accepted.push(change);
     } else {
-      raft.config.logger.info(`${raft.id} ignores a configuration change: ${refusal}`);
+      raft.config.logger.info(`${raft.id} ignored a configuration change: ${rejection}`);
       entries = entries.with(i, createEntry({}));
     }
   }
@@ -55,23 +57,28 @@ function decodeChange(entry: RaftLogEntry): ConfChangeV2 | ConfChangeError {
   }
 }
 
-/** Why a change must not be appended now; undefined when it may. */
-function whyNot(raft: Raft, change: ConfChangeV2, pendingConfIndex: number): string | undefined {
+/** Returns the reason a configuration change cannot be appended now, or undefined. */
+function rejectionReason(
+  raft: Raft,
+  change: ConfChangeV2,
+  pendingConfIndex: number,
+): string | undefined {
   const { applied } = raft.log;
   if (pendingConfIndex > applied) {
-    return `one at index ${pendingConfIndex} may not be applied yet (applied to ${applied})`;
+    return `possible unapplied change at index ${pendingConfIndex} (applied to ${applied})`;
   }
   const leaves = change.changes.length === 0;
   if (raft.tracker.isJoint() && !leaves) return "must leave the joint configuration first";
   if (!raft.tracker.isJoint() && leaves) return "not in a joint configuration";
-  return misfit(raft, change);
+  return dryRun(raft, change);
 }
 
 /**
- * Tries the change out: nothing is pending, so the configuration is the one it will be applied to. A
- * misfit (no voter left, for one) would stop every replica when it is applied.
+ * Dry-runs a configuration change and returns any error message. No other change is pending, so the
+ * result at apply time is the same. An invalid change, such as removing all voters, would stop
+ * every replica.
  */
-function misfit(raft: Raft, change: ConfChangeV2): string | undefined {
+function dryRun(raft: Raft, change: ConfChangeV2): string | undefined {
   try {
     applyChange(raft.tracker, change, raft.newPeers());
     return undefined;

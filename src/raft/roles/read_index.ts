@@ -1,6 +1,6 @@
 /**
- * Linearizable reads on the leader (thesis §6.4, ReadIndex): a read may be served at the commit index
- * of its arrival, once it is sure that no other leader existed by then.
+ * ReadIndex on the leader (thesis §6.4). A read is served at the commit index recorded on arrival,
+ * once a quorum confirms that no newer leader existed at that time.
  *
  * @module
  */
@@ -11,16 +11,16 @@ import { type Message, NO_PEER, type PeerId } from "../types.ts";
 import { broadcastHeartbeat } from "./send.ts";
 
 /**
- * Takes a read request, from this peer's host or forwarded by a follower. Before the first commit of
- * its term a leader does not know what is committed, so the request waits (Raft §8). That holds for
- * the only voter as well: it may have lost its last commit index in a crash.
+ * Handles a local or forwarded read request. Requests wait until the leader commits an entry in its
+ * term, because its commit index may be stale before then (Raft §8). This also applies to a sole
+ * voter, which may have lost its latest commit index in a crash.
  */
 export function handleReadRequest(raft: Raft, message: Message): void {
   if (raft.hasCommittedInTerm()) confirmRead(raft, message);
   else raft.postponedReads.push(message);
 }
 
-/** Starts on the reads that waited for the term's first commit. */
+/** Processes the reads that were waiting for the first commit of the term. */
 export function releasePostponedReads(raft: Raft): void {
   if (raft.postponedReads.length === 0 || !raft.hasCommittedInTerm()) return;
   const reads = raft.postponedReads;
@@ -28,23 +28,28 @@ export function releasePostponedReads(raft: Raft): void {
   for (const message of reads) confirmRead(raft, message);
 }
 
-/** Takes the echo of a heartbeat's read position, and answers what a quorum has confirmed. */
+/**
+ * Records a heartbeat response's read position and responds to reads that a quorum has confirmed.
+ */
 export function handleReadAck(raft: Raft, message: Message): void {
   if (raft.config.readOnly !== "safe") return;
   if (message.context === undefined || message.context.length === 0) return;
   raft.readOnly.receiveAck(message.from, message.context);
-  answerConfirmedReads(raft);
+  respondToConfirmedReads(raft);
 }
 
-/** Answers what a quorum has confirmed by now: after an echo, or when the quorum is another. */
-export function answerConfirmedReads(raft: Raft): void {
-  for (const read of raft.readOnly.takeConfirmed(raft.tracker.voters)) answerRead(raft, read);
+/**
+ * Responds to reads confirmed by a quorum. Called after a heartbeat response or configuration
+ * change.
+ */
+export function respondToConfirmedReads(raft: Raft): void {
+  for (const read of raft.readOnly.takeConfirmed(raft.tracker.voters)) respondToRead(raft, read);
 }
 
 function confirmRead(raft: Raft, request: Message): void {
   const index = raft.log.committed;
-  if (raft.config.readOnly === "lease-based" || isConfirmedByAsking(raft, request)) {
-    answerRead(raft, { request, index });
+  if (raft.config.readOnly === "lease-based" || isConfirmedByRequest(raft, request)) {
+    respondToRead(raft, { request, index });
     return;
   }
   raft.readOnly.add(index, request, raft.id);
@@ -52,17 +57,17 @@ function confirmRead(raft: Raft, request: Message): void {
 }
 
 /**
- * Whether those are a quorum already who know that no other leader existed when the read was asked for:
- * this leader, unless it was removed, and the follower that asks for it, if the `context` of its request
- * says so. Such a follower had entered no later term when it asked, which is all that its response to a
- * heartbeat could tell. It tells so of this read alone: others may have been asked for since.
+ * Whether the leader and the requesting follower already form a quorum, so no heartbeat round is
+ * needed. The leader counts only if it is a voter, and the follower only if it set the request's
+ * `context`. Such a request proves, like a heartbeat response, that the follower had not entered a
+ * later term. It confirms only this read, because other reads may have started after it was sent.
  */
-function isConfirmedByAsking({ id, tracker }: Raft, { from, context }: Message): boolean {
+function isConfirmedByRequest({ id, tracker }: Raft, { from, context }: Message): boolean {
   const isSure = (peer: PeerId) => peer === id || peer === from && context !== undefined;
   return tracker.voters.committedIndex((peer) => isSure(peer) ? 1 : 0) > 0;
 }
 
-function answerRead(raft: Raft, { request, index }: PendingRead): void {
+function respondToRead(raft: Raft, { request, index }: PendingRead): void {
   if (request.from === NO_PEER || request.from === raft.id) {
     raft.readStates.push({ index, context: request.entries[0].command });
   } else {

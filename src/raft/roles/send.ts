@@ -1,6 +1,6 @@
 /**
- * What a leader sends: appends, snapshots in their place, heartbeats (Raft §5.2, §5.3, §7). Each
- * peer's replication state decides whether and what.
+ * Sends the leader's appends, snapshots and heartbeats according to each peer's replication state
+ * (Raft §5.2, §5.3, §7).
  *
  * @module
  */
@@ -18,10 +18,10 @@ import type { RaftLogEntry, Snapshot } from "../types.ts";
 const NONE: readonly RaftLogEntry[] = Object.freeze([]);
 
 /**
- * Sends `peer` the next entries, or the commit index alone, or a snapshot when the entries are gone.
- * False when nothing was sent: the peer is paused, or there is nothing to say.
+ * Sends `peer` its next entries, or a snapshot if they were compacted. Returns false if the peer is
+ * paused or there is nothing to send.
  *
- * @param evenIfEmpty whether an append without entries is worth sending (it carries the commit index).
+ * @param evenIfEmpty Whether to send an append without entries, to convey the commit index.
  */
 export function sendAppend(raft: Raft, peer: ReplicationState, evenIfEmpty: boolean): boolean {
   if (peer.isPaused()) return false;
@@ -54,8 +54,8 @@ export function broadcastAppend(raft: Raft): void {
 }
 
 /**
- * Sends every other peer a heartbeat. Its commit index never exceeds what the peer is known to have:
- * the entries beyond may differ there.
+ * Sends a heartbeat to every other peer. The commit index is capped at the peer's match index,
+ * because its later entries may conflict.
  */
 export function broadcastHeartbeat(raft: Raft): void {
   const context = raft.readOnly.heartbeatContext();
@@ -68,8 +68,8 @@ export function broadcastHeartbeat(raft: Raft): void {
 }
 
 /**
- * The next entries for a peer; undefined when they were compacted. With a full window an append stays
- * empty: should all that filled the window be lost, its response reveals it.
+ * Returns a peer's next entries, or undefined if they were compacted. Returns no entries when the
+ * window is full: the response to an empty append reveals whether the in-flight appends were lost.
  */
 function entriesFor(raft: Raft, peer: ReplicationState): readonly RaftLogEntry[] | undefined {
   if (peer.state === "replicate" && peer.inflights.isFull()) return NONE;
@@ -82,8 +82,8 @@ function entriesFor(raft: Raft, peer: ReplicationState): readonly RaftLogEntry[]
 }
 
 /**
- * Sends the newest snapshot to a peer that was heard from lately; false when none is at hand that is
- * new enough: as new as the peer asked for, and never older than what it has acknowledged.
+ * Sends the latest snapshot to a recently active peer. Returns false if the snapshot is
+ * unavailable, or older than the peer's requested index or match index.
  */
 function sendSnapshot(raft: Raft, peer: ReplicationState): boolean {
   if (!peer.recentActive) return false;
@@ -92,7 +92,7 @@ function sendSnapshot(raft: Raft, peer: ReplicationState): boolean {
   const { index } = snapshot.metadata;
   if (index < Math.max(peer.pendingRequestSnapshot, peer.matchIndex)) return false;
   if (index === 0) throw new RaftInvariantError("storage returned an empty snapshot");
-  raft.config.logger.debug(`${raft.id} sends snapshot ${index} to ${peer.id}`);
+  raft.config.logger.debug(`${raft.id} is sending snapshot ${index} to ${peer.id}`);
   peer.becomeSnapshot(index);
   raft.send({ type: "snapshot", to: peer.id, snapshot });
   return true;

@@ -1,6 +1,5 @@
 /**
- * The changes of role (Raft §5.1, figure 4). Each starts from a clean slate; what a role then does is
- * in its own file.
+ * Transitions between follower, pre-candidate, candidate and leader (Raft §5.1, figure 4).
  *
  * @module
  */
@@ -9,7 +8,7 @@ import { RaftInvariantError } from "../errors.ts";
 import type { Raft } from "../raft.ts";
 import { createEntry, NO_PEER, type PeerId } from "../types.ts";
 
-/** Follows `leader` (or nobody yet) in `term`. */
+/** Becomes a follower in `term`. `leader` may be `NO_PEER`. */
 export function becomeFollower(raft: Raft, term: number, leader: PeerId): void {
   raft.startTerm(term);
   raft.role = "follower";
@@ -18,7 +17,7 @@ export function becomeFollower(raft: Raft, term: number, leader: PeerId): void {
   raft.emit("BecomeFollower");
 }
 
-/** Asks whether it could win, without a new term or a vote of its own (thesis §9.6). */
+/** Becomes a pre-candidate, without changing the term or vote (thesis §9.6). */
 export function becomePreCandidate(raft: Raft): void {
   assertNotLeader(raft, "precandidate");
   raft.role = "precandidate";
@@ -28,7 +27,7 @@ export function becomePreCandidate(raft: Raft): void {
   raft.emit("BecomePreCandidate");
 }
 
-/** Starts an election in a new term, with its own vote (Raft §5.2). */
+/** Becomes a candidate: increments the term and votes for itself (Raft §5.2). */
 export function becomeCandidate(raft: Raft): void {
   assertNotLeader(raft, "candidate");
   raft.startTerm(raft.term + 1);
@@ -40,8 +39,8 @@ export function becomeCandidate(raft: Raft): void {
 }
 
 /**
- * Leads its term. The first act is an empty entry: committing it commits everything before it, which
- * a leader may not do by counting copies of older terms (Raft §5.4.2, §8).
+ * Becomes leader and appends an empty entry. Committing that entry also commits the entries of
+ * earlier terms, which cannot be committed by counting replicas (Raft §5.4.2, §8).
  */
 export function becomeLeader(raft: Raft): void {
   const self = raft.self();
@@ -54,12 +53,12 @@ export function becomeLeader(raft: Raft): void {
   raft.pendingRequestSnapshot = 0;
   self.becomeReplicate();
   self.recentActive = true;
-  // There may be an unapplied configuration change in the log. Assuming one costs little: changes
-  // wait until all that is in the log now is applied. Scanning for one could cost much.
+  // Conservatively assume that the log has an unapplied configuration change. This only delays new
+  // changes until the current log is applied, and avoids an expensive scan.
   raft.pendingConfIndex = raft.log.lastIndex();
   raft.emit("BecomeLeader");
   if (!raft.appendEntries([createEntry({})])) {
-    throw new RaftInvariantError("a new leader's empty entry was refused");
+    throw new RaftInvariantError("a new leader's empty entry was rejected");
   }
   raft.config.logger.info(`${raft.id} became leader at term ${raft.term}`);
 }

@@ -1,6 +1,6 @@
 /**
- * The end of a run: the faults are over, everybody who is not lost runs, and the group must come to
- * rest: one leader, equal logs and states on all members, and a new write that takes effect.
+ * Liveness check at the end of a run. After faults stop, each region must converge to one leader
+ * with equal logs and state on all surviving members, and must commit a new write.
  *
  * @module
  */
@@ -12,13 +12,13 @@ import type { Operation, Workload } from "../workload/machine.ts";
 import type { Attempt } from "./region_oracle.ts";
 import type { Replica } from "../cluster/replica.ts";
 
-/** Election timeouts that may pass until the group is at rest. */
+/** Time limit for convergence, in election timeouts. */
 const ELECTION_TIMEOUTS_MAX = 60;
 const STEPS_BETWEEN_CHECKS = 16;
-/** After how many of them another write is tried: one may have been lost with a leader. */
+/** Election timeouts before retrying the final write, which a leader change may have lost. */
 const RETRY_ELECTION_TIMEOUTS = 5;
 
-/** Runs a cluster without faults until all its regions are at rest and have taken a write. */
+/** Runs the cluster without faults until every region has converged and committed a write. */
 export async function converge(
   cluster: Cluster,
   workload: Workload,
@@ -32,7 +32,7 @@ export async function converge(
     let nextAttempt = 0;
     await waitFor(cluster, end, () => {
       const isCommitted = attempts.some(({ committedIndex }) => committedIndex > 0);
-      const reason = isCommitted ? unrest(cluster, region) : "no write is committed";
+      const reason = isCommitted ? divergence(cluster, region) : "no write is committed";
       if (reason !== undefined && world.now >= nextAttempt) {
         attempts.push(propose(cluster, region, workload.encode(write.input)));
         nextAttempt = world.now + RETRY_ELECTION_TIMEOUTS * electionTick * tickUs;
@@ -43,26 +43,26 @@ export async function converge(
   }
 }
 
-/** Every member answers a read. */
+/** Checks that every member serves a linearizable read. */
 async function serveReads(cluster: Cluster, region: SimRegion, end: number): Promise<void> {
   for (const replica of membersOf(region)) {
     let read = cluster.probe(region, replica);
     await waitFor(cluster, end, () => {
-      // There may be room for no more reads until those of the clients have reached their deadline.
+      // The pending-read limit may stay exhausted until earlier client reads time out.
       if (read.isRejected) read = cluster.probe(region, replica);
-      return read.isServed ? undefined : `${replica.name} does not answer a read`;
+      return read.isServed ? undefined : `${replica.name} does not serve reads`;
     });
   }
 }
 
-/** Proposes on any member. */
+/** Proposes a command on an arbitrary member. */
 function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Attempt {
   const { world } = cluster;
   const members = membersOf(region);
   const replica = members[world.steps % members.length];
   const attempt = region.oracle.propose(command);
-  // What a leader that is full drops stays open until its term ends, or its deadline: without one it
-  // would take the room of those that follow.
+  // A proposal dropped by an overloaded leader stays pending until the term ends. Set a deadline so
+  // that it does not block the retries.
   const { electionTick, tickUs } = world.environment;
   const host = cluster.hostOf(replica);
   const deadline = host.clock.nowMs + RETRY_ELECTION_TIMEOUTS * electionTick * tickUs / 1_000;
@@ -73,23 +73,23 @@ function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Atte
 async function waitFor(
   cluster: Cluster,
   end: number,
-  why: () => string | undefined,
+  pendingReason: () => string | undefined,
 ): Promise<void> {
   const { world } = cluster;
   for (;;) {
-    const reason = why();
+    const reason = pendingReason();
     if (reason === undefined) return;
-    if (world.now > end) violated("convergence", `without faults, after a long time, ${reason}`);
+    if (world.now > end) violated("convergence", `timed out after faults stopped: ${reason}`);
     const next = world.steps + STEPS_BETWEEN_CHECKS;
     await world.run(() => world.steps >= next);
   }
 }
 
-/** Why a region is not at rest; undefined when it is. */
-function unrest(cluster: Cluster, region: SimRegion): string | undefined {
+/** Returns the reason a region has not converged, or undefined if it has. */
+function divergence(cluster: Cluster, region: SimRegion): string | undefined {
   const members = membersOf(region);
   const down = members.find((replica) => !cluster.isLive(replica));
-  if (down !== undefined) return `${down.name} does not run`;
+  if (down !== undefined) return `${down.name} is not running`;
   const leaders = members.filter((replica) => replica.peer!.state === "leader");
   if (leaders.length !== 1) return `there are ${leaders.length} leaders`;
   if (region.oracle.configuration.votersOutgoing.length > 0) return "the configuration is joint";
@@ -108,17 +108,19 @@ function difference(leader: Replica, replica: Replica): string | undefined {
     return `${replica.name} has ${durable.lastIndex} of ${leader.written.lastIndex} entries`;
   }
   if (durable.termAt(lastIndex) !== leader.durable.termAt(lastIndex)) {
-    return `${replica.name} ends in another entry than ${leader.name}`;
+    return `the last entry of ${replica.name} differs from that of ${leader.name}`;
   }
   if (peer!.commitIndex !== lastIndex || state.lastApplied() !== lastIndex) {
     return `${replica.name} has committed ${peer!.commitIndex} and applied ` +
       `${state.lastApplied()} of ${lastIndex}`;
   }
-  if (state.digest() !== leader.state.digest()) return `${replica.name} has another state`;
+  if (state.digest() !== leader.state.digest()) {
+    return `state of ${replica.name} differs from the leader's`;
+  }
   return undefined;
 }
 
-/** The members that are not lost. */
+/** Returns the members that still have their disks. */
 function membersOf({ oracle, replicas }: SimRegion): Replica[] {
   const { voters, learners, votersOutgoing } = oracle.configuration;
   const ids = new Set([...voters, ...learners, ...votersOutgoing]);

@@ -1,6 +1,6 @@
 /**
- * What a peer wants done is inspected before anything of it happens: messages against what is
- * durable, writes against the log and the oracle, commits against the quorum that must hold them.
+ * Checks a peer's effects before they are executed: messages against durable state, writes against
+ * the log and the oracle, and commits against the quorum's durable logs.
  *
  * @module
  */
@@ -15,10 +15,10 @@ import { isQuorum } from "./quorums.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { mix } from "../world/trace.ts";
 
-/** The replicas of a region by peer id: all there ever were. */
+/** All past and present replicas of a region, by peer ID. */
 export type Replicas = ReadonlyMap<PeerId, Replica>;
 
-/** Checks what a peer wants done, and notes its writes in `replica.written`. */
+/** Checks a peer's effects and records its writes in `replica.written`. */
 export function inspect(replica: Replica, effects: PeerEffects, replicas: Replicas): void {
   checkFailure(replica, effects);
   replica.confBefore = replica.confState;
@@ -28,10 +28,10 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
   if (leads) noteLeader(replica, replica.peer!.term);
   for (const { write } of effects.appends) inspectWrite(replica, write, leads);
   inspectPositions(replica, replicas);
-  for (const { code } of effects.refused) {
-    if (code === "STALE_PROPOSAL") replica.world.coverage.add("forwarded proposals refused");
+  for (const { code } of effects.messageErrors) {
+    if (code === "STALE_PROPOSAL") replica.world.coverage.add("forwarded proposals rejected");
     if (code === "VOTER_WITHOUT_LOG") {
-      replica.world.coverage.add("messages refused by voters without their data");
+      replica.world.coverage.add("messages rejected by wiped voters");
     }
   }
   if (effects.apply !== undefined) inspectApply(replica, effects.apply);
@@ -40,7 +40,7 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
 function checkFailure(replica: Replica, effects: PeerEffects): void {
   if (effects.failure === undefined) return;
   const { failure } = effects;
-  violated("no-exception", `peer ${replica.name} ended: ${failure.message}`, failure);
+  violated("no-exception", `peer ${replica.name} failed: ${failure.message}`, failure);
 }
 
 function noteLeader(replica: Replica, term: number): void {
@@ -54,7 +54,7 @@ function noteLeader(replica: Replica, term: number): void {
 function noteOtherLeaders(replica: Replica, replicas: Replicas): void {
   for (const other of replicas.values()) {
     if (other === replica || other.peer?.state !== "leader") continue;
-    replica.world.coverage.add("leaders at the same time");
+    replica.world.coverage.add("concurrent leaders");
   }
 }
 
@@ -67,7 +67,7 @@ function noteInheritedEntries(replica: Replica): void {
   }
 }
 
-/** A message says only what is durable here, where that matters. */
+/** Checks that the term, vote or entries that a message vouches for are durable on the sender. */
 function inspectMessage(replica: Replica, message: Message): void {
   const { lastIndex, state: { hardState } } = replica.durable;
   switch (message.type) {
@@ -77,7 +77,7 @@ function inspectMessage(replica: Replica, message: Message): void {
       if (hardState.currentTerm < message.term) {
         violated(
           "durability",
-          `${replica.name} leads term ${message.term}, and has stored term ${hardState.currentTerm}`,
+          `${replica.name} leads term ${message.term} but has stored term ${hardState.currentTerm}`,
         );
       }
       return noteLeader(replica, message.term);
@@ -87,29 +87,29 @@ function inspectMessage(replica: Replica, message: Message): void {
       if (currentTerm === message.term && votedFor === replica.peerId) return;
       return violated(
         "durability",
-        `${replica.name} asks for votes in term ${message.term}, and has stored a vote for ` +
+        `${replica.name} requests votes in term ${message.term} but has stored a vote for ` +
           `${votedFor} in term ${currentTerm}`,
       );
     }
     case "vote-response": {
       if (message.reject) return;
-      const isKept = hardState.currentTerm > message.term ||
+      const isDurable = hardState.currentTerm > message.term ||
         (hardState.currentTerm === message.term && hardState.votedFor === message.to);
-      if (isKept) return;
+      if (isDurable) return;
       return violated(
         "durability",
-        `${replica.name} votes for ${message.to} in term ${message.term}, and has stored a vote ` +
+        `${replica.name} votes for ${message.to} in term ${message.term} but has stored a vote ` +
           `for ${hardState.votedFor} in term ${hardState.currentTerm}`,
       );
     }
     case "append-response": {
       if (message.reject) return;
-      // What was stored in an earlier term may have been replaced in the same transaction.
+      // Entries acknowledged in an earlier term may have been overwritten in the same transaction.
       if (hardState.currentTerm > message.term) return;
       if (message.index <= lastIndex && hardState.currentTerm === message.term) return;
       return violated(
         "durability",
-        `${replica.name} acknowledges index ${message.index} in term ${message.term}, and has ` +
+        `${replica.name} acknowledges index ${message.index} in term ${message.term} but has ` +
           `stored up to ${lastIndex} in term ${hardState.currentTerm}`,
       );
     }
@@ -122,14 +122,17 @@ function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
   if (snapshot !== undefined) {
     const { index, term, confState } = snapshot.metadata;
     if (oracle.committedTerm(index) !== term) {
-      violated("state-machine-safety", `a snapshot of ${term}/${index} is of another history`);
+      violated(
+        "state-machine-safety",
+        `snapshot ${term}/${index} does not match the committed log`,
+      );
     }
     replica.confState = confState;
   }
   if (entries !== undefined && entries.length > 0) {
-    const isLeaderOfBefore = leads && written.state.hardState.currentTerm === peer!.term &&
+    const wasAlreadyLeader = leads && written.state.hardState.currentTerm === peer!.term &&
       entries[0].term === peer!.term && replica.seenState === "leader";
-    if (isLeaderOfBefore && entries[0].index !== written.lastIndex + 1) {
+    if (wasAlreadyLeader && entries[0].index !== written.lastIndex + 1) {
       violated(
         "leader-append-only",
         `leader ${replica.name} writes index ${entries[0].index} after ${written.lastIndex}`,
@@ -155,18 +158,24 @@ function noteEntries(replica: Replica, entries: readonly RaftLogEntry[], leads: 
   }
 }
 
-/** No change of the configuration below `end` waits to be applied while a replica does something. */
-function checkChangesApplied(replica: Replica, end: number, does: string): void {
+/**
+ * Checks that all configuration changes below `end` are applied before the replica performs
+ * `action`.
+ */
+function checkChangesApplied(replica: Replica, end: number, action: string): void {
   const { written, peer } = replica;
   for (let index = peer!.lastApplied + 1; index < end; index++) {
     const entry = written.entries[index - written.truncatedIndex - 1];
     if (entry === undefined || entry.type === "normal") continue;
-    const text = `${replica.name} ${does} while the change of index ${index} is not applied`;
+    const text = `${replica.name} ${action} while the change of index ${index} is not applied`;
     violated("one-configuration-change", text);
   }
 }
 
-/** Term, commit and applied index: they never go back, and lie in order. */
+/**
+ * Checks that the term, commit index and applied index never decrease, and that applied <=
+ * committed <= last index.
+ */
 function inspectPositions(replica: Replica, replicas: Replicas): void {
   const peer = replica.peer!;
   const { term, commitIndex, lastApplied } = peer;
@@ -209,14 +218,17 @@ function isCandidate(state: Peer["state"]): boolean {
 
 function inspectCommit(replica: Replica, commitIndex: number, replicas: Replicas): void {
   const { oracle, written } = replica;
-  let isNews = false;
+  let isNewCommit = false;
   const first = Math.max(replica.seenCommit, written.truncatedIndex) + 1;
   for (let index = first; index <= commitIndex; index++) {
-    if (oracle.commits(index, written.termAt(index))) isNews = true;
+    if (oracle.commits(index, written.termAt(index))) isNewCommit = true;
   }
-  if (!isNews) return;
+  if (!isNewCommit) return;
   if (replica.ledTerm === 0) {
-    violated("durability", `${replica.name} commits ${commitIndex} first, and has never led`);
+    violated(
+      "durability",
+      `${replica.name} is first to commit ${commitIndex} but was never leader`,
+    );
   }
   oracle.committedBy(replica.ledTerm, commitIndex);
   checkQuorum(replica, commitIndex, replicas);
@@ -228,8 +240,8 @@ function inspectCommit(replica: Replica, commitIndex: number, replicas: Replicas
 }
 
 /**
- * What is committed was durable on a quorum (a disk that is lost by now counts as it was), and its
- * last entry is of the leader's own term.
+ * Checks that a newly committed entry is from the leader's term and was durable on a quorum. Disks
+ * lost since then still count.
  */
 function checkQuorum(replica: Replica, index: number, replicas: Replicas): void {
   const term = replica.written.termAt(index);
@@ -249,7 +261,7 @@ function checkQuorum(replica: Replica, index: number, replicas: Replicas): void 
   if (term !== replica.ledTerm) {
     violated(
       "leader-completeness",
-      `leader ${replica.name} of term ${replica.ledTerm} commits ${term}/${index} by counting`,
+      `leader ${replica.name} of term ${replica.ledTerm} directly commits old entry ${term}/${index}`,
     );
   }
 }
@@ -283,10 +295,10 @@ function inspectApply(replica: Replica, work: ApplyWork): void {
 }
 
 /**
- * Checks a linearizable read that a member serves at `index`. The state machine of a new region has
- * applied nothing, and is at the initial index all the same.
+ * Checks a linearizable read served at `index`. A new region's empty state machine counts as being
+ * at the initial index.
  *
- * @param floor what was committed when the read was asked for.
+ * @param floor The commit index when the read was issued.
  */
 export function inspectRead(replica: Replica, index: number, floor: number): void {
   const state = Math.max(replica.state.lastApplied(), INITIAL_INDEX);
@@ -294,11 +306,11 @@ export function inspectRead(replica: Replica, index: number, floor: number): voi
   violated(
     "linearizability",
     `a read on ${replica.name} is served at index ${index} and state ${state}, while ${floor} was ` +
-      "committed when it was asked for",
+      "committed when the read was issued",
   );
 }
 
-/** The events that lie between two consecutive configurations. */
+/** Returns the coverage events for a transition between two configurations. */
 function membershipEvents(before: ConfState, after: ConfState): RareEvent[] {
   const events: RareEvent[] = [];
   const wasJoint = before.votersOutgoing.length > 0;

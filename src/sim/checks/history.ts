@@ -1,12 +1,13 @@
 /**
- * The history of a run as its clients saw it, and its form as JSON.
+ * The client-observed history of a run, and its JSON format.
  *
- * The JSON is `{"version": 1, "operations": [...]}`. Each operation has `client` (a number), `call`
- * and `return` (positions in the order of all calls and returns; `return` is absent when the outcome
- * is unknown: the operation may have taken effect at any time after `call`, or never), `input`, and
- * `output` when it returned. Operations that certainly had no effect are left out. For porcupine, map
- * each to an `Operation{ClientId, Input, Call, Output, Return}` with `Return` the largest integer
- * when absent, and let the model accept every output of those.
+ * The format is `{"version": 1, "operations": [...]}`. Each operation has a numeric `client`,
+ * logical timestamps `call` and `return`, an `input` and an `output`. `return` and `output` are
+ * absent if the outcome is unknown: the operation may take effect at any time after `call`, or
+ * never. Operations known to have had no effect are omitted.
+ *
+ * For Porcupine, map each to `Operation{ClientId, Input, Call, Output, Return}`. For unknown
+ * outcomes, set `Return` to the largest integer and have the model accept any output.
  *
  * @module
  */
@@ -15,15 +16,15 @@ import { InvariantViolation } from "../errors.ts";
 
 /** One operation of a client. */
 export interface HistoryOperation<Input = unknown, Output = unknown> {
-  /** Who asked. */
+  /** ID of the client that issued the operation. */
   readonly client: number;
-  /** When it was called: a position in the order of all calls and returns. */
+  /** Logical timestamp of the call, in the total order of all calls and returns. */
   readonly call: number;
-  /** When it returned; undefined when its outcome is unknown. */
+  /** Logical timestamp of the return, or undefined if the outcome is unknown. */
   readonly return: number | undefined;
-  /** What was asked for. */
+  /** The operation's request. */
   readonly input: Input;
-  /** What it answered; undefined when its outcome is unknown. */
+  /** The operation's response, or undefined if the outcome is unknown. */
   readonly output: Output | undefined;
 }
 
@@ -34,9 +35,9 @@ export function historyToJson(operations: readonly HistoryOperation[]): string {
 }
 
 /**
- * Reads a history from JSON.
+ * Parses a history from JSON.
  *
- * @throws InvariantViolation when it is not of this form.
+ * @throws InvariantViolation if the version or an operation is invalid.
  */
 export function historyFromJson(text: string): HistoryOperation[] {
   const parsed = JSON.parse(text) as { version?: unknown; operations?: unknown };

@@ -1,11 +1,11 @@
 /**
- * A checker of linearizability in the way of Wing, Gong and Lowe ("Testing for linearizability",
- * 2017): it looks for an order of the operations that respects real time and that the sequential
- * model accepts. Parts of the state that are independent are checked one by one. What was tried is
- * remembered as (set of operations done, state), so that no such pair is tried twice.
+ * A Wing-Gong-Lowe linearizability checker ("Testing for linearizability", 2017). It searches for
+ * an order of operations that respects real time and that the sequential model accepts. Independent
+ * partitions are checked separately, and visited (linearized set, state) pairs are memoized.
  *
- * An operation of unknown outcome may take effect at any time after its call, with whatever response,
- * or never. Operations of which one returns at the moment at which another is called overlap.
+ * An operation with an unknown outcome may take effect at any time after its call, with any
+ * response, or never. Two operations are concurrent if one returns at the timestamp of the other's
+ * call.
  *
  * @module
  */
@@ -13,17 +13,17 @@
 import type { HistoryOperation } from "./history.ts";
 import type { Model } from "../workload/machine.ts";
 
-/** What a check found. */
+/** Result of a linearizability check. */
 export interface LinearizabilityResult {
-  /** `unknown`: given up after `stepsMax` steps. */
+  /** The verdict. `unknown` means that the search exceeded `stepsMax`. */
   readonly verdict: "linearizable" | "not linearizable" | "unknown";
-  /** The part that is not linearizable, or was given up on. */
+  /** The partition that is not linearizable or exceeded the step limit. */
   readonly partition: string | undefined;
-  /** Steps of the search, over all parts. */
+  /** Total search steps across all partitions. */
   readonly steps: number;
 }
 
-/** Most steps of one check, by default. */
+/** Default step limit for a linearizability check. */
 export const LINEARIZABILITY_STEPS_MAX = 2_000_000;
 
 /** Checks a history against a model. */
@@ -47,9 +47,9 @@ class Search<Input, Output, State> {
   steps = 0;
   readonly #model: Model<Input, Output, State>;
   readonly #stepsMax: number;
-  /** By the time of their calls. */
+  /** Operations sorted by call time. */
   readonly #operations: readonly HistoryOperation<Input, Output>[];
-  /** The operations that are placed, a bit each. */
+  /** Bitset of the operations linearized so far. */
   readonly #done: Uint32Array;
   readonly #seen = new Set<string>();
 
@@ -73,7 +73,7 @@ class Search<Input, Output, State> {
       if (this.steps++ > this.#stepsMax) return "unknown";
       const position = this.#next(from);
       if (position >= 0) {
-        const next = this.#place(position, state);
+        const next = this.#linearize(position, state);
         from = next === undefined ? position + 1 : 0;
         if (next === undefined) continue;
         path.push({ position, state });
@@ -81,7 +81,7 @@ class Search<Input, Output, State> {
         if (this.#operations[position].return !== undefined) left--;
         continue;
       }
-      // One of those that could come next had to be placed: take the last one back.
+      // No remaining operation can be linearized next, so backtrack.
       const last = path.pop();
       if (last === undefined) return "not linearizable";
       state = last.state;
@@ -92,7 +92,10 @@ class Search<Input, Output, State> {
     return "linearizable";
   }
 
-  /** The first operation at or after `from` that may come next, as none that is left returned before; or -1. */
+  /**
+   * Returns the first operation at or after `from` that no remaining operation precedes in real
+   * time, or -1.
+   */
   #next(from: number): number {
     let returned = Infinity;
     for (let at = this.#firstLeft(); at < this.#operations.length; at++) {
@@ -110,8 +113,11 @@ class Search<Input, Output, State> {
     return word < 0 ? this.#operations.length : 32 * word;
   }
 
-  /** The state after the operation, when the model accepts it there and it was not tried before. */
-  #place(position: number, state: State): { readonly state: State } | undefined {
+  /**
+   * Linearizes an operation and returns the new state, unless the model rejects it or the result
+   * was already visited.
+   */
+  #linearize(position: number, state: State): { readonly state: State } | undefined {
     const { input, output, return: returned } = this.#operations[position];
     const next = this.#model.step(state, input);
     const isAccepted = returned === undefined || this.#model.equal(output as Output, next.output);
@@ -130,7 +136,7 @@ class Search<Input, Output, State> {
     this.#done[position >>> 5] ^= 1 << (position & 31);
   }
 
-  /** The set of operations done as text, without full words at its start and empty ones at its end. */
+  /** Serializes the linearized bitset, omitting leading all-ones and trailing all-zero words. */
   #doneKey(): string {
     const done = this.#done;
     let start = 0;
@@ -141,29 +147,29 @@ class Search<Input, Output, State> {
   }
 }
 
-/** What is left of a part of the state, as far as the order has been followed. */
-interface Part<State> {
+/** A partition's model state while replaying a candidate order. */
+interface PartitionState<State> {
   state: State;
-  /** The last moment at which any operation of the part so far was called. */
+  /** Latest call time among the partition's operations replayed so far. */
   calledAt: number;
 }
 
 /**
- * Whether the operations, in this order, show that their history is linearizable: each answers what the
- * model does, and none returned before one that precedes it was called. The order of the log mostly does, at
- * the cost of one step an operation. Where it does not, it says nothing, and the search decides.
+ * Whether this order of operations is a valid linearization: it respects real time and every
+ * response matches the model. Runs in linear time, and log order usually passes. A false result is
+ * inconclusive and requires the full search.
  */
 export function isWitness<Input, Output, State>(
   ordered: readonly HistoryOperation<Input, Output>[],
   model: Model<Input, Output, State>,
 ): boolean {
-  const parts = new Map<string, Part<State>>();
+  const partitions = new Map<string, PartitionState<State>>();
   for (const { call, return: returned, input, output } of ordered) {
     const partition = model.partition(input);
-    let part = parts.get(partition);
+    let part = partitions.get(partition);
     if (part === undefined) {
       part = { state: model.initial(), calledAt: -Infinity };
-      parts.set(partition, part);
+      partitions.set(partition, part);
     }
     part.calledAt = Math.max(part.calledAt, call);
     const next = model.step(part.state, input);

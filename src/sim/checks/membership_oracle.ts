@@ -1,6 +1,6 @@
 /**
- * What became of requests to change the members, told by the log: the number of each is in the entry that
- * was made of it.
+ * Checks the reported outcome of membership change requests against the log. Each request's number
+ * is embedded in its log entry.
  *
  * @module
  */
@@ -10,69 +10,69 @@ import { violated } from "../errors.ts";
 
 const decoder = new TextDecoder();
 
-/** All requests of a region. */
+/** Tracks a region's membership change requests. */
 export class RequestOracle {
-  /** Where each took effect, by number; 0 while it did not. */
+  /** Log index at which each request took effect, or 0, by request number. */
   readonly #indexes: number[] = [];
-  readonly #withoutEffect = new Set<number>();
+  readonly #dropped = new Set<number>();
 
-  /** Numbers a request. */
+  /** Registers a request and returns its number. */
   add(): number {
     return this.#indexes.push(0) - 1;
   }
 
-  /** The address that is recorded with a request. */
+  /** Returns the fake member address that embeds a request number in a log entry. */
   static addressOf(request: number): string {
     return `request-${request}:1`;
   }
 
-  /** A configuration was made by this entry. */
+  /** Records that a configuration change entry took effect. */
   configured(entry: RaftLogEntry): void {
     const match = /request-(\d+):/.exec(decoder.decode(entry.command));
     if (match === null) return;
     const request = Number(match[1]);
-    if (this.#indexes[request] > 0 || this.#withoutEffect.has(request)) {
+    if (this.#indexes[request] > 0 || this.#dropped.has(request)) {
       violated(
         "exactly-once",
-        `request ${request} to change members takes effect at index ${entry.index}, and ` +
-          (this.#indexes[request] > 0 ? "did before" : "was reported without effect"),
+        `membership change ${request} takes effect at index ${entry.index} but ` +
+          (this.#indexes[request] > 0 ? "was already applied" : "was reported as dropped"),
       );
     }
     this.#indexes[request] = entry.index;
   }
 
-  /** A request was answered: it took effect at `index`, or certainly never will (0). */
-  answered(request: number, index: number): void {
+  /** Checks a response claiming that a request took effect at `index`, or never will (0). */
+  checkResponse(request: number, index: number): void {
     const found = this.#indexes[request];
-    if (index === 0) this.#withoutEffect.add(request);
+    if (index === 0) this.#dropped.add(request);
     if (found === index) return;
     violated(
       "exactly-once",
-      `request ${request} to change members is answered with index ${index}, and took effect at ` +
+      `membership change ${request} returned index ${index} but took effect at ` +
         `${found}`,
     );
   }
 }
 
 /**
- * The changes of a region's configuration that were written somewhere, as long as they may yet be committed.
- * While there is one, operators wait with what would be dangerous if it was.
+ * Configuration changes that some replica has written and that may still commit. The simulator does
+ * not destroy disks while any exist, because the quorum could change.
  */
 export class OpenChanges {
   #entries: RaftLogEntry[] = [];
 
-  /** Notes a change that was written for the first time. */
+  /** Records a configuration change when it is first written. */
   add(entry: RaftLogEntry): void {
     this.#entries.push(entry);
   }
 
   /**
-   * Whether every change is committed or replaced. It is replaced once another entry is committed in
-   * its place, or one of a later term anywhere: every later leader has that one, and terms do not
-   * decrease along a log, so that no leader can have the change, however high its index (Raft §5.4).
+   * Whether every change is committed or can no longer commit. A change cannot commit once another
+   * entry commits at its index, or any entry of a later term commits: all future leaders have that
+   * entry, and log terms never decrease (Raft §5.4).
    *
-   * @param commitIndex the highest index that is committed.
-   * @param commitTerm the term of the entry there; 0 when it is the beginning of the log.
+   * @param commitIndex The highest committed index.
+   * @param commitTerm The term at `commitIndex`, or 0 at the start of the log.
    */
   areDecided(commitIndex: number, commitTerm: number): boolean {
     this.#entries = this.#entries.filter(({ index, term }) =>

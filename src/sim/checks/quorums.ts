@@ -1,13 +1,12 @@
 /**
- * Quorums the slow way, by trying every set of voters: what the core's fast arithmetic is checked
- * against.
+ * Brute-force quorum calculations, used as a reference for the Raft core's implementation.
  *
  * @module
  */
 
 import type { ConfState, PeerId } from "../../raft/mod.ts";
 
-/** Whether those for whom `has` is true are a quorum of both halves of a configuration. */
+/** Whether the peers satisfying `has` are a majority of both the incoming and outgoing voters. */
 export function isQuorum(confState: ConfState, has: (id: PeerId) => boolean): boolean {
   return isMajority(confState.voters, has) &&
     (confState.votersOutgoing.length === 0 || isMajority(confState.votersOutgoing, has));
@@ -30,7 +29,7 @@ function sameIds(a: readonly PeerId[], b: readonly PeerId[]): boolean {
   return a.length === b.length && a.every((id, position) => id === b[position]);
 }
 
-/** Whether no quorum of one configuration and quorum of the other are without a common voter. */
+/** Whether every quorum of `a` shares a voter with every quorum of `b`. */
 export function everyQuorumOverlaps(a: ConfState, b: ConfState): boolean {
   const ids = [
     ...new Set([...a.voters, ...a.votersOutgoing, ...b.voters, ...b.votersOutgoing]),

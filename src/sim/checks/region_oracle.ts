@@ -1,7 +1,6 @@
 /**
- * What is true of a region, told by one who sees everything: which entries exist, which are
- * committed, who leads which term, what each configuration and each state is. Every step of every
- * replica is checked against it, each at the cost of what the step brought.
+ * A global view of one region: all written and committed entries, each term's leader, and the
+ * configuration and state at each index. Every replica step is checked against it incrementally.
  *
  * @module
  */
@@ -12,37 +11,37 @@ import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
 import { OpenChanges, RequestOracle } from "./membership_oracle.ts";
-import type { SessionFate, SessionOracle } from "./session_oracle.ts";
+import type { SessionOracle, SessionOutcome } from "./session_oracle.ts";
 import { hashBytes, hashValue, mix } from "../world/trace.ts";
 
-/** One entry that was written somewhere. Another entry of the same index has another term. */
+/** An entry written by at least one replica, identified by its index and term. */
 export interface KnownEntry {
   readonly entry: RaftLogEntry;
-  /** The term of the entry before it. */
+  /** Term of the preceding entry. */
   readonly previousTerm: number;
-  /** Of its contents. */
+  /** Hash of the entry's contents. */
   readonly hash: number;
 }
 
-/** A command that a client proposed, and what became of it. */
+/** One proposal of a client command, and its outcome. */
 export interface Attempt {
-  /** The command as it is proposed: marked, so that no other is equal. */
+  /** The proposed command, prefixed with a unique number. */
   readonly command: Uint8Array;
-  /** What it does to client sessions. */
+  /** The client session operation attached to the proposal, if any. */
   readonly session: SessionOperation | undefined;
-  /** The index it is committed at; 0 while it is not. */
+  /** Index at which the proposal committed, or 0. */
   committedIndex: number;
-  /** The same when its command is applied there, as no earlier one of its session is the same. */
+  /** Index at which the command was applied. 0 if uncommitted, deduplicated or rejected. */
   appliedIndex: number;
-  /** Whether the caller was told that it will never take effect. */
-  withoutEffect: boolean;
+  /** Whether the proposal was reported to the client as dropped. */
+  isDropped: boolean;
 }
 
-/** The whole oracle about a region. */
+/** Records a region's global history and checks Raft's safety properties against it. */
 export class RegionOracle {
   /** Leaders by term. */
   readonly leaders = new Map<number, PeerId>();
-  /** What became of requests to change the members. */
+  /** Outcomes of membership change requests. */
   readonly requests: RequestOracle = new RequestOracle();
   readonly #known: KnownEntry[][] = [];
   readonly #committed: (KnownEntry | undefined)[] = [];
@@ -51,13 +50,13 @@ export class RegionOracle {
   readonly #configurations = new Map<number, ConfState>();
   readonly #digests: (number | undefined)[] = [];
   readonly #results: (number | undefined)[] = [];
-  /** Attempts by the number that marks their commands. */
+  /** Proposals, indexed by their command's unique prefix. */
   readonly #attempts: Attempt[] = [];
   readonly #removed = new Set<PeerId>();
   readonly #openChanges = new OpenChanges();
   readonly #sessions: SessionOracle;
-  /** What each committed entry comes to. */
-  readonly #fates: (SessionFate | undefined)[] = [];
+  /** Expected outcome of each committed entry, by index. */
+  readonly #outcomes: (SessionOutcome | undefined)[] = [];
   #decidedIndex: number;
   #lastConfiguration = 0;
   #commitIndex: number;
@@ -74,10 +73,7 @@ export class RegionOracle {
     return this.#commitIndex;
   }
 
-  /**
-   * Whether every change of the configuration that was ever written is committed or replaced: one that
-   * is neither may still arrive from somewhere, and be committed.
-   */
+  /** Whether every configuration change ever written is committed or can no longer commit. */
   get changesAreDecided(): boolean {
     const commitTerm = this.committedTerm(this.#commitIndex) ?? 0;
     return this.#openChanges.areDecided(this.#commitIndex, commitTerm);
@@ -88,7 +84,7 @@ export class RegionOracle {
     return this.#configurations.get(this.#lastConfiguration)!;
   }
 
-  /** The index whose application made it. */
+  /** Log index of the newest applied configuration. */
   get configurationIndex(): number {
     return this.#lastConfiguration;
   }
@@ -103,62 +99,63 @@ export class RegionOracle {
     return [...this.#removed];
   }
 
-  /** Notes a command that a client proposes. */
+  /** Registers a client proposal and gives its command a unique prefix. */
   propose(command: Uint8Array, session?: SessionOperation): Attempt {
     const attempt = {
       command: markCommand(command, this.#attempts.length),
       session,
       committedIndex: 0,
       appliedIndex: 0,
-      withoutEffect: false,
+      isDropped: false,
     };
     this.#attempts.push(attempt);
     return attempt;
   }
 
-  /** Checks a response: `index` and result are those of the one time that the command was applied. */
-  answered(attempt: Attempt, index: number, result: unknown): void {
-    const fate = this.#fates[attempt.committedIndex];
-    const expected = fate?.type === "duplicate" ? fate.index : attempt.committedIndex;
-    if (index !== expected || fate?.type === "refused") {
+  /** Checks that a response has the index and result of the command's single application. */
+  checkResponse(attempt: Attempt, index: number, result: unknown): void {
+    const outcome = this.#outcomes[attempt.committedIndex];
+    const expected = outcome?.type === "duplicate" ? outcome.index : attempt.committedIndex;
+    if (index !== expected || outcome?.type === "rejected") {
       violated(
         "exactly-once",
-        `a write is answered with index ${index}; it is committed at ${attempt.committedIndex}, and ` +
-          `is ${fate?.type ?? "not applied"} there`,
+        `a write returned index ${index} but is committed at ${attempt.committedIndex} and ` +
+          `is ${outcome?.type ?? "not applied"} there`,
       );
     }
-    if (fate?.type === "duplicate" && !this.#sessions.kept.has(index)) {
-      violated("exactly-once", `the result of index ${index} is kept, and is too large for that`);
+    if (outcome?.type === "duplicate" && !this.#sessions.retained.has(index)) {
+      violated("exactly-once", `the result of index ${index} was retained despite the size limit`);
     }
     const isApplied = attempt.session === undefined || attempt.session.kind === "command";
     if (!isApplied || this.#results[index] === hashValue(result)) return;
-    violated("exactly-once", `the answer for index ${index} is not the result of its command`);
+    violated("exactly-once", `the response for index ${index} is not the result of its command`);
   }
 
-  /** Checks that a request through a session was refused for good reason. */
-  refused(attempt: Attempt, code: string): void {
-    const fate = this.#fates[attempt.committedIndex];
-    if (fate?.type === "refused" && fate.reason === code) return;
-    const isForgotten = fate?.type === "duplicate" && !this.#sessions.kept.has(fate.index);
+  /** Checks that the committed log justifies rejecting a session request with `code`. */
+  checkRejection(attempt: Attempt, code: string): void {
+    const outcome = this.#outcomes[attempt.committedIndex];
+    if (outcome?.type === "rejected" && outcome.reason === code) return;
+    const isForgotten = outcome?.type === "duplicate" &&
+      !this.#sessions.retained.has(outcome.index);
     if (isForgotten && code === "RESULT_FORGOTTEN") return;
     violated(
       "exactly-once",
-      `a request committed at ${attempt.committedIndex} is refused as ${code}, and is ` +
-        `${fate?.type ?? "not committed"}`,
+      `a request committed at ${attempt.committedIndex} failed with ${code} but is ` +
+        `${outcome?.type ?? "not committed"}`,
     );
   }
 
-  /** Notes that a caller was told its command will never take effect. */
+  /** Records that a proposal was reported as dropped, so it must never commit. */
   dropped(attempt: Attempt): void {
-    attempt.withoutEffect = true;
+    attempt.isDropped = true;
     if (attempt.committedIndex === 0) return;
     violated(
       "exactly-once",
-      `the command at index ${attempt.committedIndex} was reported without effect, and is committed`,
+      `the command at index ${attempt.committedIndex} is committed but was reported as dropped`,
     );
   }
 
-  /** Election safety. Returns whether the leader is new. */
+  /** Records a term's leader and checks election safety. Returns whether the leader is new. */
   leads(peer: PeerId, term: number): boolean {
     const leader = this.leaders.get(term);
     if (leader === peer) return false;
@@ -169,7 +166,7 @@ export class RegionOracle {
     return true;
   }
 
-  /** Log matching: an entry is written after one of `previousTerm`. Returns a hash of its contents. */
+  /** Records a written entry and checks log matching. Returns a hash of the entry's contents. */
   written(entry: RaftLogEntry, previousTerm: number): number {
     const variants = this.#known[entry.index] ??= [];
     for (const known of variants) {
@@ -192,15 +189,15 @@ export class RegionOracle {
     return hash;
   }
 
-  /** Whether an entry is what was written, as its checksum tells. */
+  /** Whether an entry's checksum matches the entry originally written. */
   isIntact(entry: RaftLogEntry): boolean {
     const known = this.#find(entry.index, entry.term);
     return known !== undefined && (known.entry === entry || known.hash === entryHash(entry));
   }
 
   /**
-   * State-machine safety: a replica holds the entry of `term` at `index` to be committed. Returns
-   * whether that is news.
+   * Records a commit and checks state machine safety. Returns whether this is the first replica to
+   * commit `index`.
    */
   commits(index: number, term: number): boolean {
     const committed = this.#committed[index];
@@ -213,7 +210,7 @@ export class RegionOracle {
     }
     const known = this.#find(index, term);
     if (known === undefined) {
-      violated("log-matching", `entry ${term}/${index} is committed and was never written`);
+      violated("log-matching", `entry ${term}/${index} is committed but was never written`);
     }
     this.#committed[index] = known;
     this.#commitIndex = Math.max(this.#commitIndex, index);
@@ -222,12 +219,12 @@ export class RegionOracle {
     return true;
   }
 
-  /** Notes that a leader of `term` committed up to `index`. */
+  /** Records that the leader of `term` committed up to `index`. */
   committedBy(term: number, index: number): void {
     this.#committedBy.set(term, Math.max(index, this.#committedBy.get(term) ?? 0));
   }
 
-  /** Leader completeness: a leader of `term` has what was committed in earlier terms. */
+  /** Checks leader completeness: the leader has every entry committed in earlier terms. */
   checkComplete(
     leader: PeerId,
     term: number,
@@ -252,13 +249,13 @@ export class RegionOracle {
     return this.#committed[index]?.entry.term;
   }
 
-  /** A batch carries exactly the committed commands after `lastApplied`. */
+  /** Checks that a batch contains exactly the committed commands after `lastApplied`. */
   checkBatch(batch: ApplyBatch, lastApplied: number): void {
     let position = 0;
     for (let index = lastApplied + 1; index <= batch.lastApplied; index++) {
       const entry = this.#committed[index]?.entry;
-      if (entry === undefined) violated("index-order", `index ${index} is applied uncommitted`);
-      if (this.#fates[index]?.type !== "applied") continue;
+      if (entry === undefined) violated("index-order", `uncommitted index ${index} was applied`);
+      if (this.#outcomes[index]?.type !== "applied") continue;
       const command = batch.commands[position++];
       if (command?.index !== index || command.term !== entry.term) {
         violated(
@@ -269,7 +266,10 @@ export class RegionOracle {
       if (
         command.bytes !== entry.command && hashBytes(command.bytes) !== hashBytes(entry.command)
       ) {
-        violated("state-machine-safety", `another command is applied at index ${index}`);
+        violated(
+          "state-machine-safety",
+          `the command applied at index ${index} differs from the log`,
+        );
       }
     }
     if (position === batch.commands.length && batch.lastApplied >= lastApplied) return;
@@ -280,14 +280,18 @@ export class RegionOracle {
     );
   }
 
-  /** Equal applied index, equal results and state. Returns a hash of both. */
+  /**
+   * Checks that results and state match other replicas at the same index. Returns a hash of both.
+   */
   checkState(batch: ApplyBatch, results: readonly unknown[], digest: number): number {
     let hash = digest;
     for (let position = 0; position < batch.commands.length; position++) {
       const { index } = batch.commands[position];
       const result = hashValue(results[position]);
       hash = mix(hash, result);
-      if (this.#results[index] === undefined) this.#sessions.kept.settle(index, results[position]);
+      if (this.#results[index] === undefined) {
+        this.#sessions.retained.settle(index, results[position]);
+      }
       if ((this.#results[index] ??= result) !== result) {
         violated("equal-state", `the command at index ${index} has different results`);
       }
@@ -296,13 +300,13 @@ export class RegionOracle {
     return hash;
   }
 
-  /** Equal applied index, equal state. */
+  /** Checks that all replicas have the same state digest at `index`. */
   checkDigest(index: number, digest: number): void {
     if ((this.#digests[index] ??= digest) === digest) return;
     violated("equal-state", `replicas differ in their state at index ${index}`);
   }
 
-  /** A configuration is applied at `index`. Returns whether that is news. */
+  /** Records and checks a configuration applied at `index`. Returns whether it is new. */
   configured(index: number, confState: ConfState): boolean {
     const known = this.#configurations.get(index);
     if (known !== undefined) {
@@ -319,19 +323,19 @@ export class RegionOracle {
       }
       this.#checkIds(this.configuration, confState, index);
       this.#lastConfiguration = index;
-      const made = this.#committed[index];
-      if (made !== undefined) this.requests.configured(made.entry);
+      const change = this.#committed[index];
+      if (change !== undefined) this.requests.configured(change.entry);
     }
     this.#configurations.set(index, confState);
     return true;
   }
 
-  /** An id of a member that was removed is never a member's again. */
+  /** Checks that a removed member's ID is never reused. */
   #checkIds(before: ConfState, after: ConfState, index: number): void {
     const members = new Set([...after.voters, ...after.learners, ...after.learnersNext]);
     for (const id of members) {
       if (!this.#removed.has(id)) continue;
-      violated("unique-peers", `peer ${id} was removed, and is a member again at index ${index}`);
+      violated("unique-peers", `removed peer ${id} is a member again at index ${index}`);
     }
     for (const id of [...before.voters, ...before.learners, ...before.votersOutgoing]) {
       if (!members.has(id)) this.#removed.add(id);
@@ -342,7 +346,7 @@ export class RegionOracle {
     return this.#known[index]?.find((known) => known.entry.term === term);
   }
 
-  /** Decides what the committed entries come to, in the order of the log. */
+  /** Computes the expected outcome of newly committed entries, in log order. */
   #decide(): void {
     for (;;) {
       const entry = this.#committed[this.#decidedIndex + 1]?.entry;
@@ -352,9 +356,9 @@ export class RegionOracle {
       const attempt = entry.command.length === 0
         ? undefined
         : this.#attempts[markOf(entry.command)];
-      const fate = this.#sessions.commit(entry, attempt?.session);
-      this.#fates[entry.index] = fate;
-      if (attempt !== undefined && fate.type === "applied") attempt.appliedIndex = entry.index;
+      const outcome = this.#sessions.commit(entry, attempt?.session);
+      this.#outcomes[entry.index] = outcome;
+      if (attempt !== undefined && outcome.type === "applied") attempt.appliedIndex = entry.index;
     }
   }
 
@@ -362,11 +366,14 @@ export class RegionOracle {
     if (entry.type !== "normal" || entry.command.length === 0) return;
     const attempt = this.#attempts[markOf(entry.command)];
     if (attempt === undefined) {
-      violated("state-machine-safety", `a command nobody proposed is committed at ${entry.index}`);
+      violated(
+        "state-machine-safety",
+        `the command committed at ${entry.index} was never proposed`,
+      );
     }
-    if (attempt.committedIndex !== 0 || attempt.withoutEffect) {
-      const before = attempt.withoutEffect
-        ? "was reported without effect"
+    if (attempt.committedIndex !== 0 || attempt.isDropped) {
+      const before = attempt.isDropped
+        ? "was reported as dropped"
         : `is committed at index ${attempt.committedIndex} already`;
       violated("exactly-once", `a command is committed at index ${entry.index} that ${before}`);
     }

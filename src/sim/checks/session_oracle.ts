@@ -1,7 +1,7 @@
 /**
- * What the log says of client sessions, told apart from the node's own table: which commands of
- * sessions are applied, which were before, and which come too late, and whose results are kept. The node
- * must do the same on every replica, over restarts, snapshots and changes of the leader.
+ * Reference model of client sessions, independent of the node's session table. It derives from the
+ * log which commands are applied, deduplicated or rejected, and which results are retained. Every
+ * replica must agree with it across restarts, snapshots and leader changes.
  *
  * @module
  */
@@ -15,18 +15,18 @@ import {
 import { SessionEntry } from "../../proto/generated/raft.ts";
 import type { RaftLogEntry } from "../../raft/mod.ts";
 import type { Coverage } from "../world/coverage.ts";
-import { KeptResults } from "./retained_results.ts";
+import { RetainedResults } from "./retained_results.ts";
 
-/** What an entry comes to. */
-export type SessionFate =
-  /** Its command is applied: it concerns no session, or is new in its session. */
+/** Expected outcome of a committed entry. */
+export type SessionOutcome =
+  /** The command is applied: it has no session or is new in its session. */
   | { readonly type: "applied" }
-  /** Its command was applied at an earlier index. */
+  /** The command was already applied at an earlier index. */
   | { readonly type: "duplicate"; readonly index: number }
-  /** It carries no command. */
+  /** The entry has no command to apply. */
   | { readonly type: "done" }
-  /** It has no effect, for this reason. */
-  | { readonly type: "refused"; readonly reason: string };
+  /** The entry is rejected and has no effect. */
+  | { readonly type: "rejected"; readonly reason: string };
 
 interface KnownSession {
   readonly nonce: number;
@@ -34,34 +34,36 @@ interface KnownSession {
   usedIndex: number;
   usedMs: number;
   acknowledged: number;
-  /** Where the commands that are not acknowledged were applied, by sequence number. */
+  /** Log indexes of applied but unacknowledged commands, by sequence number. */
   readonly applied: Map<number, number>;
 }
 
 /** Offset of the session operation in an entry's context. */
 const OPERATION_BYTE = 27;
 const SESSION_ENVELOPE = 128;
-const APPLIED: SessionFate = { type: "applied" };
-const DONE: SessionFate = { type: "done" };
+const APPLIED: SessionOutcome = { type: "applied" };
+const DONE: SessionOutcome = { type: "done" };
 
-/** The sessions as the committed log makes them. */
+/** Client session state derived from the committed log. */
 export class SessionOracle {
   readonly #coverage: Coverage;
   readonly #limits: SessionLimits;
-  /** The results that must be kept. */
-  readonly kept: KeptResults;
+  /** The results that replicas must retain for retries. */
+  readonly retained: RetainedResults;
   readonly #sessions = new Map<number, KnownSession>();
   #nowMs = 0;
 
-  /** @param limits those of the nodes. */
+  /** @param limits The session limits configured on the nodes. */
   constructor(coverage: Coverage, limits: SessionLimits) {
     this.#coverage = coverage;
     this.#limits = limits;
-    this.kept = new KeptResults(limits);
+    this.retained = new RetainedResults(limits);
   }
 
-  /** What the next committed entry comes to; `operation` is what its proposer asked for. */
-  commit(entry: RaftLogEntry, operation: SessionOperation | undefined): SessionFate {
+  /**
+   * Processes the next committed entry and its session `operation`. Returns the expected outcome.
+   */
+  commit(entry: RaftLogEntry, operation: SessionOperation | undefined): SessionOutcome {
     if (entry.command.length === 0) {
       this.#advance(elapsedOf(entry.context));
       return DONE;
@@ -75,7 +77,7 @@ export class SessionOracle {
         return this.#command(entry.index, operation);
       case "keep-alive":
         return this.#use(operation.session, entry.index) === undefined
-          ? this.#refused("SESSION_EXPIRED")
+          ? this.#reject("SESSION_EXPIRED")
           : DONE;
       case "close":
         if (this.#use(operation.session, entry.index) !== undefined) {
@@ -85,7 +87,7 @@ export class SessionOracle {
     }
   }
 
-  #open(index: number, nonce: number, timeoutMs: number): SessionFate {
+  #open(index: number, nonce: number, timeoutMs: number): SessionOutcome {
     this.#coverage.add("sessions opened");
     if (this.#sessions.size >= this.#limits.sessionsMax) this.#evict();
     this.#sessions.set(index, {
@@ -112,29 +114,29 @@ export class SessionOracle {
   #command(
     index: number,
     { session: key, sequence, acknowledged }: SessionOperation & { kind: "command" },
-  ): SessionFate {
+  ): SessionOutcome {
     const session = this.#use(key, index);
-    if (session === undefined) return this.#refused("SESSION_EXPIRED");
+    if (session === undefined) return this.#reject("SESSION_EXPIRED");
     session.acknowledged = Math.max(session.acknowledged, acknowledged);
     this.#acknowledge(key.index, session);
     const before = session.applied.get(sequence);
     if (before !== undefined) return { type: "duplicate", index: before };
-    if (sequence <= session.acknowledged) return this.#refused("SEQUENCE_PASSED");
-    if (sequence > session.acknowledged + SESSION_WINDOW) return this.#refused("SEQUENCE_AHEAD");
+    if (sequence <= session.acknowledged) return this.#reject("SEQUENCE_PASSED");
+    if (sequence > session.acknowledged + SESSION_WINDOW) return this.#reject("SEQUENCE_AHEAD");
     session.applied.set(sequence, index);
-    this.kept.add(key.index, index);
+    this.retained.add(key.index, index);
     return APPLIED;
   }
 
-  /** Nobody waits for these results any more. */
+  /** Releases the results that the client has acknowledged. */
   #acknowledge(key: number, { acknowledged, applied }: KnownSession): void {
     const released = [...applied].filter(([sequence]) => sequence <= acknowledged);
     for (const [sequence] of released) applied.delete(sequence);
-    this.kept.release(key, released.map(([, index]) => index));
+    this.retained.release(key, released.map(([, index]) => index));
   }
 
   #end(key: number): void {
-    this.kept.release(key, [...this.#sessions.get(key)!.applied.values()]);
+    this.retained.release(key, [...this.#sessions.get(key)!.applied.values()]);
     this.#sessions.delete(key);
   }
 
@@ -155,14 +157,14 @@ export class SessionOracle {
     }
   }
 
-  #refused(reason: string): SessionFate {
-    if (reason === "SESSION_EXPIRED") this.#coverage.add("commands of sessions that are gone");
-    if (reason === "SEQUENCE_PASSED") this.#coverage.add("commands that came too late");
-    return { type: "refused", reason };
+  #reject(reason: string): SessionOutcome {
+    if (reason === "SESSION_EXPIRED") this.#coverage.add("commands of expired sessions");
+    if (reason === "SEQUENCE_PASSED") this.#coverage.add("commands with a stale sequence number");
+    return { type: "rejected", reason };
   }
 }
 
-/** How much time an entry says has passed; 0 when it is not about time. */
+/** Returns the milliseconds by which an entry advances the session clock, or 0. */
 function elapsedOf(context: Uint8Array | undefined): number {
   if (context?.[0] !== SESSION_ENVELOPE) return 0;
   return SessionEntry.decode(context.subarray(OPERATION_BYTE)).elapsedMs ?? 0;

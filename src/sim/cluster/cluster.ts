@@ -1,13 +1,12 @@
 /**
- * The simulated cluster: nodes, the regions they host, and the network between them. Nodes come and
- * go; a peer id is used once.
+ * The simulated cluster: nodes, their regions and the network. Peer IDs are never reused.
  *
  * @module
  */
 
 import { INITIAL_INDEX, INITIAL_TERM, SESSION_LIMITS } from "../../node/mod.ts";
 import { type ConfState, createConfState, type PeerId } from "../../raft/mod.ts";
-import { Chance } from "../world/random.ts";
+import { RandomStream } from "../world/random.ts";
 import { Clients } from "../workload/clients.ts";
 import { Host, type HostHandler } from "./host.ts";
 import { LogImage } from "../../storage/log_image.ts";
@@ -20,12 +19,12 @@ import { Replica } from "./replica.ts";
 import { SessionOracle } from "../checks/session_oracle.ts";
 import type { World } from "../world/world.ts";
 
-/** Peer ids of region r are node ids plus (r - 1) times this. */
+/** A replica's peer ID is `nodeId + (regionId - 1) * PEER_ID_STRIDE`. */
 const PEER_ID_STRIDE = 1000;
 
 const PROBE_TIMEOUT_MS = 2_000;
 
-/** The streams of chance of a run. */
+/** IDs of a run's independent random streams. */
 export const STREAMS = {
   environment: 0,
   network: 1,
@@ -35,19 +34,19 @@ export const STREAMS = {
   faults: 1000,
 } as const;
 
-/** A region: its replicas, its clients, and the oracle about it. */
+/** A simulated Raft group with its replicas, clients and oracle. */
 export interface SimRegion {
   readonly regionId: number;
   readonly oracle: RegionOracle;
-  /** The replicas by peer id; those on lost disks are missing. */
+  /** Replicas by peer ID, excluding those whose disk was lost. */
   readonly replicas: Map<PeerId, Replica>;
-  /** All replicas there ever were. */
-  readonly everyReplica: Map<PeerId, Replica>;
+  /** All past and present replicas, by peer ID. */
+  readonly allReplicas: Map<PeerId, Replica>;
   readonly clients: Clients;
 }
 
-/** What a cluster is made of. */
-export interface ClusterParts {
+/** Options for a simulated cluster. */
+export interface ClusterOptions {
   readonly world: World;
   readonly seed: number;
   readonly nodes: number;
@@ -63,35 +62,38 @@ export class Cluster implements HostHandler, NetworkHandler {
   readonly network: Network;
   readonly hosts = new Map<number, Host>();
   readonly regions: SimRegion[] = [];
-  readonly #parts: ClusterParts;
-  readonly #founders: readonly number[];
+  readonly #options: ClusterOptions;
+  readonly #initialMembers: readonly number[];
   #nextHostId = 1;
 
-  constructor(parts: ClusterParts) {
-    this.#parts = parts;
-    this.world = parts.world;
-    this.network = new Network(parts.world, new Chance(parts.seed, STREAMS.network), this);
-    this.#founders = Array.from({ length: parts.nodes }, (_, at) => at + 1);
-    for (const _ of this.#founders) this.#createHost(this.#founders);
-    for (let regionId = 1; regionId <= parts.regions; regionId++) this.#createRegion(regionId);
-    // Machines are never switched on at one moment.
-    const { startsWithinUs } = parts.world.environment;
-    const chance = new Chance(parts.seed, STREAMS.bootstrap);
+  constructor(options: ClusterOptions) {
+    this.#options = options;
+    this.world = options.world;
+    this.network = new Network(
+      options.world,
+      new RandomStream(options.seed, STREAMS.network),
+      this,
+    );
+    this.#initialMembers = Array.from({ length: options.nodes }, (_, at) => at + 1);
+    for (const _ of this.#initialMembers) this.#createHost(this.#initialMembers);
+    for (let regionId = 1; regionId <= options.regions; regionId++) this.#createRegion(regionId);
+    // Stagger node startup, as in a real deployment.
+    const { startsWithinUs } = options.world.environment;
+    const random = new RandomStream(options.seed, STREAMS.bootstrap);
     for (const host of this.hosts.values()) {
-      this.world.schedule(chance.below(startsWithinUs), () => host.start());
+      this.world.schedule(random.below(startsWithinUs), () => host.start());
     }
   }
 
-  /** The region with this id. */
   region(regionId: number): SimRegion {
     return this.regions[regionId - 1];
   }
 
   replicasOf(regionId: number): ReadonlyMap<PeerId, Replica> {
-    return this.region(regionId).everyReplica;
+    return this.region(regionId).allReplicas;
   }
 
-  /** The replica of a region that lives on a node. */
+  /** Returns the peer ID of a region's replica on a node. */
   peerOn(regionId: number, nodeId: number): PeerId {
     return nodeId + (regionId - 1) * PEER_ID_STRIDE;
   }
@@ -101,23 +103,23 @@ export class Cluster implements HostHandler, NetworkHandler {
     return this.hosts.has(nodeId) ? nodeId : 0;
   }
 
-  /** The node that a replica lives on. */
+  /** Returns the node that hosts a replica. */
   hostOf(replica: Replica): Host {
     return this.hosts.get(replica.nodeId)!;
   }
 
-  /** Whether a replica's process runs, and it has not left the group for good. */
+  /** Whether a replica's node is up and the replica has not been removed. */
   isLive(replica: Replica): boolean {
     return this.hostOf(replica).isUp && !replica.isRetired;
   }
 
   /**
-   * The leader of a region with the highest term, if its process is awake. It may be one that came back
-   * without its data, as a learner, and was promoted: operators still replace it.
+   * Returns the unpaused leader with the highest term. This includes replicas awaiting replacement
+   * after disk loss, since a learner that lost its disk may have been promoted and elected.
    */
   leaderOf(region: SimRegion): Replica | undefined {
     let leader: Replica | undefined;
-    for (const replica of region.everyReplica.values()) {
+    for (const replica of region.allReplicas.values()) {
       if (replica.peer?.state !== "leader" || !this.isLive(replica)) continue;
       if (!this.hostOf(replica).isAwake) continue;
       if (leader === undefined || replica.peer.term > leader.peer!.term) leader = replica;
@@ -125,7 +127,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     return leader;
   }
 
-  /** Asks a member for a linearizable read, apart from all clients. */
+  /** Issues a linearizable read that is not recorded in the client history. */
   probe(region: SimRegion, replica: Replica): ProbeRead {
     const host = this.hostOf(replica);
     const deadline = host.clock.nowMs + PROBE_TIMEOUT_MS;
@@ -134,7 +136,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     return probe;
   }
 
-  /** A new node with an empty replica of a region, which waits to be added. */
+  /** Starts a new node with an empty replica that waits to be added to the region. */
   join(region: SimRegion): Replica {
     const host = this.#createHost([]);
     const replica = this.#createReplica(region, host, 0, createConfState());
@@ -142,54 +144,55 @@ export class Cluster implements HostHandler, NetworkHandler {
     return replica;
   }
 
-  /** The disk of a node is lost: its peers are never used again. */
+  /** Permanently destroys a node and its disk. */
   lose(host: Host): void {
     host.crash(false);
     host.isLost = true;
-    this.refused(host);
+    this.diskLost(host);
   }
 
   /**
-   * The disk of a node is lost, and it comes back with an empty one, by the same command line. It counts as
-   * lost until it takes part again, as it may where nobody took part before.
+   * Crashes a node and erases its disk, keeping its startup options. The node counts as lost until
+   * it is readmitted, which is possible if the cluster was not yet bootstrapped.
    */
   forget(host: Host): void {
     if (!this.isBootstrappedWithout(host)) {
-      this.world.coverage.add("disks lost before the cluster was founded");
+      this.world.coverage.add("disks lost before bootstrap");
     }
     host.crash(false);
-    this.refused(host);
+    this.diskLost(host);
     host.contents.bootstrap = undefined;
     host.contents.snapshots.clear();
     for (const replica of host.replicas.values()) replica.forget();
   }
 
-  /** Whether another founder than `host` knows that the cluster is founded, and can tell the rest. */
+  /** Whether a healthy initial member other than `host` has completed bootstrap. */
   isBootstrappedWithout(host: Host): boolean {
-    return this.#founders.some((id) => {
+    return this.#initialMembers.some((id) => {
       const { isLost, isCorrupted, hasBootstrapped } = this.hosts.get(id)!;
       return id !== host.id && !isLost && !isCorrupted && hasBootstrapped;
     });
   }
 
   /**
-   * Whether a cluster that no other founder takes part in can still be founded on another disk: nobody is gone
-   * for good, and no node that joins was told of the bootstrap. One that runs may be told just now.
+   * Whether bootstrap can be repeated if the only bootstrapped member loses its disk. Requires that
+   * no initial member is lost and that no joining node has learned, or may be learning, the cluster
+   * identity.
    */
-  get mayBeBootstrappedAnew(): boolean {
+  get canBootstrapAgain(): boolean {
     const hosts = [...this.hosts.values()];
-    const [founders, joining] = [true, false].map((founds) =>
-      hosts.filter(({ id }) => this.#founders.includes(id) === founds)
+    const [initialMembers, joining] = [true, false].map((isInitial) =>
+      hosts.filter(({ id }) => this.#initialMembers.includes(id) === isInitial)
     );
-    const isBootstrapped = founders.some(({ hasBootstrapped }) => hasBootstrapped);
-    return founders.every(({ isLost }) => !isLost) &&
+    const isBootstrapped = initialMembers.some(({ hasBootstrapped }) => hasBootstrapped);
+    return initialMembers.every(({ isLost }) => !isLost) &&
       joining.every(({ hasBootstrapped, isRunning }) =>
         !hasBootstrapped && !(isBootstrapped && isRunning)
       );
   }
 
-  began(host: Host): void {
-    if (!this.#founders.includes(host.id)) return;
+  started(host: Host): void {
+    if (!this.#initialMembers.includes(host.id)) return;
     for (const replica of host.replicas.values()) {
       this.region(replica.regionId).replicas.set(replica.peerId, replica);
     }
@@ -209,21 +212,21 @@ export class Cluster implements HostHandler, NetworkHandler {
     });
   }
 
-  ended(host: Host): void {
+  stopped(host: Host): void {
     for (const region of this.regions) region.clients.hostEnded(host);
   }
 
-  refused(host: Host): void {
+  diskLost(host: Host): void {
     if (this.world.trace.verbose) this.world.line(`node ${host.id} has lost its disk`);
     for (const replica of host.replicas.values()) {
       this.region(replica.regionId).replicas.delete(replica.peerId);
     }
   }
 
-  #createHost(founders: readonly number[]): Host {
+  #createHost(initialMembers: readonly number[]): Host {
     const id = this.#nextHostId++;
-    const chance = new Chance(this.#parts.seed, STREAMS.hosts + 16 * id);
-    const host = new Host(id, this.world, chance, this, founders);
+    const random = new RandomStream(this.#options.seed, STREAMS.hosts + 16 * id);
+    const host = new Host(id, this.world, random, this, initialMembers);
     this.hosts.set(id, host);
     return host;
   }
@@ -235,12 +238,12 @@ export class Cluster implements HostHandler, NetworkHandler {
     const sessions = new SessionOracle(coverage, environment.sessionLimits ?? SESSION_LIMITS);
     const oracle = new RegionOracle(INITIAL_INDEX, confState, sessions);
     const replicas = new Map<PeerId, Replica>();
-    const { world, seed, createWorkload, clients: count } = this.#parts;
+    const { world, seed, createWorkload, clients: count } = this.#options;
     const clients = new Clients({
       world,
       oracle,
       regionId,
-      chance: new Chance(seed, STREAMS.clients + 16 * regionId),
+      random: new RandomStream(seed, STREAMS.clients + 16 * regionId),
       workload: createWorkload(),
       count,
       hosts: () => this.#awakeHosts(regionId),
@@ -249,7 +252,7 @@ export class Cluster implements HostHandler, NetworkHandler {
       regionId,
       oracle,
       replicas,
-      everyReplica: new Map<PeerId, Replica>(),
+      allReplicas: new Map<PeerId, Replica>(),
       clients,
     };
     this.regions.push(region);
@@ -273,17 +276,17 @@ export class Cluster implements HostHandler, NetworkHandler {
     const peerId = this.peerOn(regionId, host.id);
     const replica = new Replica({
       world: this.world,
-      chance: new Chance(this.#parts.seed, STREAMS.hosts + 16 * peerId + 1),
+      random: new RandomStream(this.#options.seed, STREAMS.hosts + 16 * peerId + 1),
       oracle,
       regionId,
       nodeId: host.id,
       peerId,
       image: new LogImage({ index, term, confState }),
-      createMachine: this.#parts.createMachine,
+      createMachine: this.#options.createMachine,
     });
     host.replicas.set(regionId, replica);
     region.replicas.set(peerId, replica);
-    region.everyReplica.set(peerId, replica);
+    region.allReplicas.set(peerId, replica);
     return replica;
   }
 }

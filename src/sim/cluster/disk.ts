@@ -1,45 +1,45 @@
 /**
- * The virtual disk of a node. What its regions write while a transaction is being synced shares the
- * next one. A transaction becomes durable as a whole, just before its writers are told; a crash in
- * the middle loses it as a whole, or finds that it had landed.
+ * A node's virtual disk, with group commit: writes submitted during a sync share the next
+ * transaction. Transactions are atomic and become durable just before they are acknowledged. On a
+ * crash, the in-flight transaction is either fully durable or fully lost.
  *
  * @module
  */
 
 import { StorageError } from "../../storage/mod.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import type { World } from "../world/world.ts";
 
-/** A write on its way to the disk. */
+/** A pending disk write. */
 export interface DiskWrite {
-  /** Makes it durable. */
+  /** Applies the write to durable state. */
   readonly commit: () => void;
-  /** Tells the process, when it still runs. */
+  /** Notifies the writer, if its process is still running. */
   readonly done: () => void;
 }
 
 /** The disk of a node. */
 export class Disk {
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #random: RandomStream;
   readonly #fail: (error: StorageError) => void;
   #waiting: DiskWrite[] = [];
   #inFlight: DiskWrite[] | undefined;
-  /** Counts transactions and crashes: a transaction of the past does not complete. */
-  #era = 0;
+  /** Incremented on each crash to invalidate the in-flight transaction. */
+  #generation = 0;
   #stalledUntil = 0;
   #fullUntil = 0;
   #failNext = false;
-  /** How much slower than usual it is. */
+  /** Disk latency multiplier. */
   slowness = 1;
   #latencyUsMax = Infinity;
-  /** Counts what is waited for: only the newest wait ends. */
+  /** Generation of the completion timer. Only the latest timer takes effect. */
   #waits = 0;
 
-  /** @param fail called when a transaction failed: the process must end. */
-  constructor(world: World, chance: Chance, fail: (error: StorageError) => void) {
+  /** @param fail Called when a transaction fails. Must stop the process. */
+  constructor(world: World, random: RandomStream, fail: (error: StorageError) => void) {
     this.#world = world;
-    this.#chance = chance;
+    this.#random = random;
     this.#fail = fail;
   }
 
@@ -49,12 +49,12 @@ export class Disk {
     if (this.#inFlight === undefined) this.#begin();
   }
 
-  /** Nothing completes until `time`, in microseconds. */
+  /** Stalls all transactions until `time`, in microseconds. */
   stallUntil(time: number): void {
     this.#stalledUntil = Math.max(this.#stalledUntil, time);
   }
 
-  /** It answers again. */
+  /** Ends a disk stall early. */
   resume(): void {
     if (this.#world.now >= this.#stalledUntil) return;
     this.#stalledUntil = 0;
@@ -66,14 +66,14 @@ export class Disk {
     this.#fullUntil = Math.max(this.#fullUntil, time);
   }
 
-  /** The next transaction fails. */
+  /** Makes the next transaction fail with an I/O error. */
   failNext(): void {
     this.#failNext = true;
   }
 
   /**
-   * The faults are over. A vote is asked for once it is durable, so from now on the disk takes no longer
-   * than half an election timeout: slower ones may split the votes for ever (Raft §5.6).
+   * Clears all disk faults and caps latency at half an election timeout. Vote requests wait for the
+   * disk, so slower disks could cause split votes forever (Raft §5.6).
    */
   repair(): void {
     const { electionTick, tickUs } = this.#world.environment;
@@ -83,15 +83,15 @@ export class Disk {
     this.slowness = 1;
   }
 
-  /** The process ends: what waits is lost, what is under way has landed or is lost. */
+  /** Simulates a crash. Queued writes are lost; the in-flight transaction randomly survives. */
   crash(): void {
-    this.#era++;
+    this.#generation++;
     this.#waiting = [];
     const lost = this.#inFlight;
     this.#inFlight = undefined;
     if (lost === undefined) return;
-    if (this.#chance.hits(400)) {
-      this.#world.coverage.add("transactions landed unacknowledged");
+    if (this.#random.hits(400)) {
+      this.#world.coverage.add("transactions durable but unacknowledged");
       for (const write of lost) write.commit();
     } else {
       this.#world.coverage.add("transactions lost in a crash");
@@ -108,11 +108,11 @@ export class Disk {
     const { diskMinUs, diskMaxUs } = this.#world.environment;
     const stall = Math.max(0, this.#stalledUntil - this.#world.now);
     const slowest = Math.min(diskMaxUs, this.#latencyUsMax);
-    const latency = this.#chance.between(diskMinUs, slowest) * this.slowness;
-    const era = this.#era;
+    const latency = this.#random.between(diskMinUs, slowest) * this.slowness;
+    const generation = this.#generation;
     const wait = ++this.#waits;
     this.#world.schedule(stall + latency, () => {
-      if (this.#era !== era || this.#waits !== wait) return;
+      if (this.#generation !== generation || this.#waits !== wait) return;
       if (this.#world.now < this.#stalledUntil) this.#wait();
       else this.#complete();
     });
@@ -123,11 +123,11 @@ export class Disk {
     if (failure !== undefined) return this.#fail(failure);
     const writes = this.#inFlight!;
     this.#inFlight = undefined;
-    const era = this.#era;
+    const generation = this.#generation;
     for (const write of writes) write.commit();
     for (const write of writes) {
-      // Whoever is told may bring the process down.
-      if (this.#era !== era) return;
+      // A completion callback may have crashed the process.
+      if (this.#generation !== generation) return;
       write.done();
     }
     if (this.#inFlight === undefined) this.#begin();

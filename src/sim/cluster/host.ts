@@ -1,6 +1,7 @@
 /**
- * A node of the simulated cluster: the parts of a real one, over a virtual clock, disk and network. Each
- * start makes them anew, and its process may end at any moment, also in the middle of a turn.
+ * A simulated node: the production node components running on a virtual clock, disk and network.
+ * The process can crash at any time, even within an event loop turn, and each start recreates the
+ * components.
  *
  * @module
  */
@@ -17,14 +18,14 @@ import {
 } from "../../node/mod.ts";
 import {
   checkNodeOptions,
-  createParts,
-  endParts,
-  type NodeParts,
+  createComponents,
+  stopComponents,
+  type NodeComponents,
   openRegions,
   startTicking,
 } from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
 import { Disk } from "./disk.ts";
 import { InvariantViolation, violated } from "../errors.ts";
@@ -38,144 +39,149 @@ import type { Network } from "./network.ts";
 import type { Replica } from "./replica.ts";
 import type { World } from "../world/world.ts";
 
-/** What a node asks of its world. */
+/** Cluster services and callbacks used by a simulated node. */
 export interface HostHandler {
   readonly network: Network;
-  /** All nodes. */
+  /** All simulated nodes, by ID. */
   readonly hosts: ReadonlyMap<number, Host>;
-  /** All replicas of a region there ever were. */
+  /** Returns all past and present replicas of a region. */
   replicasOf(regionId: number): Replicas;
   peerOn(regionId: number, nodeId: number): PeerId;
-  /** The process ended; every caller is left without a response. */
-  ended(host: Host): void;
-  /** The process must not run: its disk is damaged, or another one than the cluster was founded with. */
-  refused(host: Host): void;
-  /** The process takes part in the cluster from now on. */
-  began(host: Host): void;
+  /** Called when the process stops. Its pending requests get no response. */
+  stopped(host: Host): void;
+  /**
+   * Called when the node cannot start because its disk is corrupt or was replaced after bootstrap.
+   */
+  diskLost(host: Host): void;
+  /** Called when the node starts participating in the cluster. */
+  started(host: Host): void;
 }
 
-/** Where in a turn a process ends. */
+/** Point within an event loop turn at which a process crashes. */
 export type CrashPoint = "before-sending" | "while-sending" | "before-writing" | "after-writing";
 
-/** Lets something happen to a process, when it is awake and if it still runs. */
+/** Runs an action in a simulated process: deferred while paused, dropped after a crash. */
 type Enter = (action: () => void) => void;
 
 /** One process and its disk. */
 export class Host {
   readonly id: number;
   readonly disk: Disk;
-  /** What the disk holds besides the logs. */
+  /** Durable state other than the Raft logs. */
   readonly contents: DiskContents = { bootstrap: undefined, snapshots: new Set() };
   readonly clock: HostClock;
   readonly replicas = new Map<number, Replica>();
-  /** The network as its process has it. */
+  /** Transport of the running process. */
   transport: HostTransport | undefined;
-  /** Whether the process runs. */
+  /** Whether the node's process is running. */
   isRunning = false;
-  /** Whether it takes part in the cluster as well. */
+  /** Whether the node is running and has completed bootstrap. */
   isUp = false;
-  /** Whether it never runs again: its disk is lost, or it was removed. */
+  /** Whether the node is permanently down after disk loss or removal. */
   isLost = false;
-  /** Whether its disk is damaged, so that it will be lost at the next start. */
+  /** Whether the disk is corrupt. The node will be marked lost at its next start. */
   isCorrupted = false;
-  /** Counts its processes. */
+  /** Process generation, incremented on each start and crash. */
   incarnation = 0;
-  /** The process ends at this point of its next turn. */
+  /** If set, the process crashes at this point of its next event loop turn. */
   crashPoint: CrashPoint | undefined;
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #random: RandomStream;
   readonly #handler: HostHandler;
-  readonly #founders: readonly number[];
-  #parts: NodeParts | undefined;
-  /** Whether the process ends with the turn under way. */
-  #isEnding = false;
+  readonly #initialMembers: readonly number[];
+  #components: NodeComponents | undefined;
+  /** Whether the process crashes at the end of the current event loop turn. */
+  #isCrashing = false;
   #pausedUntil = 0;
   #machineSlowUntil = 0;
   #backlog: (() => void)[] = [];
 
-  /** @param founders the nodes that found the cluster; none: this one joins it. */
+  /** @param initialMembers Node IDs that bootstrap the cluster. Empty for a joining node. */
   constructor(
     id: number,
     world: World,
-    chance: Chance,
+    random: RandomStream,
     handler: HostHandler,
-    founders: readonly number[],
+    initialMembers: readonly number[],
   ) {
     this.id = id;
     this.#world = world;
-    this.#chance = chance;
+    this.#random = random;
     this.#handler = handler;
-    this.#founders = founders;
-    this.clock = new HostClock(world, chance.below(100_000));
-    this.disk = new Disk(world, chance, (error) => this.#diskFailed(error));
+    this.#initialMembers = initialMembers;
+    this.clock = new HostClock(world, random.below(100_000));
+    this.disk = new Disk(world, random, (error) => this.#diskFailed(error));
   }
 
-  /** Whether its process runs and is not paused. */
+  /** Whether the node is up and not paused. */
   get isAwake(): boolean {
     return this.isUp && this.#world.now >= this.#pausedUntil;
   }
 
-  /** Whether its disk says that the cluster is founded. */
+  /** Whether the node's disk records a completed bootstrap. */
   get hasBootstrapped(): boolean {
     const { bootstrap } = this.contents;
     return bootstrap !== undefined && JSON.parse(bootstrap).isBootstrapped === true;
   }
 
-  /** Starts the process, which takes part once the cluster is founded. */
+  /** Starts the process. The node participates once the cluster is bootstrapped. */
   start(): void {
     if (this.isRunning || this.isLost) return;
     this.isRunning = true;
     this.incarnation++;
     this.crashPoint = undefined;
-    this.#isEnding = false;
+    this.#isCrashing = false;
     this.#pausedUntil = 0;
     if (this.#world.trace.verbose) this.#world.line(`node ${this.id} starts`);
     for (const replica of this.replicas.values()) {
-      if (!replica.recover()) return this.#refuse("damaged disks refused");
+      if (!replica.recover()) return this.#failStart("corrupt disks detected at startup");
     }
     const { incarnation } = this;
     const enter: Enter = (action) => {
       if (this.incarnation === incarnation) this.#enter(action);
     };
-    this.#world.stir();
+    this.#world.requestFlush();
     void this.#open(enter).catch((error) => enter(() => this.#failed(error)));
   }
 
-  /** Does what `Node.open` does. */
+  /** Mirrors the startup sequence of `Node.open`. */
   async #open(enter: Enter): Promise<void> {
     const { incarnation } = this;
     const options = this.#options(enter);
     const begin = async (): Promise<void> => {
-      await openRegions(parts, true);
-      this.#begin(parts);
+      await openRegions(components, true);
+      this.#begin(components);
     };
     const write = this.#writer(enter);
-    const parts = createParts(
+    const components = createComponents(
       options,
       {
         ...checkNodeOptions(options),
-        entropy: () => this.#chance.epoch(),
+        entropy: () => this.#random.epoch(),
         sessionLimits: this.#world.environment.sessionLimits ?? undefined,
         snapshots: new HostSnapshots(this.contents, write),
       },
       begin,
       (error) => enter(() => this.#failed(error)),
     );
-    this.#parts = parts;
-    await parts.bootstrap.open();
-    if (parts.bootstrap.isComplete) await begin();
-    else await openRegions(parts, false);
-    if (this.incarnation === incarnation) await startTicking(parts);
+    this.#components = components;
+    await components.bootstrap.open();
+    if (components.bootstrap.isComplete) await begin();
+    else await openRegions(components, false);
+    if (this.incarnation === incarnation) await startTicking(components);
   }
 
   #options(enter: Enter): NodeOptions {
     const { environment } = this.#world;
     const { hosts, network, peerOn } = this.#handler;
-    const isFounder = this.#founders.length > 0;
-    // Who comes back is told who the members are now: all that it knew may have been replaced.
-    const founds = isFounder &&
+    const isInitialMember = this.#initialMembers.length > 0;
+    // Give a restarting node the current node list, since all members it knew may have been
+    // replaced.
+    const bootstraps = isInitialMember &&
       !(this.hasBootstrapped && [...this.replicas.values()].every(({ isCreated }) => isCreated));
-    const others = founds ? this.#founders : [...hosts.keys()].filter((id) => id !== this.id);
+    const others = bootstraps
+      ? this.#initialMembers
+      : [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     this.transport = new HostTransport({
       nodeId: this.id,
@@ -193,13 +199,13 @@ export class Host {
       regions: [...this.replicas.values()].map((replica) => ({
         regionId: replica.regionId,
         peerId: replica.peerId,
-        join: !isFounder,
+        join: !isInitialMember,
         members: others.map((nodeId) => ({ peerId: peerOn(replica.regionId, nodeId), nodeId })),
         stateMachine: createMachine({ replica, write, idle: () => this.#idle(enter) }),
       })),
       tickMs: environment.tickUs / 1_000,
       observer: { removed: ({ regionId }) => this.replicas.get(regionId)!.isRetired = true },
-      seed: this.#chance.epoch(),
+      seed: this.#random.epoch(),
       clock: this.#clockOf(enter),
     };
   }
@@ -209,31 +215,31 @@ export class Host {
     return {
       now: () => this.clock.nowMs,
       every: (intervalMs, run) => {
-        let isOver = false;
+        let isCanceled = false;
         const wait = (delayUs: number): void =>
           world.schedule(delayUs, () =>
             enter(() => {
-              if (isOver) return;
+              if (isCanceled) return;
               run();
               wait(Math.max(1, Math.round(intervalMs * 1_000 / this.clock.rate)));
             }));
-        wait(this.#chance.below(intervalMs * 1_000));
-        return () => isOver = true;
+        wait(this.#random.below(intervalMs * 1_000));
+        return () => isCanceled = true;
       },
       after: (delayMs, run) => {
-        let isOver = false;
+        let isCanceled = false;
         const act = (): void =>
           enter(() => {
-            if (isOver) return;
+            if (isCanceled) return;
             run();
-            if (this.#isEnding) this.crash(this.#chance.hits(500));
+            if (this.#isCrashing) this.crash(this.#random.hits(500));
           });
         const { turnMaxUs } = world.environment;
-        const isPrompt = turnMaxUs === 0 || this.#chance.hits(300);
+        const isPrompt = turnMaxUs === 0 || this.#random.hits(300);
         if (delayMs > 0) world.schedule(delayMs * 1_000 / this.clock.rate, act);
         else if (isPrompt) world.soon(act);
-        else world.schedule(this.#chance.below(turnMaxUs), act);
-        return () => isOver = true;
+        else world.schedule(this.#random.below(turnMaxUs), act);
+        return () => isCanceled = true;
       },
     };
   }
@@ -242,17 +248,17 @@ export class Host {
     const { incarnation } = this;
     return (commit) =>
       new Promise((resolve) => {
-        // What a process says after its end reaches no disk.
+        // Discard writes issued by a process that has already crashed.
         if (this.incarnation !== incarnation) return;
         this.disk.submit({ commit, done: () => this.#settle(enter, resolve) });
       });
   }
 
-  /** Its state machine gets to the next batch. */
+  /** Simulates the state machine's delay before it applies the next batch. */
   #idle(enter: Enter): Promise<void> {
     const { now, environment } = this.#world;
     const slow = Math.max(0, this.#machineSlowUntil - now);
-    const delay = slow + this.#chance.below(environment.applyMaxUs);
+    const delay = slow + this.#random.below(environment.applyMaxUs);
     return new Promise((resolve) =>
       this.#world.schedule(delay, () => this.#settle(enter, resolve))
     );
@@ -260,24 +266,24 @@ export class Host {
 
   #identified(identity: string): void {
     for (const other of this.#handler.hosts.values()) {
-      const another = other.isRunning ? other.transport?.identity : undefined;
-      if (!another || another === identity) continue;
+      const otherIdentity = other.isRunning ? other.transport?.identity : undefined;
+      if (!otherIdentity || otherIdentity === identity) continue;
       const text =
-        `node ${this.id} is of the cluster ${identity}, and node ${other.id} of ${another}`;
+        `node ${this.id} belongs to cluster ${identity}, but node ${other.id} to ${otherIdentity}`;
       violated("one-bootstrap", text);
     }
   }
 
-  /** Its peers take part: from now on each of their turns is inspected. */
-  #begin(parts: NodeParts): void {
+  /** Marks the node as up and wraps each peer so that all its effects are checked. */
+  #begin(components: NodeComponents): void {
     for (const replica of this.replicas.values()) {
-      const { peer } = parts.regions.get(replica.regionId)!;
+      const { peer } = components.regions.get(replica.regionId)!;
       const handle = peer.handle.bind(peer);
       replica.begin(peer);
       peer.handle = (events, now) => this.#inspected(replica, events, () => handle(events, now));
     }
     this.isUp = true;
-    this.#handler.began(this);
+    this.#handler.started(this);
   }
 
   #inspected(
@@ -285,59 +291,69 @@ export class Host {
     events: readonly PeerEvent[],
     handle: () => PeerEffects,
   ): PeerEffects {
-    if (this.#isEnding) return createPeerEffects();
+    if (this.#isCrashing) return createPeerEffects();
     try {
       const effects = handle();
       const { trace } = this.#world;
       traceTurn(trace, replica, events.length, effects);
       if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
-      return this.crashPoint === undefined ? effects : this.#cutShort(effects, this.crashPoint);
+      return this.crashPoint === undefined
+        ? effects
+        : this.#effectsBeforeCrash(effects, this.crashPoint);
     } catch (error) {
       this.#world.fail(error);
       throw error;
     }
   }
 
-  /** What is still done of a turn in which the process ends. */
-  #cutShort({ messages, snapshots, appends }: PeerEffects, point: CrashPoint): PeerEffects {
+  /** Returns the effects that are executed before the process crashes at `point`. */
+  #effectsBeforeCrash(
+    { messages, snapshots, appends }: PeerEffects,
+    point: CrashPoint,
+  ): PeerEffects {
     this.#world.coverage.add("crashes in a turn");
     this.crashPoint = undefined;
-    this.#isEnding = true;
+    this.#isCrashing = true;
     const rest = createPeerEffects();
     if (point === "before-sending") return rest;
     if (point === "while-sending") {
-      return { ...rest, messages: messages.slice(0, this.#chance.below(messages.length + 1)) };
+      return { ...rest, messages: messages.slice(0, this.#random.below(messages.length + 1)) };
     }
     if (point === "before-writing") return { ...rest, messages, snapshots };
     return { ...rest, messages, snapshots, appends };
   }
 
-  /** The node would end by itself. */
+  /** Handles a fatal node error. Only disk loss and member removal are expected. */
   #failed(error: RaftError): void {
     const violation = violationIn(error);
     if (violation !== undefined) return this.#world.fail(violation);
     if (!(error instanceof BootstrapError)) return this.#world.fail(error);
-    if (error.code === "DISK_LOST") return this.#refuse("lost disks refused");
+    if (error.code === "DISK_LOST") return this.#failStart("lost disks detected at startup");
     if (error.code !== "REMOVED") return this.#world.fail(error);
     for (const { oracle, peerId, name } of this.replicas.values()) {
       const { voters, votersOutgoing } = oracle.configuration;
       if (![...voters, ...votersOutgoing].includes(peerId)) continue;
-      return this.#world.fail(new InvariantViolation("convergence", `voter ${name} ends`));
+      return this.#world.fail(
+        new InvariantViolation("convergence", `voter ${name} stopped as if removed`),
+      );
     }
-    this.#world.coverage.add("members that ended after their removal");
+    this.#world.coverage.add("members stopped after removal");
     this.crash(false);
     this.isLost = true;
   }
 
-  #refuse(event: RareEvent): void {
+  #failStart(event: RareEvent): void {
     this.#world.coverage.add(event);
     this.crash(false);
     this.isLost = true;
-    this.#handler.refused(this);
+    this.#handler.diskLost(this);
   }
 
-  /** Ends the process; `writesSurvive` when the machine goes on. */
+  /**
+   * Crashes the process. `writesSurvive` keeps unsynced state machine writes, as when the OS stays
+   * up.
+   */
   crash(writesSurvive: boolean): void {
     if (!this.isRunning) return;
     if (this.#world.trace.verbose) this.#world.line(`node ${this.id} crashes`);
@@ -345,15 +361,15 @@ export class Host {
     this.isUp = false;
     this.incarnation++;
     this.transport = undefined;
-    this.#parts?.eventLoop.stop();
-    this.#parts = undefined;
+    this.#components?.eventLoop.stop();
+    this.#components = undefined;
     this.#backlog = [];
     for (const replica of this.replicas.values()) replica.crash(writesSurvive);
     this.disk.crash();
-    this.#handler.ended(this);
+    this.#handler.stopped(this);
   }
 
-  /** Suspends the process. Time goes on without it. */
+  /** Suspends the process while virtual time continues. */
   pause(durationUs: number): void {
     if (!this.isUp) return;
     const isPaused = !this.isAwake;
@@ -361,21 +377,21 @@ export class Host {
     if (!isPaused) this.#resumeLater();
   }
 
-  /** Its state machines finish nothing for a while. */
+  /** Stalls the node's state machines for `durationUs`. */
   slowMachines(durationUs: number): void {
     this.#machineSlowUntil = this.#world.now + durationUs;
   }
 
-  /** The peers of a region of which its process knows where they live. */
+  /** Returns the region's peers that this node can route messages to. */
   peersKnown(regionId: number): PeerId[] {
-    return this.#parts?.directory.peers(regionId) ?? [];
+    return this.#components?.directory.peers(regionId) ?? [];
   }
 
-  /** Something happened for a peer. */
+  /** Delivers an event to the region's peer on this node. */
   push(regionId: number, event: PeerEvent): void {
     if (!this.isUp || this.replicas.get(regionId)!.isRetired) return;
     this.#enter(() => {
-      const { regions, directory } = this.#parts!;
+      const { regions, directory } = this.#components!;
       if (event.type === "change-members" && event.request.change.kind === "add-learner") {
         const { peerId, nodeId } = event.request.change.member;
         directory.learn(regionId, peerId, nodeId);
@@ -384,14 +400,16 @@ export class Host {
     });
   }
 
-  /** A caller wants something replicated. */
+  /** Submits a proposal to the region's peer on this node. */
   propose(regionId: number, proposal: ProposalRequest): void {
-    if (this.isUp) this.#enter(() => this.#parts!.regions.get(regionId)!.inbox.propose(proposal));
+    if (this.isUp) {
+      this.#enter(() => this.#components!.regions.get(regionId)!.inbox.propose(proposal));
+    }
   }
 
-  /** A caller wants to read linearizably. */
+  /** Submits a linearizable read to the region's peer on this node. */
   read(regionId: number, read: ReadRequest): void {
-    if (this.isUp) this.#enter(() => this.#parts!.regions.get(regionId)!.inbox.read(read));
+    if (this.isUp) this.#enter(() => this.#components!.regions.get(regionId)!.inbox.read(read));
   }
 
   #enter(action: () => void): void {
@@ -399,10 +417,10 @@ export class Host {
     action();
   }
 
-  /** Resolves a promise of its process. */
+  /** Resolves a promise in the simulated process, respecting pauses and crashes. */
   #settle(enter: Enter, resolve: () => void): void {
     enter(() => {
-      this.#world.stir();
+      this.#world.requestFlush();
       resolve();
     });
   }
@@ -421,7 +439,7 @@ export class Host {
   }
 
   #diskFailed(error: RaftError): void {
-    if (this.#parts !== undefined) void endParts(this.#parts, error);
+    if (this.#components !== undefined) void stopComponents(this.#components, error);
     this.crash(true);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What one process of a simulated node has of its disk: the database with the logs of its regions, and the
- * snapshots. Everything is durable when the virtual disk says so.
+ * Log and snapshot storage for a simulated node. Writes become durable when the virtual disk
+ * commits them.
  *
  * @module
  */
@@ -12,19 +12,19 @@ import {
   type StoredSnapshots,
 } from "../../node/simulation.ts";
 import { type SnapshotMetadata, SnapshotTemporarilyUnavailableError } from "../../raft/mod.ts";
-import type { NodeStorage, RaftStorage, RegionBootstrap } from "../../storage/mod.ts";
+import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/mod.ts";
 import type { Replica } from "./replica.ts";
 
-/** Makes something durable. */
+/** Submits a write to the virtual disk, which calls `commit` when the write becomes durable. */
 export type Write = (commit: () => void) => Promise<void>;
 
-/** What the disk of a node holds besides the logs of its regions. */
+/** A node's durable state other than its Raft logs. */
 export interface DiskContents {
   bootstrap: string | undefined;
   readonly snapshots: Set<StoredSnapshot>;
 }
 
-/** The database of a node. */
+/** `NodeStorage` backed by the virtual disk. */
 export class HostStorage implements NodeStorage {
   readonly identity;
   readonly #contents: DiskContents;
@@ -45,11 +45,11 @@ export class HostStorage implements NodeStorage {
     for (const replica of replicas.values()) if (replica.isCreated) this.#open(replica);
   }
 
-  bootstrap(): string | undefined {
+  bootstrapRecord(): string | undefined {
     return this.#contents.bootstrap;
   }
 
-  saveBootstrap(bootstrap: string): Promise<void> {
+  saveBootstrapRecord(bootstrap: string): Promise<void> {
     return this.#write(() => this.#contents.bootstrap = bootstrap);
   }
 
@@ -61,7 +61,7 @@ export class HostStorage implements NodeStorage {
     return this.#regions.get(regionId);
   }
 
-  async createRegion({ regionId }: RegionBootstrap): Promise<RaftStorage> {
+  async createRegion({ regionId }: RegionInit): Promise<RaftStorage> {
     const replica = this.#replicas.get(regionId)!;
     await this.#write(() => replica.isCreated = true);
     return this.#open(replica);
@@ -78,7 +78,10 @@ export class HostStorage implements NodeStorage {
   }
 }
 
-/** The log of a replica. What is appended was noted in `replica.written` when it was inspected. */
+/**
+ * Creates a replica's log storage. The effect checks have already added appends to
+ * `replica.written`.
+ */
 function storageOf(replica: Replica, write: Write): RaftStorage {
   const { durable, written, world } = replica;
   const image = world.environment.visibleAtCall ? written : durable;
@@ -93,12 +96,12 @@ function storageOf(replica: Replica, write: Write): RaftStorage {
     term: (index) => image.term(index),
     firstIndex: () => image.truncatedIndex + 1,
     lastIndex: () => image.lastIndex,
-    // The peer describes what its state machine could send.
+    // The peer supplies snapshots from its state machine, not from log storage.
     snapshot: () => {
       throw new SnapshotTemporarilyUnavailableError();
     },
     append(part) {
-      // Until its peer takes part nobody inspects what is written.
+      // Effects are not inspected until the peer starts, so record earlier writes here.
       if (replica.peer === undefined) written.append(part);
       return write(() => {
         const before = durable.entriesReplaced;
@@ -143,7 +146,7 @@ export class HostSnapshots extends MemorySnapshotStore {
   override list(regionId?: number): Promise<StoredSnapshots> {
     const files = [...this.#files].filter((file) => file.regionId === regionId);
     files.sort((a, b) => b.metadata.index - a.metadata.index);
-    return Promise.resolve({ sound: files.map((file) => this.#removable(file)), damaged: [] });
+    return Promise.resolve({ valid: files.map((file) => this.#removable(file)), corrupt: [] });
   }
 
   override clean(kept: readonly StoredSnapshot[] = []): Promise<void> {

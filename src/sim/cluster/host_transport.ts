@@ -1,6 +1,6 @@
 /**
- * What one process of a simulated node has of the network: messages leave in batches, as objects or as the
- * bytes that would travel, snapshots as streams, requests and their responses one by one.
+ * A simulated node's transport. It sends Raft messages in batches (as objects or wire-encoded),
+ * snapshots as streams, and peer RPCs individually.
  *
  * @module
  */
@@ -20,31 +20,31 @@ import type { Network, Stream } from "./network.ts";
 import { encodePacket, messagesOf, type Packet } from "./packet.ts";
 import type { World } from "../world/world.ts";
 
-/** Ticks until a node gives up a response that does not come. */
-const PATIENCE_TICKS = 6;
+/** Ticks to wait for a response before timing out. */
+const RESPONSE_TIMEOUT_TICKS = 6;
 
-/** What a `HostTransport` is made of. */
-export interface HostTransportParts {
+/** Options for a `HostTransport`. */
+export interface HostTransportOptions {
   readonly nodeId: number;
   readonly world: World;
   readonly network: Network;
-  /** The network as the process that runs on a node has it. */
+  /** Returns a node's transport, or undefined if the node is not running. */
   readonly transportOf: (nodeId: number) => HostTransport | undefined;
-  /** Lets something happen to the process, when it is awake and if it still runs. */
+  /** Runs an action in the node's process: deferred while paused, dropped after a crash. */
   readonly enter: (action: () => void) => void;
-  /** The node takes part in the cluster of this name. */
+  /** Called when the node learns its cluster identity. */
   readonly identified: (identity: string) => void;
 }
 
-/** The network of a process. */
+/** `Transport` backed by the virtual network. */
 export class HostTransport implements Transport {
-  /** Names the cluster; "" while the node takes no part. */
+  /** Cluster identity. Empty until bootstrap completes. */
   identity = "";
-  readonly #parts: HostTransportParts;
+  readonly #options: HostTransportOptions;
   #handler: TransportHandler | undefined;
 
-  constructor(parts: HostTransportParts) {
-    this.#parts = parts;
+  constructor(options: HostTransportOptions) {
+    this.#options = options;
   }
 
   start(handler: TransportHandler): Promise<void> {
@@ -54,10 +54,10 @@ export class HostTransport implements Transport {
 
   identify(identity: string): void {
     this.identity = identity;
-    this.#parts.identified(identity);
+    this.#options.identified(identity);
   }
 
-  /** Every node finds every other one. */
+  /** No-op: simulated nodes are addressed by ID. */
   addNode(): void {}
 
   removeNode(): void {}
@@ -65,7 +65,7 @@ export class HostTransport implements Transport {
   featuresOf(): undefined {}
 
   counters(): never {
-    throw new Error("a simulated network counts nothing");
+    throw new Error("the simulated transport does not support counters");
   }
 
   close(): Promise<void> {
@@ -73,7 +73,7 @@ export class HostTransport implements Transport {
   }
 
   send(to: number, batch: readonly RegionMessage[]): void {
-    const { nodeId: from, network, world } = this.#parts;
+    const { nodeId: from, network, world } = this.#options;
     const { batched, encodesMessages } = world.environment;
     for (const messages of batched ? [batch] : batch.map((item) => [item])) {
       const packet = { identity: this.identity, from, to, batch: messages, frame: undefined };
@@ -81,22 +81,22 @@ export class HostTransport implements Transport {
     }
   }
 
-  /** Messages arrived. */
+  /** Delivers a packet's messages, unless it comes from another cluster. */
   receive(packet: Packet): void {
     if (packet.identity !== this.identity) return;
-    this.#parts.enter(() => this.#handler?.receive(packet.from, messagesOf(packet)));
+    this.#options.enter(() => this.#handler?.receive(packet.from, messagesOf(packet)));
   }
 
-  /** Lets its node handle something else that comes from the network, and promises of its process go on. */
+  /** Runs a transport callback in the node's process and schedules a microtask flush. */
   deliver(action: (handler: TransportHandler) => void): void {
-    this.#parts.enter(() => {
-      this.#parts.world.stir();
+    this.#options.enter(() => {
+      this.#options.world.requestFlush();
       if (this.#handler !== undefined) action(this.#handler);
     });
   }
 
   sendSnapshot(to: number, { regionId, message, chunks }: OutgoingSnapshot): SnapshotTransfer {
-    const { nodeId: from, network, world, transportOf } = this.#parts;
+    const { nodeId: from, network, world, transportOf } = this.#options;
     let settle = (_: SnapshotOutcome): void => {};
     const done = new Promise<SnapshotOutcome>((resolve) => settle = resolve);
     const fail = (reason: string): void => this.deliver(() => settle({ ok: false, reason }));
@@ -108,11 +108,11 @@ export class HostTransport implements Transport {
       to,
       begin: () => {
         receiver = transportOf(to);
-        if (receiver?.identity !== this.identity) return fail("nobody listens");
+        if (receiver?.identity !== this.identity) return fail("the target node is unavailable");
         receiver.deliver((handler) => {
           const response = handler.receiveSnapshot!(from, { regionId, message });
           if (typeof response !== "string") return void (sink = response);
-          world.coverage.add("snapshots refused by their receiver");
+          world.coverage.add("snapshots rejected by the receiver");
           fail(response);
         });
       },
@@ -130,8 +130,8 @@ export class HostTransport implements Transport {
           }
         });
         world.schedule(
-          PATIENCE_TICKS * world.environment.tickUs,
-          () => fail("no answer came"),
+          RESPONSE_TIMEOUT_TICKS * world.environment.tickUs,
+          () => fail("timed out waiting for a response"),
         );
       },
       cut: (reason) => {
@@ -139,7 +139,7 @@ export class HostTransport implements Transport {
         fail(reason);
       },
     };
-    world.stir();
+    world.requestFlush();
     collect(chunks).then((bytes) => {
       state = bytes as Uint8Array<ArrayBuffer>;
       network.stream(stream);
@@ -152,21 +152,24 @@ export class HostTransport implements Transport {
   }
 
   request(to: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
-    const { nodeId: from, network, world, transportOf } = this.#parts;
+    const { nodeId: from, network, world, transportOf } = this.#options;
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void =>
         this.deliver(() => reject(new NoResponseError(to, reason, true)));
-      const patienceUs = Math.min(deadlineMs * 1_000, PATIENCE_TICKS * world.environment.tickUs);
-      world.schedule(patienceUs, () => fail("no answer came"));
+      const timeoutUs = Math.min(
+        deadlineMs * 1_000,
+        RESPONSE_TIMEOUT_TICKS * world.environment.tickUs,
+      );
+      world.schedule(timeoutUs, () => fail("timed out waiting for a response"));
       network.carry(from, to, () => {
         const other = transportOf(to);
-        if (other === undefined) return fail("nobody listens");
+        if (other === undefined) return fail("the target node is unavailable");
         if (this.identity !== "" && other.identity !== this.identity) return;
-        const back = (action: () => void): void => network.carry(to, from, action);
+        const sendReply = (action: () => void): void => network.carry(to, from, action);
         other.deliver((handler) => {
           handler.respond!(from, request).then(
-            (response) => back(() => this.deliver(() => resolve(response))),
-            (error) => back(() => fail(String(error))),
+            (response) => sendReply(() => this.deliver(() => resolve(response))),
+            (error) => sendReply(() => fail(String(error))),
           );
         });
       });

@@ -1,7 +1,6 @@
 /**
- * The state machines of a simulated node, as production drives them: one with a disk of its own, and one
- * in memory, whose snapshots the node keeps. Both take their time, and what they do is compared with the
- * other replicas.
+ * On-disk and in-memory state machine wrappers for simulated nodes. Both add apply latency and
+ * check their results against the other replicas.
  *
  * @module
  */
@@ -18,80 +17,79 @@ import { encodeRows, takeRows } from "../../node/simulation.ts";
 import { JSON_RESULTS } from "../checks/retained_results.ts";
 import type { Replica } from "./replica.ts";
 
-/** What a state machine has of its process. */
-export interface MachineParts {
+/** Dependencies of a simulated state machine. */
+export interface MachineOptions {
   readonly replica: Replica;
-  /** Makes something durable. */
+  /** Submits a write to the virtual disk. */
   readonly write: (commit: () => void) => Promise<void>;
-  /** Resolves when the machine gets to its next batch. */
+  /** Resolves after the simulated apply delay. */
   readonly idle: () => Promise<void>;
 }
 
-/** Makes the state machine of a replica, as its disk has it. */
-export function createMachine(parts: MachineParts): DurableStateMachine {
-  const { inMemory } = parts.replica.world.environment;
-  return inMemory ? new InMemory(parts) : new OnDisk(parts);
+/** Creates a replica's state machine from its recovered state. */
+export function createMachine(options: MachineOptions): DurableStateMachine {
+  const { inMemory } = options.replica.world.environment;
+  return inMemory ? new InMemory(options) : new OnDisk(options);
 }
 
-function codecOf({ replica }: MachineParts): ResultCodec | undefined {
+function codecOf({ replica }: MachineOptions): ResultCodec | undefined {
   return replica.world.environment.usesSessions ? JSON_RESULTS : undefined;
 }
 
-/** All chunks of a state. */
+/** Concatenates a stream of snapshot chunks. */
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk);
-  return new Uint8Array(Buffer.concat(parts));
+  const buffers: Uint8Array[] = [];
+  for await (const chunk of chunks) buffers.push(chunk);
+  return new Uint8Array(Buffer.concat(buffers));
 }
 
-/** A state as a stream. */
-async function* chunksOf(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  for (const part of parts) yield await Promise.resolve(part);
+async function* chunksOf(buffers: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  for (const buffer of buffers) yield await Promise.resolve(buffer);
 }
 
-/** A state machine with a disk of its own. */
+/** A state machine that persists its own state. */
 class OnDisk implements DurableStateMachine {
   readonly resultCodec: ResultCodec | undefined;
-  readonly #parts: MachineParts;
+  readonly #options: MachineOptions;
 
-  constructor(parts: MachineParts) {
-    this.#parts = parts;
-    this.resultCodec = codecOf(parts);
+  constructor(options: MachineOptions) {
+    this.#options = options;
+    this.resultCodec = codecOf(options);
   }
 
   lastApplied(): number {
-    return this.#parts.replica.state.lastApplied();
+    return this.#options.replica.state.lastApplied();
   }
 
   durableIndex(): number {
-    return this.#parts.replica.durableIndex;
+    return this.#options.replica.durableIndex;
   }
 
   sessionRows(): ReadonlyMap<string, Uint8Array> {
-    return this.#parts.replica.state.sessionRows;
+    return this.#options.replica.state.sessionRows;
   }
 
   async apply(batch: ApplyBatch): Promise<unknown[]> {
-    const { replica, idle } = this.#parts;
+    const { replica, idle } = this.#options;
     await idle();
     const results = await replica.apply(batch, () => replica.state.apply(batch));
-    if (replica.chance.hits(replica.world.environment.checkpointPerMille)) this.flush();
+    if (replica.random.hits(replica.world.environment.checkpointPerMille)) this.flush();
     return results;
   }
 
   flush(): void {
-    const { replica, write } = this.#parts;
+    const { replica, write } = this.#options;
     const saved = replica.state.save();
     void write(() => replica.keep(saved));
   }
 
   snapshot(): SnapshotChunks {
-    const { sessionRows, machine } = this.#parts.replica.state;
+    const { sessionRows, machine } = this.#options.replica.state;
     return chunksOf([encodeRows(sessionRows), machine.save()]);
   }
 
   async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
-    const { replica, write } = this.#parts;
+    const { replica, write } = this.#options;
     const { rows, state } = await takeRows(chunks);
     const saved = { index: lastApplied, rows, bytes: await collect(state) };
     await write(() => replica.keep(saved));
@@ -100,17 +98,17 @@ class OnDisk implements DurableStateMachine {
   }
 }
 
-/** A state machine in memory. */
+/** An in-memory state machine whose snapshots the node persists. */
 class InMemory extends MemoryMachine {
   override readonly resultCodec: ResultCodec | undefined;
-  readonly #parts: MachineParts;
-  /** That of the process which it belongs to. */
-  readonly #state: MachineParts["replica"]["state"];
-  /** The state that the last restoration has brought. */
+  readonly #options: MachineOptions;
+  /** State owned by the process that created this machine. A restart replaces `replica.state`. */
+  readonly #state: MachineOptions["replica"]["state"];
+  /** Bytes of the most recently restored snapshot. */
   readonly #restored: { bytes: Uint8Array };
 
-  constructor(parts: MachineParts) {
-    const { state } = parts.replica;
+  constructor(options: MachineOptions) {
+    const { state } = options.replica;
     const restored = { bytes: new Uint8Array() };
     super({
       apply: (_, command) => state.apply({ commands: [command], lastApplied: command.index })[0],
@@ -119,12 +117,12 @@ class InMemory extends MemoryMachine {
     });
     this.#restored = restored;
     this.#state = state;
-    this.#parts = parts;
-    this.resultCodec = codecOf(parts);
+    this.#options = options;
+    this.resultCodec = codecOf(options);
   }
 
   override async apply(batch: ApplyBatch): Promise<unknown[]> {
-    const { replica, idle } = this.#parts;
+    const { replica, idle } = this.#options;
     await idle();
     const { commands, lastApplied, sessionChanges } = batch;
     return await replica.apply(batch, async () => {
@@ -133,7 +131,7 @@ class InMemory extends MemoryMachine {
         lastApplied,
         sessionChanges: sessionChanges && ((results) => {
           const changes = sessionChanges(results);
-          replica.state.keepRows(changes);
+          replica.state.updateRows(changes);
           return changes;
         }),
       });
@@ -143,11 +141,11 @@ class InMemory extends MemoryMachine {
   }
 
   override async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
-    const { replica } = this.#parts;
+    const { replica } = this.#options;
     await super.restore(chunks, lastApplied);
-    // The process may have ended meanwhile, and another one begun.
+    // The node may have restarted during the restore.
     if (replica.state !== this.#state) return;
-    // At once: clients read meanwhile.
+    // Load the data and its index in one step, because clients read concurrently.
     const { bytes } = this.#restored;
     await replica.state.load({ index: lastApplied, rows: this.sessionRows(), bytes });
     replica.restored();

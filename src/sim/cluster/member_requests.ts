@@ -1,6 +1,6 @@
 /**
- * Requests to change the members, as `Node` hands them to a peer. Each carries its number in the records of
- * members, by which its entry is known.
+ * Builds membership change requests as `Node` does. Each request's number is embedded in its member
+ * records so that the oracle can identify the log entry.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { violated } from "../errors.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import { RequestOracle } from "../checks/membership_oracle.ts";
 
-/** A request of the operator. */
+/** Creates a membership change request whose response is checked by the oracle. */
 export function operatorRequest(
   change: MemberChange,
   oracle: RegionOracle,
@@ -30,21 +30,21 @@ export function operatorRequest(
     address,
   }));
   if (change.kind === "add-learner") members.push(change.member);
-  let isAnswered = false;
-  const answerOnce = (): void => {
-    if (isAnswered) violated("exactly-once", "a request to change members has two answers");
-    isAnswered = true;
+  let hasResponse = false;
+  const recordResponse = (): void => {
+    if (hasResponse) violated("exactly-once", "a membership change request received two responses");
+    hasResponse = true;
   };
   return new MemberChangeRequest(change, members, deadline, {
     resolve({ index }) {
-      answerOnce();
-      coverage.add("requests to change members carried out");
-      oracle.requests.answered(number, index);
+      recordResponse();
+      coverage.add("membership changes applied");
+      oracle.requests.checkResponse(number, index);
     },
     reject({ mayHaveTakenEffect }) {
-      answerOnce();
-      coverage.add("requests to change members refused");
-      if (!mayHaveTakenEffect) oracle.requests.answered(number, 0);
+      recordResponse();
+      coverage.add("membership changes rejected");
+      if (!mayHaveTakenEffect) oracle.requests.checkResponse(number, 0);
     },
   });
 }

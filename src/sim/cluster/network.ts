@@ -1,50 +1,49 @@
 /**
- * The virtual network. Each direction between two nodes is a link of its own, with its own delay,
- * loss and partitions. Snapshots travel as separate streams that take their time and may be cut
- * anywhere; their sender is told how they ended, as far as it can know.
+ * The virtual network. Each direction between two nodes is a separate link with its own delay, loss
+ * and partitions. Snapshots use separate, slower streams that can be interrupted at any point.
  *
  * @module
  */
 
 import type { Message } from "../../raft/mod.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import { encodePacket, type Packet } from "./packet.ts";
 import type { World } from "../world/world.ts";
 
-/** What the network tells the nodes. */
+/** Callbacks from the virtual network to the nodes. */
 export interface NetworkHandler {
-  /** A packet arrived. */
+  /** Delivers a packet to its destination. */
   deliver(packet: Packet): void;
-  /** The sender notices that packets to a node were lost. */
+  /** Notifies the sender that packets to a node were lost. */
   unreachable(from: number, to: number): void;
-  /** A packet of proposals never left its sender, which knows that. */
+  /** Notifies the sender that a packet of proposals was never sent. */
   proposalsUnsent(packet: Packet): void;
 }
 
 /** One direction between two nodes. */
 interface Link {
-  /** How many partitions cut it. */
+  /** Number of active partitions that block this link. */
   cuts: number;
   delayFactor: number;
   lossPerMille: number;
-  /** Counts its connections: what was sent on an earlier one is lost. */
+  /** Connection generation. Packets sent on an earlier connection are dropped. */
   connection: number;
   lastArrival: number;
-  /** What alone gets through; undefined when all does. */
-  lets: ((message: Message) => boolean) | undefined;
-  /** What arrives is kept here, in order, for later; undefined when it is not kept. */
+  /** If set, only messages that satisfy this predicate are delivered. */
+  allows: ((message: Message) => boolean) | undefined;
+  /** If set, arriving packets are buffered here until released. */
   held: Packet[] | undefined;
 }
 
-/** A snapshot under way. */
+/** An in-flight snapshot transfer. */
 export interface Stream {
   readonly from: number;
   readonly to: number;
-  /** The other node hears of it. */
+  /** Called when the start of the stream reaches the receiver. */
   readonly begin: () => void;
-  /** All of it is there. */
+  /** Called when the whole snapshot has arrived. */
   readonly arrive: () => void;
-  /** No more of it will come. */
+  /** Called when the stream is interrupted. */
   readonly cut: (reason: string) => void;
 }
 
@@ -54,44 +53,43 @@ const LINK_KEY = 4096;
 /** The network between all nodes. */
 export class Network {
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #random: RandomStream;
   readonly #handler: NetworkHandler;
   readonly #links = new Map<number, Link>();
   readonly #streams = new Set<Stream>();
-  /** Packets of the past, for replays. */
+  /** Ring buffer of recent packets, for replay faults. */
   readonly #archive: Packet[] = [];
   #archived = 0;
-  /** Whether packets are still lost, duplicated and delayed at random. */
-  #calm = false;
+  /** True once random loss, duplication and delay spikes are disabled. */
+  #healed = false;
 
-  constructor(world: World, chance: Chance, handler: NetworkHandler) {
+  constructor(world: World, random: RandomStream, handler: NetworkHandler) {
     this.#world = world;
-    this.#chance = chance;
+    this.#random = random;
     this.#handler = handler;
   }
 
-  /** Sends a packet. */
   send(sent: Packet): void {
     const link = this.link(sent.from, sent.to);
-    const packet = link.lets === undefined ? sent : this.#sieve(sent, link.lets);
+    const packet = link.allows === undefined ? sent : this.#filterMessages(sent, link.allows);
     if (packet === undefined) return;
     if (link.cuts > 0 && packet.batch.every(({ message }) => message.type === "propose")) {
-      this.#world.coverage.add("proposals that never left");
+      this.#world.coverage.add("proposals never sent");
       return this.#world.schedule(0, () => this.#handler.proposalsUnsent(packet));
     }
     this.#archive[this.#archived++ % ARCHIVE_PACKETS] = packet;
     if (this.#isLost(link)) {
-      if (!this.#chance.hits(100)) return;
+      if (!this.#random.hits(100)) return;
       return this.#world.schedule(0, () => this.#handler.unreachable(packet.from, packet.to));
     }
     this.#transmit(packet, link);
-    if (!this.#calm && this.#chance.hits(this.#world.environment.duplicatePerMille)) {
+    if (!this.#healed && this.#random.hits(this.#world.environment.duplicatePerMille)) {
       this.#world.coverage.add("packets duplicated");
       this.#transmit(packet, link);
     }
   }
 
-  /** Carries what is no message of a peer: it arrives once, or not at all. */
+  /** Delivers non-Raft traffic, such as a peer RPC, at most once. */
   carry(from: number, to: number, arrive: () => void): void {
     const link = this.link(from, to);
     if (this.#isLost(link)) return;
@@ -111,7 +109,7 @@ export class Network {
         lossPerMille: 0,
         connection: 0,
         lastArrival: 0,
-        lets: undefined,
+        allows: undefined,
         held: undefined,
       };
       this.#links.set(key, link);
@@ -119,7 +117,7 @@ export class Network {
     return link;
   }
 
-  /** Cuts links. @returns what mends them. */
+  /** Blocks links. Returns a function that heals them. */
   sever(links: Links): () => void {
     for (const [from, to] of links) this.link(from, to).cuts++;
     return () => {
@@ -127,7 +125,7 @@ export class Network {
     };
   }
 
-  /** Breaks the connection of two nodes: what is under way is lost, and both notice. */
+  /** Resets the connection between two nodes, dropping in-flight packets and notifying both. */
   reset(a: number, b: number): void {
     this.#world.coverage.add("links reset");
     for (const [from, to] of [[a, b], [b, a]]) {
@@ -140,27 +138,27 @@ export class Network {
     }
   }
 
-  /** Delivers packets of the past again. */
+  /** Redelivers `count` randomly chosen recent packets. */
   replay(count: number): void {
     if (this.#archive.length === 0) return;
     for (let done = 0; done < count; done++) {
-      const packet = this.#chance.pick(this.#archive);
+      const packet = this.#random.pick(this.#archive);
       this.#world.coverage.add("packets replayed");
-      this.#world.schedule(this.#chance.below(20_000), () => this.#handler.deliver(packet));
+      this.#world.schedule(this.#random.below(20_000), () => this.#handler.deliver(packet));
     }
   }
 
-  /** Cuts all snapshots that are under way. */
+  /** Interrupts all in-flight snapshots. */
   cutSnapshots(): void {
     for (const stream of [...this.#streams]) this.cut(stream);
   }
 
-  /** Keeps what arrives over a link until it is released. */
+  /** Buffers the packets arriving on a link until `release` is called. */
   hold(from: number, to: number): void {
     this.link(from, to).held ??= [];
   }
 
-  /** Lets what was held arrive now, in its order. */
+  /** Delivers a link's buffered packets in order. */
   release(from: number, to: number): void {
     const link = this.link(from, to);
     const held = link.held ?? [];
@@ -168,14 +166,14 @@ export class Network {
     for (const packet of held) this.#world.schedule(0, () => this.#handler.deliver(packet));
   }
 
-  /** From now on nothing is lost, duplicated or cut. */
-  calmDown(): void {
-    this.#calm = true;
+  /** Heals all links and disables random network faults. */
+  heal(): void {
+    this.#healed = true;
     for (const link of this.#links.values()) {
       link.cuts = 0;
       link.delayFactor = 1;
       link.lossPerMille = 0;
-      link.lets = undefined;
+      link.allows = undefined;
     }
   }
 
@@ -185,7 +183,7 @@ export class Network {
     const arrival = this.#arrival(link);
     world.schedule(arrival - world.now, () => {
       if (link.connection !== connection) return;
-      if (link.cuts > 0 && this.#chance.hits(700)) {
+      if (link.cuts > 0 && this.#random.hits(700)) {
         world.coverage.add("packets cut by a partition");
         return;
       }
@@ -194,9 +192,9 @@ export class Network {
     });
   }
 
-  /** What of a packet gets through; undefined when nothing does. */
-  #sieve(packet: Packet, lets: (message: Message) => boolean): Packet | undefined {
-    const batch = packet.batch.filter(({ message }) => lets(message));
+  /** Filters a packet's messages. Returns undefined if none remain. */
+  #filterMessages(packet: Packet, allows: (message: Message) => boolean): Packet | undefined {
+    const batch = packet.batch.filter(({ message }) => allows(message));
     if (batch.length === packet.batch.length) return packet;
     this.#world.coverage.add("packets lost");
     if (batch.length === 0) return undefined;
@@ -207,8 +205,8 @@ export class Network {
   #arrival(link: Link): number {
     const { environment, now } = this.#world;
     const { delayMinUs, delayMaxUs, inOrder } = environment;
-    let delay = this.#chance.between(delayMinUs, delayMaxUs) * link.delayFactor;
-    if (!inOrder && !this.#calm && this.#chance.hits(20)) delay *= 10;
+    let delay = this.#random.between(delayMinUs, delayMaxUs) * link.delayFactor;
+    if (!inOrder && !this.#healed && this.#random.hits(20)) delay *= 10;
     if (!inOrder) return now + delay;
     link.lastArrival = Math.max(link.lastArrival, now + delay);
     return link.lastArrival;
@@ -219,20 +217,20 @@ export class Network {
       this.#world.coverage.add("packets cut by a partition");
       return true;
     }
-    const perMille = this.#calm ? 0 : this.#world.environment.lossPerMille + link.lossPerMille;
-    if (!this.#chance.hits(perMille)) return false;
+    const perMille = this.#healed ? 0 : this.#world.environment.lossPerMille + link.lossPerMille;
+    if (!this.#random.hits(perMille)) return false;
     this.#world.coverage.add("packets lost");
     return true;
   }
 
-  /** A snapshot takes its time, and is cut at any moment of it. */
+  /** Starts a snapshot transfer with a random duration and a random risk of interruption. */
   stream(stream: Stream): void {
     const { coverage, environment } = this.#world;
     coverage.add("snapshots sent");
     this.#streams.add(stream);
     const link = this.link(stream.from, stream.to);
-    const durationUs = environment.delayMaxUs * this.#chance.between(2, 12) * link.delayFactor;
-    const isCut = !this.#calm && this.#chance.hits(100);
+    const durationUs = environment.delayMaxUs * this.#random.between(2, 12) * link.delayFactor;
+    const isCut = !this.#healed && this.#random.hits(100);
     const proceed = (delayUs: number, action: () => void): void =>
       this.#world.schedule(delayUs, () => {
         if (!this.#streams.has(stream)) return;
@@ -240,17 +238,17 @@ export class Network {
         else action();
       });
     proceed(environment.delayMaxUs, stream.begin);
-    if (isCut) proceed(this.#chance.below(durationUs), () => this.cut(stream));
+    if (isCut) proceed(this.#random.below(durationUs), () => this.cut(stream));
     proceed(durationUs, () => {
       this.#streams.delete(stream);
       stream.arrive();
     });
   }
 
-  /** Ends a snapshot that is under way. */
+  /** Interrupts an in-flight snapshot. */
   cut(stream: Stream, reason = "the connection broke"): void {
     if (!this.#streams.delete(stream)) return;
-    this.#world.coverage.add("snapshots cut");
+    this.#world.coverage.add("snapshots interrupted");
     stream.cut(reason);
   }
 }
@@ -258,7 +256,7 @@ export class Network {
 /** Directed links: from node, to node. */
 export type Links = readonly (readonly [from: number, to: number])[];
 
-/** The links between two sets of nodes: those that leave `a`, those that come to it, or both. */
+/** Returns the links from `a` to `b` (`out`), from `b` to `a` (`in`), or both. */
 export function cutLinks(
   a: readonly number[],
   b: readonly number[],
@@ -274,8 +272,8 @@ export function cutLinks(
   return links;
 }
 
-/** The links between two parts into which the nodes fall at random. */
-export function randomSplit(ids: readonly number[], chance: Chance): Links {
-  const a = ids.filter(() => chance.hits(500));
+/** Splits the nodes randomly into two groups and returns the links between the groups. */
+export function randomSplit(ids: readonly number[], random: RandomStream): Links {
+  const a = ids.filter(() => random.hits(500));
   return cutLinks(a, ids.filter((id) => !a.includes(id)), "both");
 }

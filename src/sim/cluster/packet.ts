@@ -1,5 +1,5 @@
 /**
- * What travels over the virtual network: messages, as objects or as the bytes that a real one would carry.
+ * Packets of the virtual network: message batches, optionally in their wire encoding.
  *
  * @module
  */
@@ -8,28 +8,28 @@ import type { RegionMessage } from "../../transport/contract.ts";
 import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
 import { violated } from "../errors.ts";
 
-/** Messages on their way from node to node. */
+/** A batch of messages from one node to another. */
 export interface Packet {
-  /** Names the cluster of its sender. */
+  /** The sender's cluster identity. */
   readonly identity: string;
   readonly from: number;
   readonly to: number;
   readonly batch: readonly RegionMessage[];
-  /** The same as bytes, when they travel as such. */
+  /** Wire encoding of `batch`, if this run encodes messages. */
   readonly frame: Uint8Array | undefined;
 }
 
-/** A packet as its bytes. */
+/** Adds the wire encoding to a packet. */
 export function encodePacket(packet: Packet): Packet {
   return { ...packet, frame: encodeFrame(packet.batch) };
 }
 
-/** The messages of a packet as its receiver sees them. */
+/** Returns a packet's messages, decoding the frame if present. */
 export function messagesOf({ frame, batch }: Packet): readonly RegionMessage[] {
   if (frame === undefined) return batch;
   const { messages, refused } = decodeFrame(frame);
   if (messages.length !== batch.length) {
-    violated("no-exception", `messages of a frame are lost: ${refused[0]}`);
+    violated("no-exception", `decoding a frame dropped messages: ${refused[0]}`);
   }
   return messages;
 }

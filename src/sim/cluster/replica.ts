@@ -1,14 +1,13 @@
 /**
- * One replica of one region: the real `Peer`, over the images of its storage, with its state machine.
- * Here is what survives what: a crash leaves the durable image of the log and the state machine as it
- * was last made durable; everything else starts anew from those two, by the rules of the node room.
+ * A simulated replica: a production `Peer` with its log and state machine. Only the durable log and
+ * the last state machine checkpoint survive a crash; the node module rebuilds the rest.
  *
  * @module
  */
 
 import { type ApplyBatch, INITIAL_INDEX, type Peer } from "../../node/mod.ts";
 import type { ConfState, PeerId } from "../../raft/mod.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import { violated } from "../errors.ts";
 import type { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine } from "../workload/machine.ts";
@@ -16,10 +15,10 @@ import { ReplicatedState, type SavedState } from "./replicated_state.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import type { World } from "../world/world.ts";
 
-/** What a replica is made of. */
-export interface ReplicaParts {
+/** Options for a simulated replica. */
+export interface ReplicaOptions {
   readonly world: World;
-  readonly chance: Chance;
+  readonly random: RandomStream;
   readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly nodeId: number;
@@ -28,61 +27,61 @@ export interface ReplicaParts {
   readonly createMachine: () => SimStateMachine;
 }
 
-/** One replica. */
+/** A simulated replica's durable and volatile state. */
 export class Replica {
   readonly world: World;
-  readonly chance: Chance;
+  readonly random: RandomStream;
   readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly nodeId: number;
   readonly peerId: PeerId;
-  /** What a crash leaves of the log. */
+  /** The part of the log that survives a crash. */
   durable: LogImage;
-  /** Whether all but the entries is what was saved, as checksums tell. */
+  /** False if the stored metadata is corrupt. Entries are checked separately. */
   isIntact = true;
-  /** What the disks held that it was robbed of: others may have relied on it. */
+  /** Logs from this replica's erased disks, which may have counted toward earlier quorums. */
   readonly forgotten: LogImage[] = [];
-  /** The log with all that was handed to the disk. */
+  /** The log including writes that are not yet durable. */
   written: LogImage;
   /** The peer, while its node runs. */
   peer: Peer | undefined;
-  /** Whether its region exists on the disk. */
+  /** Whether the replica's region has been created on disk. */
   isCreated = false;
-  /** What is replicated, as far as it is applied. */
+  /** Applied state: the state machine and client sessions. */
   state: ReplicatedState;
-  /** The configuration that the peer's core uses, as far as it was told. */
+  /** The configuration most recently applied by the peer. */
   confState: ConfState;
-  /** The same before the turn that is being inspected. */
+  /** Value of `confState` before the effects being checked. */
   confBefore: ConfState;
-  /** The index of the last change that this process applied; 0: none. */
+  /** Index of the last configuration change applied since startup, or 0. */
   confIndex = 0;
-  /** What was last seen of the peer in this incarnation, to check that nothing goes back. */
+  /** Last observed peer state since startup, for monotonicity checks. */
   seenTerm = 0;
   seenCommit = 0;
   seenApplied = 0;
   seenState: Peer["state"] = "follower";
   wasTerm = 0;
-  /** Whether it was removed from the group and ended. */
+  /** Whether the replica stopped after its removal from the group. */
   isRetired = false;
-  /** The last term it led. */
+  /** Last term in which this replica was leader. */
   ledTerm = 0;
-  /** What it begins with on an empty disk. */
+  /** Initial log for an empty disk. */
   readonly #image: LogImage;
   readonly #createMachine: () => SimStateMachine;
   #checkpoint: SavedState | undefined;
 
-  constructor(parts: ReplicaParts) {
-    this.world = parts.world;
-    this.chance = parts.chance;
-    this.oracle = parts.oracle;
-    this.regionId = parts.regionId;
-    this.nodeId = parts.nodeId;
-    this.peerId = parts.peerId;
-    this.#image = parts.image;
-    this.durable = parts.image.clone();
-    this.written = parts.image.clone();
-    this.confState = this.confBefore = parts.image.state.confState;
-    this.#createMachine = parts.createMachine;
+  constructor(options: ReplicaOptions) {
+    this.world = options.world;
+    this.random = options.random;
+    this.oracle = options.oracle;
+    this.regionId = options.regionId;
+    this.nodeId = options.nodeId;
+    this.peerId = options.peerId;
+    this.#image = options.image;
+    this.durable = options.image.clone();
+    this.written = options.image.clone();
+    this.confState = this.confBefore = options.image.state.confState;
+    this.#createMachine = options.createMachine;
     this.state = new ReplicatedState(this.#createMachine());
   }
 
@@ -91,12 +90,12 @@ export class Replica {
     return `${this.regionId}/${this.peerId}`;
   }
 
-  /** Up to where the state machine would survive a crash. */
+  /** Index of the state machine's last durable checkpoint. */
   get durableIndex(): number {
     return this.#checkpoint?.index ?? 0;
   }
 
-  /** A process starts from what is durable. @returns false when the disk is damaged. */
+  /** Reloads durable state at startup. Returns false if the disk is corrupt. */
   recover(): boolean {
     const { durable, oracle } = this;
     if (!this.isIntact || !durable.entries.every((entry) => oracle.isIntact(entry))) return false;
@@ -107,7 +106,9 @@ export class Replica {
     return true;
   }
 
-  /** Its peer takes part from now on: term, vote and commit index have survived the restart. */
+  /**
+   * Attaches a started peer and checks that it recovered its term, commit index and applied index.
+   */
   begin(peer: Peer): void {
     const { currentTerm, commitIndex } = this.durable.state.hardState;
     const { truncatedIndex } = this.written;
@@ -129,16 +130,16 @@ export class Replica {
     violated(
       "monotonicity",
       `${this.name} had term ${currentTerm}, commit ${this.seenCommit} and applied ${applied} on ` +
-        `disk, and starts with ${peer.term}, ${peer.commitIndex}, ${peer.lastApplied}`,
+        `disk, but restarted with ${peer.term}, ${peer.commitIndex}, ${peer.lastApplied}`,
     );
   }
 
-  /** A state of its state machine is durable. */
+  /** Records a durable state machine checkpoint. */
   keep(state: SavedState): void {
     if (state.index > this.durableIndex) this.#checkpoint = state;
   }
 
-  /** The process is gone; `writesSurvive` when the operating system lives on and keeps its writes. */
+  /** Detaches the crashed peer. `writesSurvive` keeps unsynced state machine writes. */
   crash(writesSurvive: boolean): void {
     const isOnDisk = !this.world.environment.inMemory;
     if (writesSurvive && isOnDisk && this.peer !== undefined) this.keep(this.state.save());
@@ -146,17 +147,17 @@ export class Replica {
     this.peer = undefined;
   }
 
-  /** Counts what the peer alone knows, at its end. */
+  /** Adds the peer's counters to the run's coverage. Called when the peer or the run stops. */
   count(): void {
     if (this.peer === undefined) return;
-    const { readRoundsRepeated, proposalsRepeated, diskHangs } = this.peer.counters;
+    const { readRoundsRetried, proposalsRetried, diskHangs } = this.peer.counters;
     const { coverage } = this.world;
-    coverage.add("read rounds repeated", readRoundsRepeated);
-    coverage.add("proposals repeated", proposalsRepeated);
+    coverage.add("read rounds repeated", readRoundsRetried);
+    coverage.add("proposals repeated", proposalsRetried);
     coverage.add("disks that hung", diskHangs);
   }
 
-  /** The disk is empty now: the replica begins as it once did. */
+  /** Erases the replica's disk, resetting it to its initial state. */
   forget(): void {
     this.forgotten.push(this.durable);
     this.durable = this.#image.clone();
@@ -165,7 +166,7 @@ export class Replica {
     this.#checkpoint = undefined;
   }
 
-  /** The state machine applies a batch, which is compared with the log and the other replicas. */
+  /** Applies a batch and checks it against the committed log and the other replicas. */
   async apply(
     batch: ApplyBatch,
     apply: () => unknown[] | Promise<unknown[]>,
@@ -176,7 +177,7 @@ export class Replica {
     return results;
   }
 
-  /** The state machine was restored from a snapshot. */
+  /** Checks the state machine's digest after a snapshot restore. */
   restored(): void {
     const isStart = this.peer === undefined;
     this.world.coverage.add(

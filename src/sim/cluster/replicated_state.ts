@@ -1,10 +1,9 @@
 /**
- * All that a replica replicates: the state machine under test, and the node's own part of the state
- * (client sessions), which every machine would store next to its data. Both are
- * applied, saved, restored and compared together.
+ * A replica's replicated state: the state machine under test plus the client session table. Both
+ * are applied, saved, restored and compared together.
  *
- * Commands are marked with a number by which the simulator knows them again, whatever the way they
- * come: as objects or as bytes, once or twice. The machine under test sees them without.
+ * Each command is prefixed with a unique number (its mark), so the simulator can identify it after
+ * encoding or duplication. The prefix is removed before the state machine sees the command.
  *
  * @module
  */
@@ -15,7 +14,7 @@ import { hashBytes, hashText, mix } from "../world/trace.ts";
 
 const MARK_BYTES = 4;
 
-/** A command with its mark: an integer from 0 to 2^32-1. */
+/** Prefixes a command with `mark`, an identifying integer from 0 to 2^32-1. */
 export function markCommand(command: Uint8Array, mark: number): Uint8Array {
   const bytes = new Uint8Array(MARK_BYTES + command.length);
   new DataView(bytes.buffer).setUint32(0, mark);
@@ -23,36 +22,36 @@ export function markCommand(command: Uint8Array, mark: number): Uint8Array {
   return bytes;
 }
 
-/** The mark of a command. */
+/** Returns the identifying prefix added by `markCommand`. */
 export function markOf(command: Uint8Array): number {
   return new DataView(command.buffer, command.byteOffset).getUint32(0);
 }
 
-/** All that is replicated, as of an index. */
+/** A checkpoint of the state machine and session table. */
 export interface SavedState {
   readonly index: number;
   readonly rows: Iterable<readonly [string, Uint8Array]>;
   readonly bytes: Uint8Array;
 }
 
-/** A state machine and the node's own state. */
+/** A state machine and its client session table. */
 export class ReplicatedState {
   /** The state machine under test. */
   readonly machine: SimStateMachine;
   #sessionRows = new Map<string, Uint8Array>();
   #digest = 0;
 
-  /** Around an empty machine. */
+  /** Wraps an empty state machine. */
   constructor(machine: SimStateMachine) {
     this.machine = machine;
   }
 
-  /** The node's own state. */
+  /** Rows of the client session table. */
   get sessionRows(): ReadonlyMap<string, Uint8Array> {
     return this.#sessionRows;
   }
 
-  /** Applies a batch; one result a command. */
+  /** Applies a batch and returns one result per command. */
   apply(batch: ApplyBatch): unknown[] {
     const { lastApplied, sessionChanges } = batch;
     const commands = batch.commands.map(({ index, term, bytes }) => ({
@@ -61,39 +60,38 @@ export class ReplicatedState {
       bytes: bytes.slice(MARK_BYTES),
     }));
     const results = this.machine.apply({ commands, lastApplied, sessionChanges });
-    this.keepRows(batch.sessionChanges?.(results) ?? []);
+    this.updateRows(batch.sessionChanges?.(results) ?? []);
     return results;
   }
 
-  /** The node's own state changes. */
-  keepRows(changes: SessionRowChanges): void {
+  /** Applies changes to the session table. */
+  updateRows(changes: SessionRowChanges): void {
     for (const [key, value] of changes) this.#set(key, value);
   }
 
-  /** The node's own state is replaced. */
+  /** Replaces the session table. */
   replaceRows(rows: Iterable<readonly [string, Uint8Array]>): void {
     this.#sessionRows = new Map();
     this.#digest = 0;
     for (const [key, value] of rows) this.#set(key, value);
   }
 
-  /** The last index applied. */
   lastApplied(): number {
     return this.machine.lastApplied();
   }
 
-  /** The whole state. */
+  /** Returns a checkpoint of the state machine and session table. */
   save(): SavedState {
     return { index: this.lastApplied(), rows: [...this.#sessionRows], bytes: this.machine.save() };
   }
 
-  /** Replaces the whole state. */
+  /** Restores the state machine and session table from a checkpoint. */
   load({ index, rows, bytes }: SavedState): void | Promise<void> {
     this.replaceRows(rows);
     return this.machine.load(bytes, index);
   }
 
-  /** A number that equal states share. */
+  /** Returns a hash of the state machine and session table. */
   digest(): number {
     return mix(this.machine.digest(), this.#digest);
   }

@@ -1,12 +1,12 @@
 /**
- * The faults of a run. Which fault comes when depends on the seed alone, not on what happens: each
- * has a number and a stream of chance of its own, so that one can be left out without changing the
- * others. What it hits is decided when it strikes.
+ * Fault injection. The kind and time of each fault depend only on the seed. Each fault has its own
+ * number and random stream, so omitting a fault does not change the others. Targets are chosen at
+ * injection time.
  *
  * @module
  */
 
-import { Chance } from "../world/random.ts";
+import { RandomStream } from "../world/random.ts";
 import { type Cluster, type SimRegion, STREAMS } from "../cluster/cluster.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/environment.ts";
 import { traceFault } from "../world/fingerprint.ts";
@@ -14,33 +14,33 @@ import type { CrashPoint, Host } from "../cluster/host.ts";
 import type { Membership } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
-import { PLAYS, type Script, Stage } from "./targeted/mod.ts";
-import type { SteeredKind } from "./targeted/kinds.ts";
+import { FaultContext, type Script, SCRIPTS } from "./targeted/mod.ts";
+import type { TargetedKind } from "./targeted/kinds.ts";
 import type { World } from "../world/world.ts";
 
-/** A fault that struck. */
-export interface StruckFault {
-  /** Its number in the run. */
+/** A fault injected during a run. */
+export interface InjectedFault {
+  /** Sequence number of the fault within the run. */
   readonly number: number;
-  /** What struck. */
+  /** Kind of fault. */
   readonly kind: FaultKind;
-  /** When, in microseconds of virtual time. */
+  /** Injection time, in microseconds of virtual time. */
   readonly timeUs: number;
 }
 
-/** What a fault may hit. */
+/** The randomly chosen target of a fault. */
 interface Target {
   readonly region: SimRegion;
-  /** A node that is not lost, the nodes with it, and those without. */
+  /** The target node. `ids` lists all node IDs, and `others` all except the target's. */
   readonly host: Host;
   readonly ids: readonly number[];
   readonly others: readonly number[];
-  readonly chance: Chance;
+  readonly random: RandomStream;
 }
 
-type UnsteeredKind = Exclude<FaultKind, SteeredKind>;
+type UntargetedKind = Exclude<FaultKind, TargetedKind>;
 
-type Strike = (target: Target) => void;
+type Injector = (target: Target) => void;
 
 const CRASH_POINTS: readonly CrashPoint[] = [
   "before-sending",
@@ -48,134 +48,140 @@ const CRASH_POINTS: readonly CrashPoint[] = [
   "before-writing",
   "after-writing",
 ];
-const TEND_INTERVAL_US = 40_000;
+const REPAIR_INTERVAL_US = 40_000;
 
-/** Lets faults strike. */
+/** Schedules and injects a run's faults. */
 export class Faults {
-  /** Those that struck. */
-  readonly struck: StruckFault[] = [];
+  /** Faults injected so far. */
+  readonly injected: InjectedFault[] = [];
   readonly #cluster: Cluster;
   readonly #membership: Membership;
   readonly #seed: number;
   readonly #only: ReadonlySet<number> | undefined;
-  readonly #operator: Chance;
-  /** The steered faults under way: one a region. */
-  readonly #scripts = new Map<SimRegion, { readonly script: Script; readonly stage: Stage }>();
+  readonly #operator: RandomStream;
+  /** Targeted faults in progress, at most one per region. */
+  readonly #scripts = new Map<
+    SimRegion,
+    { readonly script: Script; readonly context: FaultContext }
+  >();
   #isOver = false;
 
-  /** What each kind does, but for the steered ones. */
-  readonly #kinds: Readonly<Record<UnsteeredKind, Strike>> = {
-    "partition": ({ ids, chance }) => this.#cut(randomSplit(ids, chance), lasting(chance)),
-    "isolate-leader": ({ ids, region, host, chance }) => {
+  /** Implementation of each untargeted fault kind. */
+  readonly #kinds: Readonly<Record<UntargetedKind, Injector>> = {
+    "partition": ({ ids, random }) => this.#cut(randomSplit(ids, random), randomDuration(random)),
+    "isolate-leader": ({ ids, region, host, random }) => {
       const id = this.#cluster.leaderOf(region)?.nodeId ?? host.id;
       const others = ids.filter((other) => other !== id);
-      this.#cut(cutLinks([id], others, "both"), lasting(chance));
+      this.#cut(cutLinks([id], others, "both"), randomDuration(random));
     },
-    "partial-partition": ({ host, others, chance }) =>
-      this.#cut(cutLinks([host.id], [chance.pick(others)], "both"), lasting(chance)),
-    "asymmetric-partition": ({ host, others, chance }) => {
-      const targets = chance.hits(500) ? others : [chance.pick(others)];
-      this.#cut(cutLinks([host.id], targets, chance.hits(500) ? "out" : "in"), lasting(chance));
+    "partial-partition": ({ host, others, random }) =>
+      this.#cut(cutLinks([host.id], [random.pick(others)], "both"), randomDuration(random)),
+    "asymmetric-partition": ({ host, others, random }) => {
+      const targets = random.hits(500) ? others : [random.pick(others)];
+      this.#cut(
+        cutLinks([host.id], targets, random.hits(500) ? "out" : "in"),
+        randomDuration(random),
+      );
     },
-    "flapping-link": ({ host, others, chance }) => {
-      const links = cutLinks([host.id], [chance.pick(others)], "both");
-      this.#flap(links, chance.between(4, 12), chance.between(5_000, 30_000));
+    "flapping-link": ({ host, others, random }) => {
+      const links = cutLinks([host.id], [random.pick(others)], "both");
+      this.#flap(links, random.between(4, 12), random.between(5_000, 30_000));
     },
-    "slow-link": (target) => this.#impair(target, "delayFactor", target.chance.between(5, 40), 1),
+    "slow-link": (target) => this.#impair(target, "delayFactor", target.random.between(5, 40), 1),
     "loss-burst": (target) =>
-      this.#impair(target, "lossPerMille", target.chance.between(100, 600), 0),
-    "replay": ({ chance }) => this.#cluster.network.replay(chance.between(1, 20)),
-    "reset": ({ host, others, chance }) =>
-      this.#cluster.network.reset(host.id, chance.pick(others)),
+      this.#impair(target, "lossPerMille", target.random.between(100, 600), 0),
+    "replay": ({ random }) => this.#cluster.network.replay(random.between(1, 20)),
+    "reset": ({ host, others, random }) =>
+      this.#cluster.network.reset(host.id, random.pick(others)),
     "cut-snapshots": () => this.#cluster.network.cutSnapshots(),
-    "disk-stall": ({ host, chance }) =>
-      host.disk.stallUntil(this.#world.now + chance.between(50_000, 500_000)),
-    "disk-slow": ({ host, chance }) => {
-      host.disk.slowness = chance.between(3, 20);
-      this.#later(chance.between(50_000, 300_000), () => host.disk.slowness = 1);
+    "disk-stall": ({ host, random }) =>
+      host.disk.stallUntil(this.#world.now + random.between(50_000, 500_000)),
+    "disk-slow": ({ host, random }) => {
+      host.disk.slowness = random.between(3, 20);
+      this.#later(random.between(50_000, 300_000), () => host.disk.slowness = 1);
     },
-    "write-failure": ({ host, chance }) => {
+    "write-failure": ({ host, random }) => {
       host.disk.failNext();
-      this.#restartLater(host, chance.between(100_000, 200_000));
+      this.#restartLater(host, random.between(100_000, 200_000));
     },
-    "disk-full": ({ host, chance }) => {
-      host.disk.fillUntil(this.#world.now + chance.between(20_000, 150_000));
-      this.#restartLater(host, chance.between(50_000, 100_000));
-      this.#restartLater(host, chance.between(150_000, 250_000));
+    "disk-full": ({ host, random }) => {
+      host.disk.fillUntil(this.#world.now + random.between(20_000, 150_000));
+      this.#restartLater(host, random.between(50_000, 100_000));
+      this.#restartLater(host, random.between(150_000, 250_000));
     },
-    "bit-flip": ({ host, chance }) => {
+    "bit-flip": ({ host, random }) => {
       if (!this.#mayLose(host)) return;
       host.crash(false);
       host.isCorrupted = true;
-      flipBit(host, chance);
-      this.#restartLater(host, chance.between(5_000, 50_000));
+      flipBit(host, random);
+      this.#restartLater(host, random.between(5_000, 50_000));
     },
     "wipe": ({ host }) => {
       if (!this.#mayLose(host)) return;
       this.#world.coverage.add("disks wiped");
       this.#cluster.lose(host);
     },
-    "forget": ({ host, chance }) => {
-      // A cluster that is not founded needs all its founders, on whatever disks.
-      if (!this.#mayLose(host, this.#cluster.mayBeBootstrappedAnew)) return;
-      this.#world.coverage.add("nodes that came back without their data");
+    "forget": ({ host, random }) => {
+      // Bootstrap needs every initial member, but accepts a member with an empty disk.
+      if (!this.#mayLose(host, this.#cluster.canBootstrapAgain)) return;
+      this.#world.coverage.add("restarts with an empty disk");
       this.#cluster.forget(host);
-      this.#restartLater(host, chance.between(1_000, 50_000));
+      this.#restartLater(host, random.between(1_000, 50_000));
     },
-    "crash": ({ host, chance }) =>
-      this.#crash(host, chance.hits(500), chance.skewed(1_000, 400_000)),
-    "crash-leader": ({ region, host, chance }) => {
+    "crash": ({ host, random }) =>
+      this.#crash(host, random.hits(500), random.skewed(1_000, 400_000)),
+    "crash-leader": ({ region, host, random }) => {
       const leader = this.#cluster.leaderOf(region);
       const victim = leader === undefined ? host : this.#cluster.hostOf(leader);
-      this.#crash(victim, chance.hits(500), chance.skewed(1_000, 400_000));
+      this.#crash(victim, random.hits(500), random.skewed(1_000, 400_000));
     },
-    "crash-in-turn": ({ host, chance }) => {
-      host.crashPoint = chance.pick(CRASH_POINTS);
-      this.#restartLater(host, chance.between(20_000, 200_000));
+    "crash-in-turn": ({ host, random }) => {
+      host.crashPoint = random.pick(CRASH_POINTS);
+      this.#restartLater(host, random.between(20_000, 200_000));
     },
-    "crash-all": ({ chance }) => {
+    "crash-all": ({ random }) => {
       this.#world.coverage.add("crashes of all nodes");
-      const survive = chance.hits(500);
+      const survive = random.hits(500);
       for (const each of this.#cluster.hosts.values()) {
-        this.#crash(each, survive, chance.between(1_000, 100_000));
+        this.#crash(each, survive, random.between(1_000, 100_000));
       }
     },
-    "rolling-restart": ({ chance }) => {
+    "rolling-restart": ({ random }) => {
       let wait = 0;
       for (const each of this.#cluster.hosts.values()) {
-        const down = chance.between(1_000, 30_000);
+        const down = random.between(1_000, 30_000);
         this.#later(wait, () => this.#crash(each, true, down));
-        wait += chance.between(5_000, 80_000);
+        wait += random.between(5_000, 80_000);
       }
     },
-    "pause": ({ host, chance }) => {
+    "pause": ({ host, random }) => {
       const { environment: { electionTick, tickUs }, coverage } = this.#world;
-      const durationUs = chance.between(20_000, 600_000);
+      const durationUs = random.between(20_000, 600_000);
       if (durationUs > electionTick * tickUs) {
         coverage.add("pauses longer than an election timeout");
       }
       host.pause(durationUs);
     },
-    "slow-machine": ({ host, chance }) => host.slowMachines(chance.between(50_000, 500_000)),
-    "clock-skew": ({ host, chance }) => void (host.clock.rate = chance.between(5, 20) / 10),
-    "clock-jump": ({ host, chance }) => {
+    "slow-machine": ({ host, random }) => host.slowMachines(random.between(50_000, 500_000)),
+    "clock-skew": ({ host, random }) => void (host.clock.rate = random.between(5, 20) / 10),
+    "clock-jump": ({ host, random }) => {
       this.#world.coverage.add("clock jumps");
-      host.clock.jump(chance.between(100, 5_000));
+      host.clock.jump(random.between(100, 5_000));
     },
     "transfer": (target) => {
-      const [to, through] = [this.#someReplica(target), this.#someReplica(target)];
+      const [to, through] = [this.#randomReplica(target), this.#randomReplica(target)];
       if (to !== undefined) this.#transfer(target.region, to, through!);
     },
     "campaign": (target) => {
-      const replica = this.#someReplica(target);
+      const replica = this.#randomReplica(target);
       if (replica === undefined) return;
       this.#cluster.hostOf(replica).push(target.region.regionId, { type: "campaign" });
     },
-    "add-learner": ({ region, chance }) => this.#membership.change(region, "add-learner", chance),
-    "promote": ({ region, chance }) => this.#membership.change(region, "promote", chance),
-    "demote": ({ region, chance }) => this.#membership.change(region, "demote", chance),
-    "remove": ({ region, chance }) => this.#membership.change(region, "remove", chance),
-    "replace": ({ region, chance }) => this.#membership.change(region, "replace", chance),
+    "add-learner": ({ region, random }) => this.#membership.change(region, "add-learner", random),
+    "promote": ({ region, random }) => this.#membership.change(region, "promote", random),
+    "demote": ({ region, random }) => this.#membership.change(region, "demote", random),
+    "remove": ({ region, random }) => this.#membership.change(region, "remove", random),
+    "replace": ({ region, random }) => this.#membership.change(region, "replace", random),
   };
 
   constructor(
@@ -188,20 +194,20 @@ export class Faults {
     this.#membership = membership;
     this.#seed = seed;
     this.#only = only === undefined ? undefined : new Set(only);
-    this.#operator = new Chance(seed, STREAMS.faults - 1);
+    this.#operator = new RandomStream(seed, STREAMS.faults - 1);
     this.#scheduleNext(0);
-    this.#tendLater();
+    this.#scheduleRepair();
   }
 
   get #world(): World {
     return this.#cluster.world;
   }
 
-  /** No fault strikes any more, and the lasting ones end. */
+  /** Stops injecting faults, heals active faults and restarts crashed nodes. */
   end(): void {
     this.#isOver = true;
-    for (const { stage } of this.#scripts.values()) stage.clear();
-    this.#cluster.network.calmDown();
+    for (const { context } of this.#scripts.values()) context.clear();
+    this.#cluster.network.heal();
     for (const host of this.#cluster.hosts.values()) {
       host.crashPoint = undefined;
       host.clock.rate = 1;
@@ -213,89 +219,92 @@ export class Faults {
   #scheduleNext(number: number): void {
     const { faultIntervalUs, faultWeights } = this.#world.environment;
     if (faultIntervalUs === Infinity) return;
-    const chance = new Chance(this.#seed, STREAMS.faults + number);
-    const wait = chance.between(faultIntervalUs >> 2, faultIntervalUs + (faultIntervalUs >> 1));
-    const kind = FAULT_KINDS[chance.weighted(faultWeights)];
+    const random = new RandomStream(this.#seed, STREAMS.faults + number);
+    const wait = random.between(faultIntervalUs >> 2, faultIntervalUs + (faultIntervalUs >> 1));
+    const kind = FAULT_KINDS[random.weighted(faultWeights)];
     this.#world.schedule(wait, () => {
       if (this.#isOver) return;
       const isWanted = this.#only === undefined || this.#only.has(number);
-      if (kind !== undefined && isWanted) this.#strike(number, kind, chance);
+      if (kind !== undefined && isWanted) this.#inject(number, kind, random);
       this.#scheduleNext(number + 1);
     });
   }
 
-  /** An operator looks after the group, faults or not. */
-  #tendLater(): void {
-    this.#world.schedule(TEND_INTERVAL_US, () => {
-      for (const region of this.#cluster.regions) this.#membership.tend(region, this.#operator);
-      this.#tendLater();
+  /** Schedules the simulated operator's periodic repairs, which continue after faults stop. */
+  #scheduleRepair(): void {
+    this.#world.schedule(REPAIR_INTERVAL_US, () => {
+      for (const region of this.#cluster.regions) this.#membership.repair(region, this.#operator);
+      this.#scheduleRepair();
     });
   }
 
-  #strike(number: number, kind: FaultKind, chance: Chance): void {
+  #inject(number: number, kind: FaultKind, random: RandomStream): void {
     const world = this.#world;
-    this.struck.push({ number, kind, timeUs: world.now });
+    this.injected.push({ number, kind, timeUs: world.now });
     traceFault(world.trace, number, kind);
     if (world.trace.verbose) world.line(`fault ${number}: ${kind}`);
-    const region = chance.pick(this.#cluster.regions);
+    const region = random.pick(this.#cluster.regions);
     const hosts = [...this.#cluster.hosts.values()].filter((host) => !host.isLost);
     if (hosts.length < 2) return;
-    const host = chance.pick(hosts);
-    if (kind in PLAYS) return this.#steer(kind as SteeredKind, region, chance);
+    const host = random.pick(hosts);
+    if (kind in SCRIPTS) return this.#startTargeted(kind as TargetedKind, region, random);
     const ids = [...this.#cluster.hosts.keys()];
     const others = ids.filter((id) => id !== host.id);
-    this.#kinds[kind as UnsteeredKind]({ region, host, ids, others, chance });
+    this.#kinds[kind as UntargetedKind]({ region, host, ids, others, random });
   }
 
-  #steer(kind: SteeredKind, region: SimRegion, chance: Chance): void {
+  #startTargeted(kind: TargetedKind, region: SimRegion, random: RandomStream): void {
     if (this.#scripts.has(region)) return;
-    const stage = new Stage(this.#cluster, this.#membership, region, chance);
-    const script = PLAYS[kind](stage);
-    this.#scripts.set(region, { script, stage });
+    const context = new FaultContext(this.#cluster, this.#membership, region, random);
+    const script = SCRIPTS[kind](context);
+    this.#scripts.set(region, { script, context });
     this.#proceed(region, false);
   }
 
-  /** A steered fault goes on to the next moment that it waits for, or ends. */
+  /** Resumes a targeted fault's script until its next wait or its end. */
   #proceed(region: SimRegion, held: boolean): void {
     if (this.#isOver) return;
-    const { script, stage } = this.#scripts.get(region)!;
+    const { script, context } = this.#scripts.get(region)!;
     const { done, value } = script.next(held);
     if (done !== true) {
-      const { holds, patienceUs } = value;
-      return this.#world.watch(holds, patienceUs, (held) => this.#proceed(region, held));
+      const { holds, timeoutUs } = value;
+      return this.#world.watch(holds, timeoutUs, (held) => this.#proceed(region, held));
     }
-    stage.clear();
+    context.clear();
     this.#scripts.delete(region);
   }
 
-  /** Links of a node get worse for a while. */
+  /** Temporarily increases delay or loss on a node's outgoing links. */
   #impair(
-    { host, others, chance }: Target,
-    how: "delayFactor" | "lossPerMille",
-    worse: number,
-    usual: number,
+    { host, others, random }: Target,
+    field: "delayFactor" | "lossPerMille",
+    impaired: number,
+    normal: number,
   ): void {
     const links = others.map((to) => this.#cluster.network.link(host.id, to));
-    for (const link of links) link[how] = worse;
-    this.#later(lasting(chance), () => {
-      for (const link of links) link[how] = usual;
+    for (const link of links) link[field] = impaired;
+    this.#later(randomDuration(random), () => {
+      for (const link of links) link[field] = normal;
     });
   }
 
-  /** Whether the others do without a node's disk; `isFoundable`: also where nobody has founded the cluster. */
-  #mayLose(host: Host, isFoundable = false): boolean {
-    return !host.isLost && this.#membership.maySpare(host.id) &&
-      (this.#cluster.isBootstrappedWithout(host) || isFoundable);
+  /**
+   * Whether the cluster can survive losing a node's disk. `canBootstrapAgain` permits the loss even
+   * if no other member has completed bootstrap.
+   */
+  #mayLose(host: Host, canBootstrapAgain = false): boolean {
+    return !host.isLost && this.#membership.canLoseDisk(host.id) &&
+      (this.#cluster.isBootstrappedWithout(host) || canBootstrapAgain);
   }
 
-  #someReplica({ region, chance }: Target): Replica | undefined {
+  #randomReplica({ region, random }: Target): Replica | undefined {
     const live = [...region.replicas.values()].filter((each) => this.#cluster.isLive(each));
-    return live.length === 0 ? undefined : chance.pick(live);
+    return live.length === 0 ? undefined : random.pick(live);
   }
 
   #transfer(region: SimRegion, to: Replica, through: Replica): void {
     const { coverage } = this.#world;
-    coverage.add("transfers asked for");
+    coverage.add("leadership transfers requested");
     const before = this.#cluster.leaderOf(region);
     const event = { type: "transfer-leader", to: to.peerId } as const;
     this.#cluster.hostOf(through).push(region.regionId, event);
@@ -325,7 +334,7 @@ export class Faults {
     this.#later(2 * periodUs, () => this.#flap(links, times - 1, periodUs));
   }
 
-  /** Something that ends with the faults. */
+  /** Schedules an action that is skipped if fault injection has stopped. */
   #later(delayUs: number, action: () => void): void {
     this.#world.schedule(delayUs, () => {
       if (!this.#isOver) action();
@@ -333,18 +342,18 @@ export class Faults {
   }
 }
 
-/** How long a fault lasts. */
-function lasting(chance: Chance): number {
-  return chance.between(30_000, 400_000);
+/** Returns a random fault duration in microseconds. */
+function randomDuration(random: RandomStream): number {
+  return random.between(30_000, 400_000);
 }
 
-function flipBit(host: Host, chance: Chance): void {
-  const replica = chance.pick([...host.replicas.values()]);
+function flipBit(host: Host, random: RandomStream): void {
+  const replica = random.pick([...host.replicas.values()]);
   const { entries } = replica.durable;
-  if (entries.length === 0 || chance.hits(200)) return void (replica.isIntact = false);
-  const position = chance.below(entries.length);
+  if (entries.length === 0 || random.hits(200)) return void (replica.isIntact = false);
+  const position = random.below(entries.length);
   const entry = entries[position];
   const command = entry.command.length === 0 ? new Uint8Array(1) : entry.command.slice();
-  command[chance.below(command.length)] ^= 1 << chance.below(8);
+  command[random.below(command.length)] ^= 1 << random.below(8);
   entries[position] = { ...entry, command };
 }

@@ -1,10 +1,10 @@
 /**
- * Changes of the membership, as an operator would ask for them: through the leader of the moment, and
- * so that the group can stay alive: what is lost for good stays a minority. Whatever is asked for may
- * be lost, refused or overtaken; nothing here waits.
+ * A simulated operator that requests membership changes from the current leader, keeping
+ * permanently lost voters a minority. Requests are not awaited and may be lost, rejected or
+ * superseded.
  *
- * Changes are requests as those of `Node`. Those that `Node` does not know (demotions, explicit joint
- * configurations) come to the leader as another member would forward them.
+ * Changes that `Node` supports use its request type. The others (demotions and explicit joint
+ * configurations) reach the leader as forwarded proposals.
  *
  * @module
  */
@@ -24,7 +24,7 @@ import {
 } from "../../raft/mod.ts";
 import type { MemberChange } from "../../node/mod.ts";
 import { encodeChangeContext } from "../../node/simulation.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import { operatorRequest } from "../cluster/member_requests.ts";
 import { isQuorum } from "../checks/quorums.ts";
@@ -35,7 +35,7 @@ const LEARNERS_MAX = 2;
 const REQUEST_TIMEOUT_MS = 400;
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "joint-implicit", "joint-explicit"];
 
-/** The kinds of changes. */
+/** Kinds of membership change that the simulator injects. */
 export type MembershipChange = "add-learner" | "promote" | "demote" | "remove" | "replace";
 
 /** Changes the members of regions. */
@@ -46,18 +46,18 @@ export class Membership {
     this.#cluster = cluster;
   }
 
-  /** Asks for a change of this kind, if there is one that makes sense. */
-  change(region: SimRegion, kind: MembershipChange, chance: Chance): void {
+  /** Requests a change of this kind, if the current configuration allows it. */
+  change(region: SimRegion, kind: MembershipChange, random: RandomStream): void {
     const confState = region.oracle.configuration;
-    if (this.#reusesId(region, kind, chance)) return;
-    const steps = this.#steps(region, confState, kind, chance);
+    if (this.#reusesId(region, kind, random)) return;
+    const steps = this.#steps(region, confState, kind, random);
     if (steps === undefined) return;
-    const wish = this.#wish(region, confState, kind, steps);
-    if (wish === undefined) this.#propose(region, steps, chance);
-    else this.#request(region, wish);
+    const memberChange = this.#memberChange(region, confState, kind, steps);
+    if (memberChange === undefined) this.#propose(region, steps, random);
+    else this.#request(region, memberChange);
   }
 
-  /** Asks a leader to put a learner into the place of a voter, by a joint configuration. */
+  /** Proposes replacing a voter with a learner through a joint configuration. */
   swap(region: SimRegion, leader: Replica, removed: PeerId, promoted: PeerId): void {
     const changes: ConfChangeSingle[] = [
       { type: "add-node", peerId: promoted },
@@ -67,25 +67,27 @@ export class Membership {
     this.#forward(region, leader, { transition: "auto", changes, context });
   }
 
-  /** Offers the id of a member that was removed, in vain. */
-  #reusesId(region: SimRegion, kind: MembershipChange, chance: Chance): boolean {
+  /**
+   * Occasionally tries to re-add a removed member's ID, which must fail. Returns whether it tried.
+   */
+  #reusesId(region: SimRegion, kind: MembershipChange, random: RandomStream): boolean {
     const { world } = this.#cluster;
     const { removed, configuration } = region.oracle;
     if (kind !== "add-learner" || removed.length === 0) return false;
-    if (configuration.votersOutgoing.length > 0 || !chance.hits(250)) return false;
-    world.coverage.add("used peer ids offered again");
-    const peerId = chance.pick(removed);
-    if (chance.hits(300)) {
+    if (configuration.votersOutgoing.length > 0 || !random.hits(250)) return false;
+    world.coverage.add("attempts to reuse a peer id");
+    const peerId = random.pick(removed);
+    if (random.hits(300)) {
       const nodeId = this.#cluster.nodeOf(region.regionId, peerId);
       this.#request(region, { kind: "add-learner", member: { peerId, nodeId } });
     } else {
-      this.#propose(region, [{ type: chance.pick(["add-node", "add-learner"]), peerId }], chance);
+      this.#propose(region, [{ type: random.pick(["add-node", "add-learner"]), peerId }], random);
     }
     return true;
   }
 
-  /** What a request says that comes to these steps, or to the first of them; undefined: there is none. */
-  #wish(
+  /** Returns the `Node` request that performs or starts `steps`, or undefined if there is none. */
+  #memberChange(
     region: SimRegion,
     { voters, learners }: ConfState,
     kind: MembershipChange,
@@ -114,65 +116,65 @@ export class Membership {
   }
 
   /**
-   * What an operator does in the end: tells members who the others are, replaces voters that are lost
-   * for good, and leaves joint configurations.
+   * Performs operator repairs: restarts stranded members with the current member list, leaves
+   * explicit joint configurations, and replaces lost members.
    */
-  tend(region: SimRegion, chance: Chance): void {
+  repair(region: SimRegion, random: RandomStream): void {
     const { configuration } = region.oracle;
     for (const id of [...configuration.voters, ...configuration.learners]) {
       const replica = region.replicas.get(id);
-      if (replica === undefined || !this.#isAlone(region, replica)) continue;
+      if (replica === undefined || !this.#isStranded(region, replica)) continue;
       const host = this.#cluster.hostOf(replica);
       if (this.#cluster.world.trace.verbose) {
-        this.#cluster.world.line(`operator tells node ${host.id} the members`);
+        this.#cluster.world.line(`operator restarts node ${host.id} with the current members`);
       }
-      // As `--members` does: whoever starts is told who they are now.
+      // A restart supplies the current member list, like the `--members` flag.
       host.crash(true);
       host.start();
     }
     if (configuration.votersOutgoing.length > 0) {
       if (!configuration.autoLeave) {
-        this.#ask(region, { transition: "auto", changes: [], context: undefined });
+        this.#sendToLeader(region, { transition: "auto", changes: [], context: undefined });
       }
       return;
     }
     const [lost] = this.#lost(region, configuration);
-    if (lost !== undefined) this.#replace(region, lost, chance);
+    if (lost !== undefined) this.#replace(region, lost, random);
   }
 
   /**
-   * Whether a member has no leader and finds none by itself: it lagged while others were replaced, and
-   * those that it knows, or that these know, are no majority any more.
+   * Whether a member has no leader and cannot discover one. This happens if it lagged while others
+   * were replaced, so the peers it knows, directly or transitively, no longer form a quorum.
    */
-  #isAlone({ oracle, everyReplica }: SimRegion, replica: Replica): boolean {
+  #isStranded({ oracle, allReplicas }: SimRegion, replica: Replica): boolean {
     if (!this.#cluster.isLive(replica) || replica.peer!.leader !== NO_PEER) return false;
     const found = new Set([replica]);
     for (const each of found) {
       const { voters, learners, votersOutgoing } = each.confState;
-      const told = this.#cluster.hostOf(each).peersKnown(each.regionId);
-      for (const id of [...voters, ...learners, ...votersOutgoing, ...told]) {
-        const other = everyReplica.get(id);
+      const known = this.#cluster.hostOf(each).peersKnown(each.regionId);
+      for (const id of [...voters, ...learners, ...votersOutgoing, ...known]) {
+        const other = allReplicas.get(id);
         if (other !== undefined && !this.#cluster.hostOf(other).isLost) found.add(other);
       }
     }
-    return !isQuorum(oracle.configuration, (id) => found.has(everyReplica.get(id)!));
+    return !isQuorum(oracle.configuration, (id) => found.has(allReplicas.get(id)!));
   }
 
-  #replace(region: SimRegion, lost: PeerId, chance: Chance): void {
+  #replace(region: SimRegion, lost: PeerId, random: RandomStream): void {
     const { configuration } = region.oracle;
     const steps: ConfChangeSingle[] = [{ type: "remove-node", peerId: lost }];
     if (configuration.voters.includes(lost)) {
       steps.unshift({ type: "add-node", peerId: this.#fresh(region).peerId });
     }
-    this.#cluster.world.coverage.add("replacements of lost voters asked for");
-    const living = { ...configuration, learners: this.#living(region, configuration.learners) };
-    const wish = this.#wish(region, living, "replace", steps);
-    if (wish === undefined) this.#propose(region, steps, chance);
-    else this.#request(region, wish);
+    this.#cluster.world.coverage.add("replacements of lost voters requested");
+    const healthy = { ...configuration, learners: this.#healthy(region, configuration.learners) };
+    const memberChange = this.#memberChange(region, healthy, "replace", steps);
+    if (memberChange === undefined) this.#propose(region, steps, random);
+    else this.#request(region, memberChange);
   }
 
   /** Whether a node's disk may be lost without endangering the group. */
-  maySpare(nodeId: number): boolean {
+  canLoseDisk(nodeId: number): boolean {
     return this.#cluster.regions.every((region) => {
       const { configuration } = region.oracle;
       const { voters, votersOutgoing, learners } = configuration;
@@ -187,10 +189,9 @@ export class Membership {
   }
 
   /**
-   * Whether everybody has the newest configuration durably, and no other is on its way: none is
-   * committed and not applied, and none may be committed yet. A change that was replaced may stay in
-   * the log of a removed peer for ever, and does not count: where removed leaders go on leading, this
-   * here is what ends them, and nothing else is committed until then.
+   * Whether all members have persisted the latest configuration and no other change is unapplied or
+   * can still commit. Superseded changes are ignored: they may stay in a removed peer's log
+   * forever, so waiting for them could block progress.
    */
   #isSettled(region: SimRegion): boolean {
     const { oracle } = region;
@@ -215,7 +216,7 @@ export class Membership {
     region: SimRegion,
     confState: ConfState,
     kind: MembershipChange,
-    chance: Chance,
+    random: RandomStream,
   ): ConfChangeSingle[] | undefined {
     const { voters, learners, votersOutgoing } = confState;
     if (votersOutgoing.length > 0) return undefined;
@@ -226,35 +227,35 @@ export class Membership {
         return [{ type: "add-learner", peerId: this.#fresh(region).peerId }];
       case "promote":
         if (learners.length === 0) return undefined;
-        return [{ type: "add-node", peerId: chance.pick(learners) }];
+        return [{ type: "add-node", peerId: random.pick(learners) }];
       case "demote":
         if (!mayShrink) return undefined;
-        return [{ type: "add-learner", peerId: chance.pick(voters) }];
+        return [{ type: "add-learner", peerId: random.pick(voters) }];
       case "remove":
-        if (learners.length > 0 && chance.hits(300)) {
-          return [{ type: "remove-node", peerId: chance.pick(learners) }];
+        if (learners.length > 0 && random.hits(300)) {
+          return [{ type: "remove-node", peerId: random.pick(learners) }];
         }
-        return mayShrink ? [{ type: "remove-node", peerId: chance.pick(voters) }] : undefined;
+        return mayShrink ? [{ type: "remove-node", peerId: random.pick(voters) }] : undefined;
       case "replace":
         if (this.#lost(region, confState).length > 0) return undefined;
         return [
           { type: "add-node", peerId: this.#fresh(region).peerId },
-          { type: "remove-node", peerId: chance.pick(voters) },
+          { type: "remove-node", peerId: random.pick(voters) },
         ];
     }
   }
 
-  #propose(region: SimRegion, steps: readonly ConfChangeSingle[], chance: Chance): void {
-    const transition = chance.pick(TRANSITIONS);
-    const isSimple = steps.length === 1 && chance.hits(500);
+  #propose(region: SimRegion, steps: readonly ConfChangeSingle[], random: RandomStream): void {
+    const transition = random.pick(TRANSITIONS);
+    const isSimple = steps.length === 1 && random.hits(500);
     const context = this.#contextOf(region, steps);
-    this.#ask(
+    this.#sendToLeader(
       region,
       isSimple ? { ...steps[0], context } : { transition, changes: steps, context },
     );
   }
 
-  /** Where the members live, as every change says. */
+  /** Encodes the peer-to-node mapping that every configuration change carries. */
   #contextOf(region: SimRegion, steps: readonly ConfChangeSingle[]): Uint8Array {
     const { voters, learners } = region.oracle.configuration;
     const ids = new Set([...voters, ...learners, ...steps.map(({ peerId }) => peerId)]);
@@ -270,26 +271,28 @@ export class Membership {
     if (leader === undefined) return;
     const { world } = this.#cluster;
     const host = this.#cluster.hostOf(leader);
-    world.coverage.add("requests to change members");
-    if (world.trace.verbose) world.line(`operator asks ${leader.name}: ${JSON.stringify(change)}`);
+    world.coverage.add("membership changes requested");
+    if (world.trace.verbose) {
+      world.line(`operator request to ${leader.name}: ${JSON.stringify(change)}`);
+    }
     const nodeOf = (peerId: PeerId): number => this.#cluster.nodeOf(region.regionId, peerId);
     const deadline = host.clock.nowMs + REQUEST_TIMEOUT_MS;
     const request = operatorRequest(change, region.oracle, world.coverage, nodeOf, deadline);
     host.push(region.regionId, { type: "change-members", request });
   }
 
-  #ask(region: SimRegion, change: ConfChange | ConfChangeV2): void {
+  #sendToLeader(region: SimRegion, change: ConfChange | ConfChangeV2): void {
     const leader = this.#cluster.leaderOf(region);
     if (leader === undefined) return;
     if (this.#cluster.world.trace.verbose) {
       const steps = "changes" in change ? change.changes : [change];
       const text = steps.map(({ type, peerId }) => `${type} ${peerId}`).join(", ");
-      this.#cluster.world.line(`operator asks ${leader.name}: ${text || "leave"}`);
+      this.#cluster.world.line(`operator request to ${leader.name}: ${text || "leave"}`);
     }
     this.#forward(region, leader, change);
   }
 
-  /** Hands a change to a leader as another member would forward it. */
+  /** Delivers a configuration change to the leader as a forwarded proposal. */
   #forward({ regionId }: SimRegion, leader: Replica, change: ConfChange | ConfChangeV2): void {
     const entry = "changes" in change
       ? createEntry({ type: "conf-change-v2", command: encodeConfChangeV2(change) })
@@ -301,18 +304,18 @@ export class Membership {
   /** Members whose disk is lost, voters first. */
   #lost(region: SimRegion, { voters, learners }: ConfState): PeerId[] {
     const members = [...voters, ...learners];
-    const living = this.#living(region, members);
-    return members.filter((id) => !living.includes(id));
+    const healthy = this.#healthy(region, members);
+    return members.filter((id) => !healthy.includes(id));
   }
 
-  #living(region: SimRegion, members: readonly PeerId[]): PeerId[] {
+  #healthy(region: SimRegion, members: readonly PeerId[]): PeerId[] {
     return members.filter((id) => {
       const replica = region.replicas.get(id);
       return replica !== undefined && !this.#cluster.hostOf(replica).isCorrupted;
     });
   }
 
-  /** A replica that was never a member: one that waits already, or a new one. */
+  /** Returns a replica that was never a member, starting a new node if none is waiting to join. */
   #fresh(region: SimRegion): Replica {
     const { voters, learners } = region.oracle.configuration;
     for (const replica of region.replicas.values()) {

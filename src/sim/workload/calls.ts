@@ -1,6 +1,5 @@
 /**
- * What a client has under way: an operation, which may take several attempts, and each request to a
- * node that is one of them.
+ * In-flight state of simulated clients: operations, and the request made for each attempt.
  *
  * @module
  */
@@ -18,69 +17,75 @@ import type { Operation } from "./machine.ts";
 import type { Attempt } from "../checks/region_oracle.ts";
 import type { Replica } from "../cluster/replica.ts";
 
-/** An operation of a client, over all its attempts. */
-export interface Undertaking {
+/** A client operation, including all its retries. */
+export interface PendingOperation {
   readonly client: number;
   readonly operation: Operation;
-  /** When it was called: a position in the order of all calls and returns. */
+  /** Logical timestamp of the call, in the total order of all calls and returns. */
   readonly calledAt: number;
-  /** Of a write: every time it was proposed. */
+  /** For a write, each proposal made so far. */
   readonly attempts: Attempt[];
-  /** The command of a session that it is, with every attempt. */
+  /** Session and sequence number shared by all retries, if the operation uses a session. */
   readonly session: SessionOperation | undefined;
-  /** Whether nobody knows what became of an attempt. */
+  /** Whether any attempt has an unknown outcome. */
   isUncertain: boolean;
 }
 
-/** What a request is for: an operation of the workload, or the session that operations go through. */
-export type Purpose = Undertaking | { readonly client: number; readonly session: SessionOperation };
+/** Purpose of a request: a workload operation or session management. */
+export type Purpose = PendingOperation | {
+  readonly client: number;
+  readonly session: SessionOperation;
+};
 
 /** A request to a node. */
 export interface Call {
   readonly purpose: Purpose;
   readonly host: Host;
-  /** What was committed when it was called: a read must not be served below it. */
+  /** Commit index when the request was issued. A read must not be served at a lower index. */
   readonly floor: number;
-  /** Of a proposal. */
+  /** The oracle's record of the proposal. Undefined for reads. */
   readonly attempt: Attempt | undefined;
   request: ProposalRequest | ReadRequest | undefined;
-  /** Whether the peer has answered: it does so once. */
-  isAnswered: boolean;
+  /** Whether the peer has responded to this request. */
+  hasResponse: boolean;
 }
 
 /** Whether a request is for an operation of the workload. */
-export function isUndertaking(purpose: Purpose): purpose is Undertaking {
+export function isPendingOperation(purpose: Purpose): purpose is PendingOperation {
   return "operation" in purpose;
 }
 
-/** Notes that a peer answers. */
-export function answerOnce(call: Call): void {
-  if (call.isAnswered) {
-    violated("exactly-once", `a request of client ${call.purpose.client} has two answers`);
+/** Records a response and checks that it is the request's first. */
+export function recordResponse(call: Call): void {
+  if (call.hasResponse) {
+    violated("exactly-once", `a request of client ${call.purpose.client} received two responses`);
   }
-  call.isAnswered = true;
+  call.hasResponse = true;
 }
 
-/** The session of a client, as far as it knows. */
+/** Client-side session state. */
 export interface ClientSession {
   readonly key: SessionKey;
-  /** The number of its last command. */
+  /** Sequence number of the session's latest command. */
   sequence: number;
-  /** Up to which number it waits for no result. */
+  /** Sequence number up to which the client no longer needs results. */
   acknowledged: number;
 }
 
-/** A linearizable read that nobody's history needs: asked at telling moments, and at the end of a run. */
+/**
+ * A linearizable read outside the client history, used by targeted faults and the convergence
+ * check.
+ */
 export class ProbeRead {
   readonly request: ReadRequest;
-  /** Whether it was served. */
+  /** Whether the read succeeded. */
   isServed = false;
-  /** Whether it was rejected: it will never be served. */
+  /** Whether the read failed. */
   isRejected = false;
 
   /**
-   * @param floor what is committed now.
-   * @param deadline when the member gives it up, by its own clock, in milliseconds.
+   * @param floor The current commit index.
+   * @param deadline Expiry time on the member's clock, in milliseconds.
    */
   constructor(replica: Replica, floor: number, deadline: number) {
     this.request = new ReadRequest(deadline, {

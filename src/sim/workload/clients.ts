@@ -1,7 +1,7 @@
 /**
- * The clients of one region: each asks, waits, thinks, and asks again, on any node; what it asked for
- * and what it was answered becomes the history. After an unknown outcome it asks for the same again: as
- * the same command of its session, which takes effect once, or without one as another operation.
+ * Closed-loop simulated clients that send requests to random nodes and record the history. A write
+ * with an unknown outcome may be retried, either deduplicated through its session or as a new
+ * operation.
  *
  * @module
  */
@@ -13,8 +13,14 @@ import {
   type RequestError,
   type SessionKey,
 } from "../../node/mod.ts";
-import { answerOnce, type Call, isUndertaking, type Purpose, type Undertaking } from "./calls.ts";
-import type { Chance } from "../world/random.ts";
+import {
+  type Call,
+  isPendingOperation,
+  type PendingOperation,
+  type Purpose,
+  recordResponse,
+} from "./calls.ts";
+import type { RandomStream } from "../world/random.ts";
 import { ClientSessions } from "./client_sessions.ts";
 import { traceResponse } from "../world/fingerprint.ts";
 import type { HistoryOperation } from "../checks/history.ts";
@@ -24,24 +30,24 @@ import type { Operation, Workload } from "./machine.ts";
 import type { Attempt, RegionOracle } from "../checks/region_oracle.ts";
 import type { World } from "../world/world.ts";
 
-/** How many of a thousand reads are of a member's own state, without a barrier. */
+/** Per-mille probability that a read is serializable (served from local state). */
 const SERIALIZABLE_PER_MILLE = 100;
-/** How many of a thousand uncertain commands of a session are repeated, and how often at most. */
-const REPEATED_PER_MILLE = 850;
+/** Per-mille probability of retrying a session command whose outcome is unknown. */
+const RETRY_PER_MILLE = 850;
 const ATTEMPTS_MAX = 12;
-/** How many of a thousand requests a client does not wait for to the end. */
-const IMPATIENT_PER_MILLE = 60;
+/** Per-mille probability that a client cancels a request or disconnects. */
+const INTERRUPT_PER_MILLE = 60;
 const NO_COMMAND = new Uint8Array(0);
 
-/** What clients are made of. */
-export interface ClientParts {
+/** Options for a region's simulated clients. */
+export interface ClientsOptions {
   readonly world: World;
-  readonly chance: Chance;
+  readonly random: RandomStream;
   readonly oracle: RegionOracle;
   readonly regionId: number;
   readonly workload: Workload;
   readonly count: number;
-  /** Nodes that host the region and run. */
+  /** Returns the running nodes that host the region. */
   readonly hosts: () => readonly Host[];
 }
 
@@ -50,11 +56,11 @@ interface Recorded {
   readonly operation: HistoryOperation;
   /** The attempts of a write. */
   readonly attempts: readonly Attempt[];
-  /** Of a read: up to which index the state was applied that it saw. */
+  /** For a read, the applied index of the state that it observed. */
   readonly seenIndex: number | undefined;
 }
 
-/** Where a write was applied; 0: nowhere. */
+/** Returns the index at which a write was applied, or 0. */
 function appliedIndex({ attempts }: Recorded): number {
   return attempts.reduce((index, attempt) => Math.max(index, attempt.appliedIndex), 0);
 }
@@ -63,8 +69,11 @@ function isInHistory(recorded: Recorded): boolean {
   return recorded.operation.return !== undefined || appliedIndex(recorded) > 0;
 }
 
-function byPlaceInLog(a: Recorded & { place: number }, b: Recorded & { place: number }): number {
-  if (a.place !== b.place) return a.place - b.place;
+function byLogOrder(
+  a: Recorded & { logIndex: number },
+  b: Recorded & { logIndex: number },
+): number {
+  if (a.logIndex !== b.logIndex) return a.logIndex - b.logIndex;
   const isRead = ({ seenIndex }: Recorded): number => seenIndex === undefined ? 0 : 1;
   return isRead(a) - isRead(b) || a.operation.call - b.operation.call;
 }
@@ -72,86 +81,86 @@ function byPlaceInLog(a: Recorded & { place: number }, b: Recorded & { place: nu
 /** The clients of a region. */
 export class Clients {
   readonly #recorded: Recorded[] = [];
-  readonly #parts: ClientParts;
+  readonly #options: ClientsOptions;
   readonly #sessions: ClientSessions;
   readonly #open = new Set<Call>();
-  /** What is uncertain and will be asked for again. */
-  readonly #repeating = new Set<Undertaking>();
-  #moment = 0;
+  /** Operations with an unknown outcome that are waiting to be retried. */
+  readonly #retrying = new Set<PendingOperation>();
+  #logicalTime = 0;
   #isOver = false;
 
-  constructor(parts: ClientParts) {
-    this.#parts = parts;
-    this.#sessions = new ClientSessions(parts.world.environment, parts.chance);
-    for (let client = 0; client < parts.count; client++) this.#think(() => this.#next(client));
+  constructor(options: ClientsOptions) {
+    this.#options = options;
+    this.#sessions = new ClientSessions(options.world.environment, options.random);
+    for (let client = 0; client < options.count; client++) this.#think(() => this.#next(client));
   }
 
   /**
-   * What the clients saw. A write of unknown outcome that was never applied is left out: if it had
-   * taken effect nevertheless, what others saw would have no valid order.
+   * The client-observed history. Writes with an unknown outcome that were never applied are
+   * omitted; if such a write had been visible, the linearizability check would fail.
    */
   get history(): HistoryOperation[] {
     return this.#recorded.filter(isInHistory).map(({ operation }) => operation);
   }
 
   /**
-   * The same in the order in which the log has it: a write where it was applied first, and a read after
-   * the last write that it could see.
+   * The history in log order: each write at its applied index, and each read after the last write
+   * that it could observe.
    */
   get historyByLog(): HistoryOperation[] {
     return this.#recorded.filter(isInHistory)
-      .map((recorded) => ({ ...recorded, place: recorded.seenIndex ?? appliedIndex(recorded) }))
-      .sort(byPlaceInLog).map(({ operation }) => operation);
+      .map((recorded) => ({ ...recorded, logIndex: recorded.seenIndex ?? appliedIndex(recorded) }))
+      .sort(byLogOrder).map(({ operation }) => operation);
   }
 
-  /** Ends the clients: what is under way stays of unknown outcome. */
+  /** Stops the clients and records in-flight writes as having an unknown outcome. */
   end(): void {
     this.#isOver = true;
-    for (const call of [...this.#open]) this.#lose(call);
-    for (const undertaking of [...this.#repeating]) this.#recordUncertain(undertaking);
+    for (const call of [...this.#open]) this.#abandon(call);
+    for (const pending of [...this.#retrying]) this.#recordUncertain(pending);
   }
 
-  /** Calls the node's process leaves without a response. */
+  /** Abandons the in-flight requests to a crashed node. */
   hostEnded(host: Host): void {
-    for (const call of [...this.#open]) if (call.host === host) this.#lose(call);
+    for (const call of [...this.#open]) if (call.host === host) this.#abandon(call);
   }
 
   #think(action: () => void): void {
-    const { world, chance } = this.#parts;
-    world.schedule(chance.between(100, world.environment.thinkMaxUs), () => {
+    const { world, random } = this.#options;
+    world.schedule(random.between(100, world.environment.thinkMaxUs), () => {
       if (!this.#isOver) action();
     });
   }
 
-  /** A client begins something new. */
+  /** Starts a client's next session request or workload operation. */
   #next(client: number): void {
     const session = this.#sessions.prepare(client);
     if (session === undefined) this.#begin(client, undefined);
-    else this.#ask({ client, session });
+    else this.#issue({ client, session });
   }
 
-  /** A client begins an operation; `again`: one that it has begun before, as a new one. */
+  /** Starts a workload operation, or reissues `again` as a new operation. */
   #begin(client: number, again: Operation | undefined): void {
-    const { chance, workload } = this.#parts;
-    const operation = again ?? workload.next(chance, client);
+    const { random, workload } = this.#options;
+    const operation = again ?? workload.next(random, client);
     const isWrite = operation.kind === "write";
-    this.#ask({
+    this.#issue({
       client,
       operation,
-      calledAt: this.#moment++,
+      calledAt: this.#logicalTime++,
       attempts: [],
       session: isWrite ? this.#sessions.command(client) : undefined,
       isUncertain: false,
     });
   }
 
-  #ask(purpose: Purpose): void {
-    const { chance, oracle, world } = this.#parts;
-    const hosts = this.#parts.hosts();
-    if (hosts.length === 0) return this.#think(() => this.#ask(purpose));
+  #issue(purpose: Purpose): void {
+    const { random, oracle, world } = this.#options;
+    const hosts = this.#options.hosts();
+    if (hosts.length === 0) return this.#think(() => this.#issue(purpose));
     const host = this.#choose(hosts);
-    const isRead = isUndertaking(purpose) && purpose.operation.kind === "read";
-    if (isRead && host.isAwake && chance.hits(SERIALIZABLE_PER_MILLE)) {
+    const isRead = isPendingOperation(purpose) && purpose.operation.kind === "read";
+    if (isRead && host.isAwake && random.hits(SERIALIZABLE_PER_MILLE)) {
       this.#readSerializably(host, purpose.operation);
       return this.#think(() => this.#next(purpose.client));
     }
@@ -161,21 +170,21 @@ export class Clients {
       floor: oracle.commitIndex,
       attempt: isRead ? undefined : oracle.propose(this.#encode(purpose), purpose.session),
       request: undefined,
-      isAnswered: false,
+      hasResponse: false,
     };
-    const deadline = host.clock.nowMs + chance.between(20, world.environment.requestTimeoutMs);
+    const deadline = host.clock.nowMs + random.between(20, world.environment.requestTimeoutMs);
     this.#open.add(call);
-    if (chance.hits(IMPATIENT_PER_MILLE)) this.#leaveLater(call);
+    if (random.hits(INTERRUPT_PER_MILLE)) this.#interruptLater(call);
     this.#send(call, deadline);
   }
 
   #encode(purpose: Purpose): Uint8Array {
-    if (!isUndertaking(purpose)) return NO_COMMAND;
-    return this.#parts.workload.encode(purpose.operation.input);
+    if (!isPendingOperation(purpose)) return NO_COMMAND;
+    return this.#options.workload.encode(purpose.operation.input);
   }
 
   #send(call: Call, deadline: number): void {
-    const { regionId, world } = this.#parts;
+    const { regionId, world } = this.#options;
     const { attempt, host, purpose } = call;
     if (attempt === undefined) {
       const read = new ReadRequest(deadline, {
@@ -186,11 +195,11 @@ export class Clients {
       this.#noteEarlyRead(host);
       return host.read(regionId, read);
     }
-    if (isUndertaking(purpose)) {
-      this.#repeating.delete(purpose);
+    if (isPendingOperation(purpose)) {
+      this.#retrying.delete(purpose);
       purpose.attempts.push(attempt);
       if (purpose.attempts.length > 1) {
-        world.coverage.add("commands repeated through a session");
+        world.coverage.add("session commands retried");
       }
     }
     const { session } = purpose;
@@ -203,61 +212,61 @@ export class Clients {
     host.propose(regionId, proposal);
   }
 
-  /** A read of a member's own state: not the newest, but one that was committed. */
+  /** Reads a member's local state, which may be stale but must have been committed. */
   #readSerializably(host: Host, { input }: Operation): void {
-    const { workload, oracle, world, regionId } = this.#parts;
+    const { workload, oracle, world, regionId } = this.#options;
     const { state } = host.replicas.get(regionId)!;
     const index = state.lastApplied();
     if (index > 0) oracle.checkDigest(index, state.digest());
-    world.coverage.add("serializable reads answered");
-    if (index < oracle.commitIndex) world.coverage.add("serializable reads of an old state");
+    world.coverage.add("serializable reads served");
+    if (index < oracle.commitIndex) world.coverage.add("stale serializable reads");
     workload.read(state.machine, input);
   }
 
-  /** Any node, or one that believes to lead, as clients keep to the leader they know. */
+  /** Picks a random node, with a bias toward nodes that consider themselves leader. */
   #choose(hosts: readonly Host[]): Host {
-    const { chance, regionId } = this.#parts;
-    if (!chance.hits(350)) return chance.pick(hosts);
+    const { random, regionId } = this.#options;
+    if (!random.hits(350)) return random.pick(hosts);
     const leading = hosts.filter((host) => host.replicas.get(regionId)?.peer?.state === "leader");
-    return chance.pick(leading.length > 0 ? leading : hosts);
+    return random.pick(leading.length > 0 ? leading : hosts);
   }
 
-  /** A leader that has not committed in its term makes reads wait. */
+  /** Records coverage for a read sent to a leader that has not yet committed in its term. */
   #noteEarlyRead(host: Host): void {
-    const { regionId, world } = this.#parts;
+    const { regionId, world } = this.#options;
     const { peer, written } = host.replicas.get(regionId)!;
     if (peer?.state === "leader" && written.termAt(peer.commitIndex) < peer.term) {
-      world.coverage.add("reads asked for before the term's first commit");
+      world.coverage.add("reads issued before the term's first commit");
     }
   }
 
-  /** A client cancels, or loses its connection and never hears the response. */
-  #leaveLater(call: Call): void {
-    const { world, chance, regionId } = this.#parts;
+  /** Cancels the request or drops the client's connection after a random delay. */
+  #interruptLater(call: Call): void {
+    const { world, random, regionId } = this.#options;
     const { incarnation } = call.host;
-    const cancels = chance.hits(400);
-    world.schedule(chance.below(20_000), () => {
+    const cancels = random.hits(400);
+    world.schedule(random.below(20_000), () => {
       const { host, request } = call;
       if (!this.#open.has(call) || host.incarnation !== incarnation) return;
       if (cancels) return host.push(regionId, { type: "cancel", request: request! });
-      world.coverage.add("connections of clients lost");
-      this.#lose(call);
+      world.coverage.add("client connections lost");
+      this.#abandon(call);
     });
   }
 
   #written(call: Call, index: number, result: unknown): void {
-    const { world, oracle } = this.#parts;
+    const { world, oracle } = this.#options;
     const { purpose, attempt } = call;
-    const isKept = index < attempt!.committedIndex;
-    traceResponse(world.trace, isKept ? "kept" : "applied", index);
-    answerOnce(call);
-    oracle.answered(attempt!, index, result);
-    if (isKept) world.coverage.add("answers that were kept");
-    if (isUndertaking(purpose)) {
-      world.coverage.add("writes answered");
+    const isRetained = index < attempt!.committedIndex;
+    traceResponse(world.trace, isRetained ? "kept" : "applied", index);
+    recordResponse(call);
+    oracle.checkResponse(attempt!, index, result);
+    if (isRetained) world.coverage.add("retained results returned");
+    if (isPendingOperation(purpose)) {
+      world.coverage.add("writes acknowledged");
       return this.#return(
         call,
-        this.#parts.workload.output(result, purpose.operation.input),
+        this.#options.workload.output(result, purpose.operation.input),
         undefined,
       );
     }
@@ -269,93 +278,93 @@ export class Clients {
   }
 
   #readable(call: Call, index: number): void {
-    const { workload, world, regionId } = this.#parts;
+    const { workload, world, regionId } = this.#options;
     const replica = call.host.replicas.get(regionId)!;
     traceResponse(world.trace, "readable", index);
-    answerOnce(call);
+    recordResponse(call);
     inspectRead(replica, index, call.floor);
-    world.coverage.add("reads answered");
-    if (replica.peer!.state !== "leader") world.coverage.add("reads answered by followers");
-    const { operation } = call.purpose as Undertaking;
+    world.coverage.add("reads served");
+    if (replica.peer!.state !== "leader") world.coverage.add("reads served by followers");
+    const { operation } = call.purpose as PendingOperation;
     const { machine } = replica.state;
     this.#return(call, workload.read(machine, operation.input), machine.lastApplied());
   }
 
   #rejected(call: Call, { mayHaveTakenEffect, code }: RequestError): void {
-    const { world, oracle } = this.#parts;
+    const { world, oracle } = this.#options;
     traceResponse(world.trace, code, 0);
-    answerOnce(call);
+    recordResponse(call);
     const { attempt, purpose } = call;
-    if (code === "OVERLOADED") world.coverage.add("requests refused by limits");
-    if (code === "TIMED_OUT") world.coverage.add("deadlines that passed");
+    if (code === "OVERLOADED") world.coverage.add("requests rejected by limits");
+    if (code === "TIMED_OUT") world.coverage.add("requests timed out");
     const isRejection = code === "SESSION_EXPIRED" || code === "SEQUENCE_PASSED" ||
       code === "SEQUENCE_AHEAD";
     if (code === "RESULT_FORGOTTEN") {
-      oracle.refused(attempt!, code);
-      world.coverage.add("answers too large to be kept");
-      // It took effect, and nobody can say what it answered.
-      (purpose as Undertaking).isUncertain = true;
+      oracle.checkRejection(attempt!, code);
+      world.coverage.add("results too large to retain");
+      // The command took effect, but its result is no longer available.
+      (purpose as PendingOperation).isUncertain = true;
     } else if (isRejection) {
-      oracle.refused(attempt!, code);
+      oracle.checkRejection(attempt!, code);
       const operation = purpose.session;
       if (code === "SESSION_EXPIRED" && operation!.kind !== "open") {
         this.#sessions.lost(purpose.client, operation!.session);
       }
     } else if (mayHaveTakenEffect) {
-      return this.#lose(call);
+      return this.#abandon(call);
     } else if (attempt !== undefined) {
       oracle.dropped(attempt);
     }
     if (!this.#open.delete(call)) return;
     // This attempt had no effect; an earlier one may have.
-    if (isUndertaking(purpose) && purpose.isUncertain) this.#recordUncertain(purpose);
+    if (isPendingOperation(purpose) && purpose.isUncertain) this.#recordUncertain(purpose);
     this.#think(() => this.#next(purpose.client));
   }
 
   #return(call: Call, output: unknown, seenIndex: number | undefined): void {
-    // It was given up when its process ended, or the clients did; the response is true all the same.
+    // Ignore a late response to a request that the client has already abandoned.
     if (!this.#open.delete(call)) return;
-    const { client, calledAt, operation, attempts } = call.purpose as Undertaking;
+    const { client, calledAt, operation, attempts } = call.purpose as PendingOperation;
     const { input } = operation;
-    this.#note(input, output);
-    const returned = { client, call: calledAt, return: this.#moment++, input, output };
+    this.#countComparison(input, output);
+    const returned = { client, call: calledAt, return: this.#logicalTime++, input, output };
     this.#recorded.push({ operation: returned, attempts, seenIndex });
     this.#think(() => this.#next(client));
   }
 
-  /** Nobody knows whether it took effect. */
-  #lose(call: Call): void {
+  /** Handles a request with an unknown outcome, possibly by retrying it. */
+  #abandon(call: Call): void {
     if (!this.#open.delete(call)) return;
     const { purpose } = call;
-    const { chance, world } = this.#parts;
-    if (!isUndertaking(purpose) || purpose.operation.kind === "read") {
+    const { random, world } = this.#options;
+    if (!isPendingOperation(purpose) || purpose.operation.kind === "read") {
       return this.#think(() => this.#next(purpose.client));
     }
     purpose.isUncertain = true;
     world.coverage.add("writes of unknown outcome");
-    const isRepeated = purpose.session !== undefined && !this.#isOver &&
-      purpose.attempts.length < ATTEMPTS_MAX && chance.hits(REPEATED_PER_MILLE);
-    if (isRepeated) {
-      this.#repeating.add(purpose);
-      return this.#think(() => this.#ask(purpose));
+    const shouldRetry = purpose.session !== undefined && !this.#isOver &&
+      purpose.attempts.length < ATTEMPTS_MAX && random.hits(RETRY_PER_MILLE);
+    if (shouldRetry) {
+      this.#retrying.add(purpose);
+      return this.#think(() => this.#issue(purpose));
     }
     this.#recordUncertain(purpose);
     const { client, operation } = purpose;
-    this.#think(() => this.#begin(client, chance.hits(300) ? operation : undefined));
+    this.#think(() => this.#begin(client, random.hits(300) ? operation : undefined));
   }
 
-  #recordUncertain(uncertain: Undertaking): void {
-    this.#repeating.delete(uncertain);
+  #recordUncertain(uncertain: PendingOperation): void {
+    this.#retrying.delete(uncertain);
     const { client, calledAt: call, operation: { input }, attempts } = uncertain;
     const operation = { client, call, return: undefined, input, output: undefined };
     this.#recorded.push({ operation, attempts, seenIndex: undefined });
   }
 
-  #note(input: unknown, output: unknown): void {
+  #countComparison(input: unknown, output: unknown): void {
     const { compare } = input as { compare?: readonly unknown[] };
     if (compare === undefined || compare.length === 0) return;
     const { succeeded } = output as { succeeded?: unknown };
-    const { coverage } = this.#parts.world;
-    coverage.add(succeeded === true ? "conditions that held" : "conditions that failed");
+    const { coverage } = this.#options.world;
+    coverage.add(succeeded === true ? "comparisons succeeded" : "comparisons failed");
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The simulator's own state machine: the key-value store of `kv_model.ts`, with as much of its past as can
- * be read, and a digest that is kept up to date revision by revision.
+ * The simulator's default state machine: the key-value store of `kv_model.ts`, with bounded
+ * revision history and an incrementally updated digest.
  *
  * @module
  */
@@ -29,12 +29,12 @@ interface Version {
 
 /** A key-value store in memory. */
 export class KvMachine implements SimStateMachine<KvOutput> {
-  /** The states that can still be read, in order. */
+  /** Uncompacted revisions, oldest first. */
   #versions: Version[] = [];
   #lastApplied = 0;
   #digest = 0;
 
-  /** Carries the commands out. */
+  /** Applies a batch of transactions. */
   apply(batch: ApplyBatch): KvOutput[] {
     const results: KvOutput[] = [];
     for (const { bytes } of batch.commands) {
@@ -51,19 +51,19 @@ export class KvMachine implements SimStateMachine<KvOutput> {
     return this.#lastApplied;
   }
 
-  /** Carries a transaction out that only reads. */
+  /** Executes a read-only transaction. */
   read(input: KvInput): KvOutput {
     return transact(this.#state, input).output;
   }
 
-  /** The state, as bytes: each revision with its pairs. */
+  /** Serializes all uncompacted revisions. */
   save(): Uint8Array {
     return SAVED.encode(this.#versions.map(({ state: { revision, pairs } }) => (
       { revision, pairs: pairs.filter((pair) => pair !== undefined) }
     )));
   }
 
-  /** Takes over a state that was saved. */
+  /** Restores the state serialized by `save`. */
   load(bytes: Uint8Array, lastApplied: number): void {
     this.#versions = [];
     this.#digest = 0;
@@ -75,7 +75,7 @@ export class KvMachine implements SimStateMachine<KvOutput> {
     this.#lastApplied = lastApplied;
   }
 
-  /** A number that equal states share. */
+  /** Returns a hash of all uncompacted revisions. */
   digest(): number {
     return this.#digest;
   }
@@ -84,7 +84,7 @@ export class KvMachine implements SimStateMachine<KvOutput> {
     return this.#versions.at(-1)?.state ?? EMPTY_KV_STATE;
   }
 
-  /** Adds a revision, and forgets one that can no longer be read. */
+  /** Adds a revision and compacts the oldest if the history is full. */
   #add(pairs: KvState["pairs"], revision: number): void {
     let hash = revision;
     for (const pair of pairs) if (pair !== undefined) hash = mix(hash, pairHash(pair));

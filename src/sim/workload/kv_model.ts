@@ -1,8 +1,7 @@
 /**
- * The simulator's own key-value store: its operations, and their sequential specification. It has the
- * rules of etcd: one revision for the whole store, transactions over several keys that compare, and
- * then do one thing or another, and reads of the past. What is older than `KV_HISTORY_REVISIONS`
- * revisions is compacted, so that snapshots stay small.
+ * Operations and sequential model of the simulator's key-value store. Like etcd, it has a
+ * store-wide revision, multi-key compare/then/else transactions and historical reads. Only
+ * `KV_HISTORY_REVISIONS` past revisions are retained, to keep snapshots small.
  *
  * @module
  */
@@ -10,30 +9,30 @@
 import { type Codec, json } from "../../node/mod.ts";
 import type { Model } from "./machine.ts";
 
-/** What is compared: the value, or a counter of the key. */
+/** Comparison target: a key's value, version, create revision or mod revision. */
 export type KvField = "value" | "version" | "create" | "modify";
 
 /**
- * A comparison of a key's field with a number. The counters of an absent key are 0; a comparison of
- * its value never holds.
+ * A transaction comparison. For an absent key, the version and revisions are 0 and value
+ * comparisons always fail.
  */
 export interface KvCompare {
-  /** The key. */
+  /** Key to compare. */
   readonly key: number;
-  /** What is compared. */
+  /** Field to compare. */
   readonly field: KvField;
-  /** How. */
+  /** Comparison operator. */
   readonly operator: "=" | "!=" | "<" | ">";
-  /** With what. */
+  /** Right-hand side of the comparison. */
   readonly operand: number;
 }
 
-/** What is done: put a value (an integer from 1), delete keys, or read them. */
+/** A put (of a positive integer), range delete or range read. */
 export type KvOperation =
   | { readonly type: "put"; readonly key: number; readonly value: number }
-  /** The keys from `key` up to but without `end`. */
+  /** Deletes the keys in [`key`, `end`). */
   | { readonly type: "delete"; readonly key: number; readonly end: number }
-  /** The same, as of a revision; 0 for the newest. */
+  /** Reads the keys in [`key`, `end`) at `revision`, or at the latest revision if 0. */
   | {
     readonly type: "range";
     readonly key: number;
@@ -41,71 +40,71 @@ export type KvOperation =
     readonly revision: number;
   };
 
-/** A transaction: when all comparisons hold `then` is done, otherwise `else`. */
+/** A transaction: executes `then` if all comparisons succeed, otherwise `else`. */
 export interface KvInput {
-  /** The conditions; none: they hold. */
+  /** Comparisons to evaluate. An empty list succeeds. */
   readonly compare: readonly KvCompare[];
-  /** What is done when they hold. */
+  /** Operations to execute if all comparisons succeed. */
   readonly then: readonly KvOperation[];
-  /** What is done otherwise. */
+  /** Operations to execute if any comparison fails. */
   readonly else: readonly KvOperation[];
 }
 
-/** Transactions as commands. */
+/** Codec that encodes transactions as log commands. */
 export const KV_COMMANDS: Codec<KvInput> = json();
 
-/** A key that exists. */
+/** A key-value pair with its version and revisions. */
 export interface KvPair {
   /** The key. */
   readonly key: number;
-  /** Its value. */
+  /** The key's value. */
   readonly value: number;
-  /** Puts since it was created. */
+  /** Number of puts since the key was created. */
   readonly version: number;
-  /** The revision that created it. */
+  /** Revision at which the key was created. */
   readonly create: number;
   /** The revision that put this value. */
   readonly modify: number;
 }
 
-/** What a transaction answers. */
+/** A transaction's response. */
 export interface KvOutput {
-  /** The revision of the store after it. */
+  /** Store revision after the transaction. */
   readonly revision: number;
-  /** Whether the conditions held. */
+  /** Whether all comparisons succeeded. */
   readonly succeeded: boolean;
-  /** Why nothing was done, when a read asks for what is compacted, or for the future. */
+  /** Set if the transaction was aborted for reading a compacted or future revision. */
   readonly failure: "compacted" | "future-revision" | undefined;
-  /** For each operation: the pairs that were put over, deleted or read, as they were. */
+  /** For each operation, the pairs read, or the previous pairs for a put or delete. */
   readonly results: readonly (readonly KvPair[])[];
 }
 
-/** How many revisions of the past can be read. */
+/** Number of past revisions that remain readable. */
 export const KV_HISTORY_REVISIONS = 16;
 
-/** The whole store. Equal states of one model are the same object. */
+/** An immutable store state. Each model interns its states, so equal states are the same object. */
 export interface KvState {
-  /** Tells the states of one model apart. */
+  /** State ID, unique within one model. */
   readonly id: number;
-  /** How many transactions have changed something. */
+  /** Store revision: the number of transactions that changed the store. */
   readonly revision: number;
   /** The keys that exist, by key. */
   readonly pairs: readonly (KvPair | undefined)[];
-  /** The state of the revision before. */
+  /** State at the previous revision. */
   readonly before: KvState | undefined;
 }
 
-/** A store in which nothing was ever put. */
+/** The empty store at revision 0. */
 export const EMPTY_KV_STATE: KvState = { id: 0, revision: 0, pairs: [], before: undefined };
 
 /**
- * The sequential specification. As one revision counts for all keys, no part of the state is
- * independent of another.
+ * Sequential model of the key-value store. All keys share one revision, so histories cannot be
+ * partitioned by key.
  */
 export class KvModel implements Model<KvInput, KvOutput, KvState> {
   readonly #states = new Map<string, KvState>();
 
-  /** There is one part: the store. */
+  /** Returns the single partition that covers the whole store. */
   partition(): string {
     return "store";
   }
@@ -115,7 +114,7 @@ export class KvModel implements Model<KvInput, KvOutput, KvState> {
     return EMPTY_KV_STATE;
   }
 
-  /** Carries a transaction out. */
+  /** Executes a transaction and returns the new state and the response. */
   step(state: KvState, input: KvInput): { readonly state: KvState; readonly output: KvOutput } {
     const { output, changed } = transact(state, input);
     return { state: changed === undefined ? state : this.#after(state, changed), output };
@@ -128,12 +127,12 @@ export class KvModel implements Model<KvInput, KvOutput, KvState> {
       a.results.every((pairs, position) => samePairs(pairs, b.results[position]));
   }
 
-  /** Names a state. */
+  /** Returns the state's unique ID, for memoization. */
   stateKey(state: KvState): number {
     return state.id;
   }
 
-  #after(state: KvState, { pairs, changes }: Run): KvState {
+  #after(state: KvState, { pairs, changes }: BranchExecution): KvState {
     const key = `${state.id} ${changes.join(" ")}`;
     let after = this.#states.get(key);
     if (after === undefined) {
@@ -145,11 +144,11 @@ export class KvModel implements Model<KvInput, KvOutput, KvState> {
   }
 }
 
-/** What a transaction answers, and what it has changed, if anything. */
+/** Executes a transaction without modifying `state`. Returns the response and any changes. */
 export function transact(
   state: KvState,
   input: KvInput,
-): { readonly output: KvOutput; readonly changed: Run | undefined } {
+): { readonly output: KvOutput; readonly changed: BranchExecution | undefined } {
   const succeeded = input.compare.every((compare) => kvCompare(state.pairs[compare.key], compare));
   const operations = succeeded ? input.then : input.else;
   const { revision } = state;
@@ -157,17 +156,17 @@ export function transact(
   if (failure !== undefined) {
     return { output: { revision, succeeded, failure, results: [] }, changed: undefined };
   }
-  const run = new Run(state);
-  const results = operations.map((operation) => run.carryOut(operation));
+  const run = new BranchExecution(state);
+  const results = operations.map((operation) => run.execute(operation));
   const changed = run.changes.length > 0 ? run : undefined;
   const output = { revision: changed ? revision + 1 : revision, succeeded, failure, results };
   return { output, changed };
 }
 
-/** A branch of a transaction on its way. */
-class Run {
+/** Working state of the transaction branch being executed. */
+class BranchExecution {
   readonly pairs: (KvPair | undefined)[];
-  /** What was changed, in words that differ for different changes. */
+  /** Unambiguous description of each mutation, used to intern the resulting state. */
   readonly changes: string[] = [];
   readonly #state: KvState;
 
@@ -176,7 +175,7 @@ class Run {
     this.pairs = state.pairs.slice();
   }
 
-  carryOut(operation: KvOperation): KvPair[] {
+  execute(operation: KvOperation): KvPair[] {
     if (operation.type === "put") return this.#put(operation.key, operation.value);
     if (operation.type === "delete") return this.#delete(operation.key, operation.end);
     const { key, end, revision } = operation;

@@ -1,12 +1,12 @@
 /**
- * The default workload: clients put unique values under few keys, read and delete keys and ranges of
- * them, look into the past, and send transactions whose conditions they learned from earlier responses,
- * which now and then still hold.
+ * The default workload: puts of unique values, range deletes, current and historical reads, and
+ * transactions on a few keys. Comparisons use values from earlier responses, so some succeed and
+ * some fail.
  *
  * @module
  */
 
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import type { KvMachine } from "./kv_machine.ts";
 import {
   KV_COMMANDS,
@@ -21,34 +21,34 @@ import {
 } from "./kv_model.ts";
 import type { Operation, SimStateMachine, Workload } from "./machine.ts";
 
-/** How many keys there are. */
+/** Size of the key space. */
 const KEYS = 4;
-/** How many of a thousand operations are reads. */
+/** Per-mille probability that an operation is a read. */
 const READS_PER_MILLE = 400;
 const FIELDS: readonly KvField[] = ["value", "version", "create", "modify"];
 const OPERATORS: readonly KvCompare["operator"][] = ["=", "=", "=", "!=", "<", ">"];
-/** How far back reads of the past go, in revisions: now and then further than can be read. */
+/** Maximum age of a historical read, in revisions. Deliberately exceeds the retained history. */
 const PAST_REVISIONS = 20;
 
-/** Transactions and reads on few keys. */
+/** Random transactions and reads on a small key space. */
 export class KvWorkload implements Workload<KvInput, KvOutput, KvState> {
-  /** What its histories are checked against. */
+  /** Sequential model for the linearizability check. */
   readonly model: KvModel = new KvModel();
-  /** What any client last saw of each key; its value is 0 when it was absent. */
+  /** Last pair that any client read for each key. Value 0 means that the key was absent. */
   readonly #seen: KvPair[] = Array.from({ length: KEYS }, (_, key) => absent(key));
   #seenRevision = 0;
   #nextValue = 1;
 
   /** The next operation of a client. */
-  next(chance: Chance, _client: number): Operation<KvInput> {
-    if (chance.hits(READS_PER_MILLE)) {
-      return { kind: "read", input: { compare: [], then: [this.#range(chance)], else: [] } };
+  next(random: RandomStream, _client: number): Operation<KvInput> {
+    if (random.hits(READS_PER_MILLE)) {
+      return { kind: "read", input: { compare: [], then: [this.#range(random)], else: [] } };
     }
-    const input = chance.hits(450) ? this.#transaction(chance) : this.#change(chance);
+    const input = random.hits(450) ? this.#transaction(random) : this.#change(random);
     return { kind: "write", input };
   }
 
-  /** The command that carries it out. */
+  /** Encodes a transaction as a log command. */
   encode(input: KvInput): Uint8Array {
     return KV_COMMANDS.encode(input);
   }
@@ -58,7 +58,7 @@ export class KvWorkload implements Workload<KvInput, KvOutput, KvState> {
     return this.output((machine as KvMachine).read(input), input);
   }
 
-  /** What a command's result means. */
+  /** Returns a transaction's response and remembers the pairs read, for later comparisons. */
   output(result: unknown, input: KvInput): KvOutput {
     const output = result as KvOutput;
     this.#seenRevision = Math.max(this.#seenRevision, output.revision);
@@ -72,24 +72,24 @@ export class KvWorkload implements Workload<KvInput, KvOutput, KvState> {
     return output;
   }
 
-  #change(chance: Chance): KvInput {
-    const key = chance.below(KEYS);
-    const then = chance.hits(200) ? this.#delete(key, chance) : this.#put(key);
+  #change(random: RandomStream): KvInput {
+    const key = random.below(KEYS);
+    const then = random.hits(200) ? this.#delete(key, random) : this.#put(key);
     return { compare: [], then: [then], else: [] };
   }
 
-  /** Each branch changes a key once at most, as etcd demands. */
-  #transaction(chance: Chance): KvInput {
-    const first = chance.below(KEYS);
+  /** Generates a transaction whose branches modify each key at most once, as etcd requires. */
+  #transaction(random: RandomStream): KvInput {
+    const first = random.below(KEYS);
     const second = (first + 1) % KEYS;
-    const compare = [this.#compare(chance, first)];
-    if (chance.hits(400)) compare.push(this.#compare(chance, second));
+    const compare = [this.#compare(random, first)];
+    if (random.hits(400)) compare.push(this.#compare(random, second));
     const then: KvOperation[] = [
-      chance.hits(200) ? { type: "delete", key: first, end: first + 1 } : this.#put(first),
+      random.hits(200) ? { type: "delete", key: first, end: first + 1 } : this.#put(first),
     ];
-    if (chance.hits(400)) then.push(this.#put(second));
-    if (chance.hits(400)) then.push(this.#range(chance));
-    const otherwise = [chance.hits(200) ? this.#put(second) : this.#range(chance)];
+    if (random.hits(400)) then.push(this.#put(second));
+    if (random.hits(400)) then.push(this.#range(random));
+    const otherwise = [random.hits(200) ? this.#put(second) : this.#range(random)];
     return { compare, then, else: otherwise };
   }
 
@@ -97,22 +97,22 @@ export class KvWorkload implements Workload<KvInput, KvOutput, KvState> {
     return { type: "put", key, value: this.#nextValue++ };
   }
 
-  #delete(key: number, chance: Chance): KvOperation {
-    const end = chance.hits(700) ? key + 1 : chance.between(key + 1, KEYS);
+  #delete(key: number, random: RandomStream): KvOperation {
+    const end = random.hits(700) ? key + 1 : random.between(key + 1, KEYS);
     return { type: "delete", key, end };
   }
 
-  #range(chance: Chance): KvOperation {
-    const key = chance.below(KEYS);
-    const end = chance.hits(600) ? key + 1 : chance.between(key + 1, KEYS);
-    const isPast = chance.hits(150);
-    const revision = isPast ? Math.max(0, this.#seenRevision - chance.below(PAST_REVISIONS)) : 0;
+  #range(random: RandomStream): KvOperation {
+    const key = random.below(KEYS);
+    const end = random.hits(600) ? key + 1 : random.between(key + 1, KEYS);
+    const isPast = random.hits(150);
+    const revision = isPast ? Math.max(0, this.#seenRevision - random.below(PAST_REVISIONS)) : 0;
     return { type: "range", key, end, revision };
   }
 
-  #compare(chance: Chance, key: number): KvCompare {
-    const field = chance.pick(FIELDS);
-    return { key, field, operator: chance.pick(OPERATORS), operand: this.#seen[key][field] };
+  #compare(random: RandomStream, key: number): KvCompare {
+    const field = random.pick(FIELDS);
+    return { key, field, operator: random.pick(OPERATORS), operand: this.#seen[key][field] };
   }
 }
 

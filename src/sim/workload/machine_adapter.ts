@@ -1,6 +1,6 @@
 /**
- * State machines as `open` takes them, for the simulator: with the node's own treatment of commands and
- * refusals, their snapshots as the state to compare, and clients that propose what the test draws.
+ * Adapts an application `StateMachine` for the simulator. Commands and rejections are handled as on
+ * a real node, and replicas are compared by their snapshots.
  *
  * @module
  */
@@ -8,32 +8,38 @@
 import { Buffer } from "node:buffer";
 import { ApplyError, type Codec, MemoryMachine, type StateMachine } from "../../node/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
-import type { Chance } from "../world/random.ts";
+import type { RandomStream } from "../world/random.ts";
 import type { SimStateMachine, Workload } from "./machine.ts";
 import type { SimulationOptions } from "../simulation.ts";
 import { hashBytes } from "../world/trace.ts";
 
-/** Of a thousand operations of clients, how many are reads. */
+/** Per-mille probability that a client operation is a read. */
 const READS_PER_MILLE = 300;
 
 /**
- * What `simulated` needs.
+ * Options for `simulated`.
  *
- * @typeParam Command what the machine applies.
+ * @typeParam Command The state machine's command type.
  */
 export interface SimulatedOptions<Command = Uint8Array> {
-  /** Makes an empty state machine. Its snapshots must be synchronous, and equal for equal states. */
+  /**
+   * Creates an empty state machine. `snapshot` must be synchronous and return equal bytes for equal
+   * states.
+   */
   readonly machine: () => StateMachine<Command>;
-  /** How commands become bytes, as for `open`. Default: they are bytes. */
+  /** Command codec, as for `open`. If omitted, commands must be `Uint8Array`s. */
   readonly commands?: Codec<Command>;
-  /** The next command of a client, drawn from `chance` alone, so that a seed repeats it. */
-  readonly next: (chance: Chance) => Command;
+  /**
+   * Generates a client's next command. Must use no randomness but `random`, so runs are
+   * reproducible.
+   */
+  readonly next: (random: RandomStream) => Command;
 }
 
 /**
- * The options with which `simulate` runs a state machine that is made for `open`. A run fails when members
- * differ in their state or in a result, when a snapshot does not bring the whole state back, or when a
- * command is lost or applied twice.
+ * Returns `simulate` options that test a state machine written for `open`. A run fails if replicas
+ * differ in state or results, a snapshot restores incomplete state, or a command is lost or applied
+ * twice.
  *
  * @example
  * ```ts
@@ -47,7 +53,7 @@ export interface SimulatedOptions<Command = Uint8Array> {
  * }
  * const counter = simulated({
  *   machine: () => new Counter(),
- *   next: (chance) => Uint8Array.of(chance.below(10)),
+ *   next: (random) => Uint8Array.of(random.below(10)),
  * });
  * for (let seed = 0; seed < 10; seed++) {
  *   const { violation } = await simulate({ seed, ...counter });
@@ -60,22 +66,22 @@ export function simulated<Command = Uint8Array>(
 ): Required<Pick<SimulationOptions, "stateMachine" | "workload">> {
   const { machine, commands, next } = options;
   const workload: Workload<Command> = {
-    next: (chance) => ({
-      kind: chance.hits(READS_PER_MILLE) ? "read" : "write",
-      input: next(chance),
+    next: (random) => ({
+      kind: random.hits(READS_PER_MILLE) ? "read" : "write",
+      input: next(random),
     }),
     encode: (command) => commands?.encode(command) ?? (command as Uint8Array).slice(),
     read: () => undefined,
     output: (result) => result,
   };
   return {
-    stateMachine: () => new Simulated(machine(), commands),
+    stateMachine: () => new MachineAdapter(machine(), commands),
     workload: () => workload as Workload,
   };
 }
 
-/** A state machine of three methods under simulation. */
-class Simulated implements SimStateMachine {
+/** Adapts a `StateMachine` to `SimStateMachine`. */
+class MachineAdapter implements SimStateMachine {
   readonly #machine: StateMachine<unknown>;
   readonly #applied: MemoryMachine;
   #lastApplied = 0;
@@ -88,7 +94,9 @@ class Simulated implements SimStateMachine {
   apply({ commands, lastApplied }: Parameters<SimStateMachine["apply"]>[0]): unknown[] {
     this.#lastApplied = lastApplied;
     const results = this.#applied.apply({ commands, lastApplied }) as unknown[];
-    return results.map((one) => one instanceof ApplyError ? { refused: one.message } : one ?? null);
+    return results.map((result) =>
+      result instanceof ApplyError ? { refused: result.message } : result ?? null
+    );
   }
 
   lastApplied(): number {

@@ -1,48 +1,48 @@
 /**
- * How often the rare things happened that a simulation is there for. A sweep that never reached one
- * of them proves less than it seems to, and fails.
+ * Coverage counters for the rare events that simulation should exercise. A sweep over many seeds
+ * fails if any event never occurs.
  *
  * @module
  */
 
-/** Things that must have happened somewhere in a large sweep. */
+/** Events that must each occur at least once in a large sweep of seeds. */
 export const RARE_EVENTS = [
   "elections",
-  "leaders at the same time",
+  "concurrent leaders",
   "leaders stepped down",
   "leaders elected with old entries to commit",
   "written entries replaced",
   "durable entries replaced",
-  "transfers asked for",
+  "leadership transfers requested",
   "leadership passed to the transferee",
-  "reads asked for before the term's first commit",
+  "reads issued before the term's first commit",
   "read rounds repeated",
-  "reads answered",
-  "reads answered by followers",
-  "serializable reads answered",
-  "serializable reads of an old state",
-  "writes answered",
-  "conditions that held",
-  "conditions that failed",
+  "reads served",
+  "reads served by followers",
+  "serializable reads served",
+  "stale serializable reads",
+  "writes acknowledged",
+  "comparisons succeeded",
+  "comparisons failed",
   "writes of unknown outcome",
   "sessions opened",
   "sessions expired",
   "sessions evicted",
-  "commands repeated through a session",
-  "answers that were kept",
-  "answers too large to be kept",
-  "commands that came too late",
-  "commands of sessions that are gone",
+  "session commands retried",
+  "retained results returned",
+  "results too large to retain",
+  "commands with a stale sequence number",
+  "commands of expired sessions",
   "proposals repeated",
-  "deadlines that passed",
-  "connections of clients lost",
-  "requests refused by limits",
-  "forwarded proposals refused",
+  "requests timed out",
+  "client connections lost",
+  "requests rejected by limits",
+  "forwarded proposals rejected",
   "snapshots sent",
-  "snapshots cut",
+  "snapshots interrupted",
   "snapshots installed",
   "machines restored from the stored snapshot",
-  "snapshots refused by their receiver",
+  "snapshots rejected by the receiver",
   "compactions",
   "entries applied again after a restart",
   "commit index behind the applied one at a restart",
@@ -51,46 +51,46 @@ export const RARE_EVENTS = [
   "voters demoted",
   "voters removed",
   "leaders removed",
-  "members that ended after their removal",
-  "replacements of lost voters asked for",
-  "requests to change members",
-  "requests to change members carried out",
-  "requests to change members refused",
-  "used peer ids offered again",
+  "members stopped after removal",
+  "replacements of lost voters requested",
+  "membership changes requested",
+  "membership changes applied",
+  "membership changes rejected",
+  "attempts to reuse a peer id",
   "joint configurations entered",
   "joint configurations left",
   "transactions lost in a crash",
-  "transactions landed unacknowledged",
+  "transactions durable but unacknowledged",
   "crashes in a turn",
   "crashes of all nodes",
   "disks that failed a write",
   "disks that hung",
   "disks that were full",
-  "damaged disks refused",
-  "lost disks refused",
-  "disks lost before the cluster was founded",
+  "corrupt disks detected at startup",
+  "lost disks detected at startup",
+  "disks lost before bootstrap",
   "disks wiped",
-  "nodes that came back without their data",
-  "messages refused by voters without their data",
+  "restarts with an empty disk",
+  "messages rejected by wiped voters",
   "packets lost",
   "packets duplicated",
   "packets cut by a partition",
   "packets replayed",
   "links reset",
-  "proposals that never left",
+  "proposals never sent",
   "pauses longer than an election timeout",
   "clock jumps",
   "partitions along the two majorities of a joint configuration",
-  "leaders again with a shorter log",
+  "leaders re-elected with a shorter log",
   "disks that hung between the term and the entries of a new leader",
-  "snapshots wanted of a leader whose disk hangs",
-  "reads asked of a leader that was replaced",
-  "reads that waited until their leader led again",
-  "voters without their data that a majority depends on",
+  "snapshots needed from a leader with a stalled disk",
+  "reads issued on a deposed leader",
+  "reads pending across a leader's re-election",
+  "wiped voters needed for a majority",
   "crashes while a snapshot is installed",
 ] as const;
 
-/** One of them. */
+/** Name of a coverage event. */
 export type RareEvent = (typeof RARE_EVENTS)[number];
 
 const POSITIONS: ReadonlyMap<RareEvent, number> = new Map(
@@ -99,7 +99,7 @@ const POSITIONS: ReadonlyMap<RareEvent, number> = new Map(
 
 /** Counts of rare events. */
 export class Coverage {
-  /** How often each was seen, in the order of `RARE_EVENTS`. */
+  /** Event counts, in the order of `RARE_EVENTS`. */
   readonly counts: number[] = RARE_EVENTS.map(() => 0);
 
   /** Counts an event. */

@@ -1,14 +1,14 @@
 /**
- * The world of one run: how fast and how bad network and disks are, how the peers are configured, and
- * which faults happen how often.
+ * Settings of a simulation run: network and disk behavior, peer configuration and fault
+ * frequencies.
  *
  * @module
  */
 
 import type { CompactionOptions, PeerLimits, SessionLimits } from "../../node/mod.ts";
-import { STEERED_KINDS, type SteeredKind } from "../faults/targeted/kinds.ts";
+import { TARGETED_KINDS, type TargetedKind } from "../faults/targeted/kinds.ts";
 
-/** How often each kind of fault is chosen, relative to the others; steered ones have worlds of their own. */
+/** Relative frequency of each untargeted fault. Targeted faults are weighted in `profiles.ts`. */
 export const FAULT_WEIGHTS = {
   "partition": 8,
   "isolate-leader": 8,
@@ -46,29 +46,29 @@ export const FAULT_WEIGHTS = {
 } as const;
 
 /** A kind of fault. */
-export type FaultKind = keyof typeof FAULT_WEIGHTS | SteeredKind;
+export type FaultKind = keyof typeof FAULT_WEIGHTS | TargetedKind;
 
-/** All kinds, in the order of their weights. */
+/** All fault kinds, in the order used by `Environment.faultWeights`. */
 export const FAULT_KINDS: readonly FaultKind[] = [
   ...Object.keys(FAULT_WEIGHTS) as FaultKind[],
-  ...STEERED_KINDS,
+  ...TARGETED_KINDS,
 ];
 
-/** What a run may be told about its faults; whatever is absent is drawn from the seed. */
+/** Fault settings. Omitted settings are derived from the seed. */
 export interface FaultOptions {
   /** Mean time between faults, in microseconds of virtual time; Infinity for none. */
   readonly intervalUs?: number;
-  /** Weights of kinds; those that are absent never happen. */
+  /** Relative frequency of each fault kind. Omitted kinds are never injected. */
   readonly weights?: Partial<Readonly<Record<FaultKind, number>>>;
-  /** How many of a thousand packets are lost, and sent twice. */
+  /** Packet loss rate, per thousand. */
   readonly lossPerMille?: number;
-  /** Messages that arrive twice, of a thousand. */
+  /** Packet duplication rate, per thousand. */
   readonly duplicatePerMille?: number;
-  /** Only the faults with these numbers happen; those of a run are numbered from 0. */
+  /** Injects only the faults with these sequence numbers, counted from 0. */
   readonly only?: readonly number[];
 }
 
-/** The world of one run. Times are microseconds of virtual time. */
+/** Settings of one simulation run. All durations are in virtual time. */
 export interface Environment {
   /** The length of a tick, in microseconds. */
   readonly tickUs: number;
@@ -76,53 +76,57 @@ export interface Environment {
   readonly electionTick: number;
   /** Ticks between heartbeats. */
   readonly heartbeatTick: number;
-  /** Whether clients propose through sessions, and repeat what is uncertain. */
+  /** Whether clients use sessions to retry writes with an unknown outcome. */
   readonly usesSessions: boolean;
-  /** The limits of sessions; null for those of every node, which no run reaches. */
+  /** Client session limits. Null selects the production limits, which no run reaches. */
   readonly sessionLimits: SessionLimits | null;
-  /** How often the leader lets the clock of the sessions go on, in milliseconds. */
+  /** Interval at which the leader advances the session clock, in milliseconds. */
   readonly sessionClockMs: number;
-  /** Whether messages travel as bytes, or as they are. */
+  /** Whether messages are wire-encoded instead of passed as objects. */
   readonly encodesMessages: boolean;
-  /** The limits of the replicas. */
+  /** Per-replica queue and size limits. */
   readonly limits: PeerLimits;
-  /** The shortest time a message takes, in microseconds. */
+  /** Minimum network delay, in microseconds. */
   readonly delayMinUs: number;
-  /** The longest. */
+  /** Maximum network delay without faults, in microseconds. */
   readonly delayMaxUs: number;
-  /** Messages that are lost, of a thousand. */
+  /** Packet loss rate, per thousand. */
   readonly lossPerMille: number;
-  /** Messages that arrive twice, of a thousand. */
+  /** Packet duplication rate, per thousand. */
   readonly duplicatePerMille: number;
   /** Whether packets of a link keep their order. */
   readonly inOrder: boolean;
-  /** Whether the messages of a turn for one node travel together. */
+  /** Whether messages to the same node in one event loop turn share a packet. */
   readonly batched: boolean;
-  /** The shortest time a write takes, in microseconds. */
+  /** Minimum disk write latency, in microseconds. */
   readonly diskMinUs: number;
-  /** The longest. */
+  /** Maximum disk write latency without faults, in microseconds. */
   readonly diskMaxUs: number;
-  /** How many writes share a transaction at most. */
+  /** Maximum writes per disk transaction. */
   readonly transactionWritesMax: number;
-  /** Whether reads of the storage show a write from the call on, or once it is durable. */
+  /**
+   * Whether storage reads see a write as soon as it is submitted, rather than once it is durable.
+   */
   readonly visibleAtCall: boolean;
   /** The longest time a batch takes to apply, in microseconds. */
   readonly applyMaxUs: number;
-  /** How long arrivals may be collected before a turn; 0: no longer than a moment. */
+  /**
+   * Maximum delay before a scheduled event loop turn, in microseconds. 0 runs turns immediately.
+   */
   readonly turnMaxUs: number;
   /** Whether state machines are in memory, so that the nodes keep their snapshots. */
   readonly inMemory: boolean;
-  /** How many of a thousand batches the state machine makes durable at once. */
+  /** Per-mille probability that the state machine checkpoints after a batch. */
   readonly checkpointPerMille: number;
-  /** When logs are compacted. */
+  /** Log compaction thresholds. */
   readonly compaction: CompactionOptions;
-  /** Pauses of a client between operations. */
+  /** Maximum client think time between operations, in microseconds. */
   readonly thinkMaxUs: number;
-  /** How long a request of a client may take. */
+  /** Maximum client request timeout, in milliseconds. */
   readonly requestTimeoutMs: number;
-  /** Within what time the first nodes are started, in microseconds. */
+  /** Time window in which the initial members start, in microseconds. */
   readonly startsWithinUs: number;
-  /** The time between faults, about, in microseconds. */
+  /** Approximate interval between faults, in microseconds. */
   readonly faultIntervalUs: number;
   /** A weight for each of `FAULT_KINDS`. */
   readonly faultWeights: readonly number[];

@@ -1,7 +1,7 @@
 /**
- * Turns of peers as lines of the readable trace, and what goes into the trace hash of a run besides the moment of every event, the entries that are
- * written, and the results and state of every batch: two runs with the same hash did the same with the
- * same contents.
+ * Adds peer activity, client responses, faults and histories to a run's trace hash, and formats
+ * peer activity for the readable trace. Event times, entries and applied state are hashed where
+ * they occur.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { HistoryOperation } from "../checks/history.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { hashBytes, hashText, hashValue, mix, type Trace } from "./trace.ts";
 
-/** A peer has handled so many events, and wants this done. */
+/** Hashes a peer's state and effects after it handled a batch of events. */
 export function traceTurn(
   trace: Trace,
   replica: Replica,
@@ -31,17 +31,17 @@ export function traceTurn(
   for (const message of snapshots) trace.add(hashMessage(message));
 }
 
-/** A client is answered: by what is at an index, or by an error's code. */
-export function traceResponse(trace: Trace, what: string, index: number): void {
-  trace.add(mix(hashText(what), index));
+/** Hashes a client response: its outcome or error code, and its log index. */
+export function traceResponse(trace: Trace, outcome: string, index: number): void {
+  trace.add(mix(hashText(outcome), index));
 }
 
-/** A fault strikes. */
+/** Hashes an injected fault. */
 export function traceFault(trace: Trace, number: number, kind: string): void {
   trace.add(mix(hashText(kind), number));
 }
 
-/** The run is over: what clients saw, how often the rare events happened, and what did not hold. */
+/** Hashes the run's client histories, coverage counts and any violated invariant. */
 export function traceEnd(
   trace: Trace,
   histories: readonly (readonly HistoryOperation[])[],
@@ -62,7 +62,7 @@ export function traceEnd(
   if (violation !== undefined) trace.add(hashText(violation.invariant));
 }
 
-/** The entries of a message have been hashed when its sender wrote them: here their number counts. */
+/** Hashes a message. Entries contribute only their count, since they were hashed when written. */
 function hashMessage(message: Message): number {
   let hash = hashText(message.type);
   hash = mix(hash, message.to);
@@ -75,14 +75,14 @@ function hashMessage(message: Message): number {
   return message.context === undefined ? hash : hashBytes(message.context, hash);
 }
 
-/** What came in, what the peer is afterwards, and what it wants done. */
+/** Formats a peer's input events, resulting state and effects as one trace line. */
 export function describeTurn(
   replica: Replica,
   events: readonly PeerEvent[],
   effects: PeerEffects,
 ): string {
   const peer = replica.peer!;
-  const came = events.map((event) => describeEvent(event)).join(", ");
+  const received = events.map((event) => describeEvent(event)).join(", ");
   const sent = [...effects.messages, ...effects.snapshots].map((message) =>
     describeMessage(message)
   ).join(", ");
@@ -94,7 +94,7 @@ export function describeTurn(
       .filter(Boolean).join(" ");
   }).join("; ");
   return `${replica.name} ${peer.state} t${peer.term} c${peer.commitIndex} a${peer.lastApplied} ` +
-    `<- ${came}${sent && ` -> ${sent}`}${wrote && ` | writes ${wrote}`}`;
+    `<- ${received}${sent && ` -> ${sent}`}${wrote && ` | writes ${wrote}`}`;
 }
 
 function describeEvent(event: PeerEvent): string {

@@ -1,36 +1,39 @@
 /**
- * Worlds with a theme: fast and otherwise quiet clusters in which one kind of steered fault strikes
- * again and again, so that what needs several things in one order happens in a share of all runs.
+ * Environment profiles: fast, otherwise healthy clusters that repeatedly inject one targeted fault,
+ * so that multi-step scenarios occur regularly.
  *
  * @module
  */
 
-import type { Chance } from "./random.ts";
+import type { RandomStream } from "./random.ts";
 import type { Environment, FaultKind } from "./environment.ts";
 
-/** What makes a theme. */
-export interface Theme {
-  /** Weights of the kinds that exist. */
+/** Fault weights and settings that focus a run on one scenario. */
+export interface Profile {
+  /** Weights of the enabled fault kinds. */
   readonly weights: Partial<Readonly<Record<FaultKind, number>>>;
-  /** What its world has that others need not have. */
+  /** Overrides for the randomly generated environment. */
   readonly settings: Partial<Environment>;
 }
 
-const STEADY: Partial<Environment> = {
+const EAGER_COMPACTION: Partial<Environment> = {
   compaction: { entriesMax: 1, keepEntries: 0, laggingEntriesMax: 1 },
   checkpointPerMille: 900,
 };
 
-/** The themes, all as likely. */
-export const THEMES: readonly Theme[] = [
+/** All environment profiles. Each is chosen with equal probability. */
+export const PROFILES: readonly Profile[] = [
   {
     weights: { "split-majorities": 10, "crash": 1 },
     settings: {},
   },
   { weights: { "shorten-tail": 10, "crash": 1 }, settings: {} },
   { weights: { "hang-at-new-term": 10, "replay": 1 }, settings: {} },
-  { weights: { "keep-snapshot-back": 10, "reset": 1 }, settings: STEADY },
-  { weights: { "crash-installing": 10, "reset": 1 }, settings: { ...STEADY, inMemory: false } },
+  { weights: { "keep-snapshot-back": 10, "reset": 1 }, settings: EAGER_COMPACTION },
+  {
+    weights: { "crash-installing": 10, "reset": 1 },
+    settings: { ...EAGER_COMPACTION, inMemory: false },
+  },
   { weights: { "delay-echoes": 10, "replay": 1 }, settings: {} },
   { weights: { "lead-again": 10, "crash": 1 }, settings: {} },
   {
@@ -43,23 +46,23 @@ export const THEMES: readonly Theme[] = [
   },
 ];
 
-/** The world of a theme, from one that was drawn. */
-export function themedEnvironment(
+/** Applies a profile to a randomly generated environment. */
+export function applyProfile(
   drawn: Environment,
-  { settings }: Theme,
-  chance: Chance,
+  { settings }: Profile,
+  random: RandomStream,
 ): Environment {
   return {
     ...drawn,
-    electionTick: chance.between(7, 10),
+    electionTick: random.between(7, 10),
     heartbeatTick: 1,
     limits: {},
     delayMaxUs: drawn.delayMinUs + 1_500,
     lossPerMille: Math.min(drawn.lossPerMille, 5),
     diskMaxUs: drawn.diskMinUs + 1_500,
-    transactionWritesMax: chance.hits(500) ? 1 : Infinity,
+    transactionWritesMax: random.hits(500) ? 1 : Infinity,
     applyMaxUs: Math.min(drawn.applyMaxUs, 5_000),
-    thinkMaxUs: chance.between(4_000, 15_000),
+    thinkMaxUs: random.between(4_000, 15_000),
     faultIntervalUs: 30_000,
     ...settings,
   };

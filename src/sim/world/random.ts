@@ -1,6 +1,6 @@
 /**
- * Chance in a simulation: independent streams of a seed, so that what one part of the world draws
- * does not shift what another one draws.
+ * Independent random streams derived from one seed, so that draws in one simulator component do not
+ * affect another.
  *
  * @module
  */
@@ -10,42 +10,47 @@ import { EPOCH_BOUND, Random } from "../../node/mod.ts";
 const SEED_BOUND = 2 ** 53;
 const GOLDEN_RATIO = 0x9e37_79b9;
 
-/** A stream of chance. */
-export class Chance {
+/** A deterministic pseudorandom number stream. */
+export class RandomStream {
   readonly #random: Random;
 
   /**
-   * Streams of one seed do not depend on each other.
+   * Creates a stream that is independent of the seed's other streams.
    *
-   * @param seed an integer from 0 to 2^53-1.
-   * @param stream which of its streams: an integer.
+   * @param seed An integer from 0 to 2^53-1.
+   * @param stream An integer stream ID.
    */
   constructor(seed: number, stream: number) {
     const shift = Math.imul(stream + 1, GOLDEN_RATIO) >>> 0;
     this.#random = new Random((seed + shift * 65_537) % SEED_BOUND);
   }
 
-  /** An integer from 0 to `bound - 1`. */
+  /** Returns a random integer from 0 to `bound - 1`. */
   below(bound: number): number {
     return this.#random.below(bound);
   }
 
-  /** An integer from `low` to `high`, both included. */
+  /** Returns a random integer from `low` to `high`, inclusive. */
   between(low: number, high: number): number {
     return low >= high ? low : low + this.#random.below(high - low + 1);
   }
 
-  /** True in `perMille` of a thousand cases. Draws nothing when that is 0. */
+  /**
+   * Returns true with probability `perMille / 1000`. Does not advance the stream if `perMille` is
+   * 0.
+   */
   hits(perMille: number): boolean {
     return perMille > 0 && this.#random.below(1000) < perMille;
   }
 
-  /** One of `items`, which are not empty. */
+  /** Returns a random element of `items`, which must not be empty. */
   pick<Item>(items: readonly Item[]): Item {
     return items[this.#random.below(items.length)];
   }
 
-  /** The position of one of `weights`, in proportion to them; -1 when all are 0. */
+  /**
+   * Returns a random index with probability proportional to its weight, or -1 if all weights are 0.
+   */
   weighted(weights: readonly number[]): number {
     let total = 0;
     for (const weight of weights) total += weight;
@@ -58,14 +63,14 @@ export class Chance {
     return -1;
   }
 
-  /** An integer whose logarithm is spread evenly from `low` to `high`: mostly small, now and then large. */
+  /** Returns a random integer from `low` to `high`, heavily skewed toward `low`. */
   skewed(low: number, high: number): number {
     let top = low;
     while (top < high && this.#random.below(2) === 0) top = Math.min(high, top * 2 + 1);
     return this.between(low, top);
   }
 
-  /** A number for an incarnation of a peer: 48 bits. */
+  /** Returns a random 48-bit integer, such as a peer's incarnation ID. */
   epoch(): number {
     return (this.#random.next() * 65_536 + this.#random.below(65_536)) % EPOCH_BOUND;
   }

@@ -1,12 +1,12 @@
 /**
- * Draws the world of a run from its seed, so that a sweep meets quiet and wild worlds, and such in which
- * only few kinds of faults exist: those find what a mixture of all hides.
+ * Generates a run's environment from its seed. Some runs enable only a few fault kinds, which
+ * exposes bugs that a mix of all faults would mask (swarm testing).
  *
  * @module
  */
 
 import type { PeerLimits, SessionLimits } from "../../node/mod.ts";
-import type { Chance } from "./random.ts";
+import type { RandomStream } from "./random.ts";
 import {
   type Environment,
   FAULT_KINDS,
@@ -14,13 +14,13 @@ import {
   type FaultKind,
   type FaultOptions,
 } from "./environment.ts";
-import { themedEnvironment, THEMES } from "./profiles.ts";
+import { applyProfile, PROFILES } from "./profiles.ts";
 
 const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = FAULT_WEIGHTS;
 
 /**
- * A world of stalling disks and changing leaders in an otherwise fast cluster: writes are under way
- * while another leader replaces what they write.
+ * Disk stalls and leader changes in an otherwise fast cluster, so that a new leader overwrites
+ * entries whose writes are still in flight.
  */
 const STALLING_WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "isolate-leader": 5,
@@ -31,7 +31,7 @@ const STALLING_WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "loss-burst": 2,
 };
 
-/** The same while members come and go, and the new ones need snapshots. */
+/** Disk stalls during membership changes, while new members need snapshots. */
 const STALLING_MEMBERS_WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "disk-stall": 8,
   "wipe": 2,
@@ -58,67 +58,67 @@ const SMALL_SESSION_LIMITS: SessionLimits = {
   resultBytesMax: 500,
 };
 
-/** How many of a thousand worlds have a theme. */
-const THEMES_PER_MILLE = 180;
+/** Per-mille probability that a run uses an environment profile. */
+const PROFILE_PER_MILLE = 180;
 
-/** Draws a world. */
-export function drawEnvironment(chance: Chance, faults: FaultOptions): Environment {
-  const delayMinUs = chance.between(50, 800);
-  const diskMinUs = chance.between(20, 500);
-  const quiet = chance.hits(100);
-  // How many of a thousand kinds of faults exist: all, half of them, or few.
-  const kindsPerMille = chance.pick([1000, 550, 550, 200]);
-  const stalling = chance.hits(150);
-  const stallingWeights = chance.hits(300) ? STALLING_MEMBERS_WEIGHTS : STALLING_WEIGHTS;
+/** Generates a random environment, honoring the overrides in `faults`. */
+export function drawEnvironment(random: RandomStream, faults: FaultOptions): Environment {
+  const delayMinUs = random.between(50, 800);
+  const diskMinUs = random.between(20, 500);
+  const quiet = random.hits(100);
+  // Per-mille probability that each fault kind is enabled: all, about half, or a few.
+  const kindsPerMille = random.pick([1000, 550, 550, 200]);
+  const stalling = random.hits(150);
+  const stallingWeights = random.hits(300) ? STALLING_MEMBERS_WEIGHTS : STALLING_WEIGHTS;
   const weights = faults.weights ?? (stalling ? stallingWeights : undefined);
   const drawn: Environment = {
     tickUs: 10_000,
-    electionTick: chance.between(4, 10),
-    heartbeatTick: chance.hits(800) ? 1 : 2,
-    usesSessions: chance.hits(600),
-    sessionLimits: chance.hits(350) ? SMALL_SESSION_LIMITS : null,
-    sessionClockMs: chance.skewed(20, 500),
-    encodesMessages: chance.hits(350),
-    limits: chance.hits(300) ? SMALL_LIMITS : {},
+    electionTick: random.between(4, 10),
+    heartbeatTick: random.hits(800) ? 1 : 2,
+    usesSessions: random.hits(600),
+    sessionLimits: random.hits(350) ? SMALL_SESSION_LIMITS : null,
+    sessionClockMs: random.skewed(20, 500),
+    encodesMessages: random.hits(350),
+    limits: random.hits(300) ? SMALL_LIMITS : {},
     delayMinUs,
-    delayMaxUs: delayMinUs + chance.skewed(100, 12_000),
-    lossPerMille: faults.lossPerMille ?? (quiet ? 0 : chance.skewed(0, 80)),
-    duplicatePerMille: faults.duplicatePerMille ?? (quiet ? 0 : chance.skewed(0, 80)),
-    inOrder: chance.hits(400),
-    batched: chance.hits(700),
+    delayMaxUs: delayMinUs + random.skewed(100, 12_000),
+    lossPerMille: faults.lossPerMille ?? (quiet ? 0 : random.skewed(0, 80)),
+    duplicatePerMille: faults.duplicatePerMille ?? (quiet ? 0 : random.skewed(0, 80)),
+    inOrder: random.hits(400),
+    batched: random.hits(700),
     diskMinUs,
-    diskMaxUs: diskMinUs + chance.skewed(100, chance.hits(300) ? 80_000 : 10_000),
+    diskMaxUs: diskMinUs + random.skewed(100, random.hits(300) ? 80_000 : 10_000),
     transactionWritesMax: Infinity,
-    visibleAtCall: chance.hits(600),
-    applyMaxUs: chance.skewed(50, 60_000),
-    turnMaxUs: chance.hits(500) ? 0 : chance.skewed(50, 2_000),
-    inMemory: chance.hits(400),
-    checkpointPerMille: chance.between(20, 500),
-    compaction: chance.hits(750)
+    visibleAtCall: random.hits(600),
+    applyMaxUs: random.skewed(50, 60_000),
+    turnMaxUs: random.hits(500) ? 0 : random.skewed(50, 2_000),
+    inMemory: random.hits(400),
+    checkpointPerMille: random.between(20, 500),
+    compaction: random.hits(750)
       ? {
-        entriesMax: chance.skewed(1, 30),
-        keepEntries: chance.skewed(0, 15),
-        laggingEntriesMax: chance.skewed(1, 60),
+        entriesMax: random.skewed(1, 30),
+        keepEntries: random.skewed(0, 15),
+        laggingEntriesMax: random.skewed(1, 60),
       }
       : {},
-    thinkMaxUs: chance.skewed(2_000, 40_000),
-    requestTimeoutMs: chance.between(100, 600),
-    startsWithinUs: chance.hits(400) ? chance.skewed(2_000, 100_000) : 1,
-    faultIntervalUs: faults.intervalUs ?? chance.between(10_000, 90_000),
+    thinkMaxUs: random.skewed(2_000, 40_000),
+    requestTimeoutMs: random.between(100, 600),
+    startsWithinUs: random.hits(400) ? random.skewed(2_000, 100_000) : 1,
+    faultIntervalUs: faults.intervalUs ?? random.between(10_000, 90_000),
     faultWeights: FAULT_KINDS.map((kind) => {
-      const drawn = chance.hits(kindsPerMille) ? WEIGHTS[kind] ?? 0 : 0;
+      const drawn = random.hits(kindsPerMille) ? WEIGHTS[kind] ?? 0 : 0;
       return weights === undefined ? drawn : weights[kind] ?? 0;
     }),
   };
-  // Drawn after all else, so that the worlds without a theme are as they would be without themes.
+  // Draw the profile last, so that profiles do not affect the other random settings.
   const isDrawn = faults.weights === undefined && faults.intervalUs === undefined;
-  if (chance.hits(THEMES_PER_MILLE) && isDrawn) {
-    const theme = chance.pick(THEMES);
-    const themed = themedEnvironment(drawn, theme, chance);
+  if (random.hits(PROFILE_PER_MILLE) && isDrawn) {
+    const profile = random.pick(PROFILES);
+    const profiled = applyProfile(drawn, profile, random);
     return {
-      ...themed,
-      lossPerMille: faults.lossPerMille ?? themed.lossPerMille,
-      faultWeights: FAULT_KINDS.map((kind) => theme.weights[kind] ?? 0),
+      ...profiled,
+      lossPerMille: faults.lossPerMille ?? profiled.lossPerMille,
+      faultWeights: FAULT_KINDS.map((kind) => profile.weights[kind] ?? 0),
     };
   }
   if (!stalling) return drawn;

@@ -1,6 +1,5 @@
 /**
- * The trace of a run: a cheap rolling hash over everything that happens (what goes into it is in
- * `fingerprint.ts`), and, when asked for, one readable line an event.
+ * A run's trace: a rolling hash of all events (see `fingerprint.ts`) and an optional readable log.
  *
  * @module
  */
@@ -8,9 +7,9 @@
 /** Receives the lines of a readable trace. */
 export type TraceSink = (line: string) => void;
 
-/** What happened, as two 32-bit hashes that every engine computes alike. */
+/** A rolling hash of a run, kept as two 32-bit values that are identical on every runtime. */
 export class Trace {
-  /** Whether anybody reads the lines: build them only then. */
+  /** Whether a trace sink is attached. Check this before formatting a line. */
   readonly verbose: boolean;
   readonly #sink: TraceSink | undefined;
   #high = 0x811c_9dc5 | 0;
@@ -21,7 +20,7 @@ export class Trace {
     this.verbose = sink !== undefined;
   }
 
-  /** Adds a number to the hash: an integer, of which the low 32 bits count. */
+  /** Adds the low 32 bits of an integer to the hash. */
   add(value: number): void {
     const bits = value | 0;
     this.#high = Math.imul(this.#high ^ bits, 0x0100_0193);
@@ -57,7 +56,7 @@ export function hashText(text: string): number {
   return hash;
 }
 
-/** A hash of plain data. Properties that are undefined do not count: JSON leaves them out. */
+/** Hashes plain data. Undefined properties are ignored, as in JSON. */
 export function hashValue(value: unknown): number {
   if (typeof value === "number") return hashNumber(value);
   if (typeof value === "boolean") return value ? 2 : 3;
@@ -69,7 +68,7 @@ export function hashValue(value: unknown): number {
     }
     return hash;
   }
-  // Not `for in`: over objects of many shapes V8 would compile it again and again.
+  // Avoid `for in`, which V8 repeatedly recompiles for objects of many shapes.
   const names = Object.keys(value);
   for (let position = 0; position < names.length; position++) {
     const part = (value as Record<string, unknown>)[names[position]];
@@ -78,12 +77,12 @@ export function hashValue(value: unknown): number {
   return hash;
 }
 
-/** Numbers that `mix` would cut short are hashed as their text. */
+/** Hashes a number, using its string form if it is not a 32-bit integer. */
 function hashNumber(value: number): number {
   return value === (value | 0) ? mix(1, value) : hashText(String(value));
 }
 
-/** Hashes of names of properties: there are few. */
+/** Cache of property name hashes. */
 const NAMES = new Map<string, number>();
 const NAMES_MAX = 1_000;
 

@@ -1,5 +1,5 @@
 /**
- * What every part of a simulated world shares: virtual time, the future, the trace, the counts.
+ * The simulation's event loop and shared state: virtual time, event queue, trace and coverage.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Environment } from "./environment.ts";
 import { type Action, EventQueue } from "./event_queue.ts";
 import { Trace, type TraceSink } from "./trace.ts";
 
-/** Somebody who waits for a moment. */
+/** A pending wait for a condition, with a deadline. */
 interface Watch {
   readonly holds: () => boolean;
   readonly end: number;
@@ -17,24 +17,24 @@ interface Watch {
 }
 
 /**
- * How many links of a chain of promises belong to the event that began it: all that follows from a write or a
- * batch. A start or a snapshot goes on with the next events.
+ * Microtask rounds run as part of one event. This is enough for the promise chain after a write or
+ * an applied batch. Longer chains, such as startup or snapshots, continue during later events.
  */
-const LINKS = 10;
+const MICROTASK_ROUNDS = 10;
 
-/** Time, future, trace and counts of one run. */
+/** Virtual time, event queue, trace and coverage of one run. */
 export class World {
   readonly environment: Environment;
   readonly coverage: Coverage = new Coverage();
   readonly trace: Trace;
   readonly #queue: EventQueue = new EventQueue();
   #watches: Watch[] = [];
-  /** What happens once all is there that came with the current event. */
+  /** Actions to run after the current event's microtasks. */
   #soon: Action[] = [];
-  /** How long the promises are given to bring all that belongs to the current event. */
-  #links = 0;
-  /** What happens outside this world, and belongs to the current event all the same. */
-  #outside: Promise<void>[] = [];
+  /** Microtask rounds remaining for the current event. */
+  #roundsLeft = 0;
+  /** Real asynchronous work that must finish before the next event. */
+  #externalWork: Promise<void>[] = [];
   #failure: { readonly error: unknown } | undefined;
   #now = 0;
   #steps = 0;
@@ -49,46 +49,46 @@ export class World {
     return this.#now;
   }
 
-  /** How much has happened. */
+  /** Number of events run so far. */
   get steps(): number {
     return this.#steps;
   }
 
-  /** Lets something happen later. */
+  /** Schedules an action after `delayUs` microseconds of virtual time. */
   schedule(delayUs: number, action: Action): void {
     this.#queue.push(this.#now + delayUs, action);
   }
 
-  /** Promises have something to go on with: all that they bring belongs to the current event. */
-  stir(): void {
-    this.#links = LINKS;
+  /** Makes pending promise continuations run before the next event. */
+  requestFlush(): void {
+    this.#roundsLeft = MICROTASK_ROUNDS;
   }
 
-  /** Lets something happen after the current event and all that it has brought, at the same time. */
+  /** Runs an action after the current event and its microtasks, without advancing virtual time. */
   soon(action: Action): void {
     this.#soon.push(action);
   }
 
-  /** Lets nothing else happen before something real has, as work on files. */
+  /** Delays the next event until real asynchronous work, such as file I/O, completes. */
   holdFor(work: Promise<void>): void {
-    this.#outside.push(work);
-    this.stir();
+    this.#externalWork.push(work);
+    this.requestFlush();
   }
 
-  /** Ends the run with the current event. For errors where nobody would hear of them. */
+  /** Fails the run after the current event. Use where a thrown error would be swallowed. */
   fail(error: unknown): void {
     this.#failure ??= { error };
   }
 
   /**
-   * Waits for a moment: asks after each step whether `holds`, for `patienceUs` at most, and says so
-   * once. What waits costs nothing while nobody does, and is no event of its own.
+   * Evaluates `holds` after each event. Calls `then` once: with true when the condition holds, or
+   * with false after `timeoutUs`. Does not add an event to the queue.
    */
-  watch(holds: () => boolean, patienceUs: number, then: (held: boolean) => void): void {
-    this.#watches.push({ holds, end: this.#now + patienceUs, then });
+  watch(holds: () => boolean, timeoutUs: number, then: (held: boolean) => void): void {
+    this.#watches.push({ holds, end: this.#now + timeoutUs, then });
   }
 
-  /** Lets one thing after another happen until `isOver` says so, which is asked before each. */
+  /** Runs events in order until `isOver`, which is checked before each event, returns true. */
   async run(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       this.#now = this.#queue.nextTime;
@@ -97,7 +97,7 @@ export class World {
       this.#queue.pop()!();
       await this.#settle();
       if (this.#watches.length > 0) {
-        this.#tellWatches();
+        this.#checkWatches();
         await this.#settle();
       }
       if (this.#failure !== undefined) throw this.#failure.error;
@@ -105,14 +105,14 @@ export class World {
   }
 
   async #settle(): Promise<void> {
-    while (this.#links > 0 || this.#soon.length > 0) {
-      if (this.#outside.length > 0) {
-        await Promise.all(this.#outside.splice(0));
-        this.stir();
+    while (this.#roundsLeft > 0 || this.#soon.length > 0) {
+      if (this.#externalWork.length > 0) {
+        await Promise.all(this.#externalWork.splice(0));
+        this.requestFlush();
       }
-      // No other promise of a simulated node waits for anything real.
-      while (this.#links > 0) {
-        this.#links--;
+      // The remaining promises depend on no real I/O, so running microtasks is enough.
+      while (this.#roundsLeft > 0) {
+        this.#roundsLeft--;
         await undefined;
       }
       for (const action of this.#soon.splice(0)) action();
@@ -124,7 +124,7 @@ export class World {
     this.trace.line(this.#now, text);
   }
 
-  #tellWatches(): void {
+  #checkWatches(): void {
     const watches = this.#watches;
     this.#watches = [];
     for (const watch of watches) {

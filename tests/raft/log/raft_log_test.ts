@@ -1,4 +1,4 @@
-/** The log, stable and unstable as one, against a plain array. */
+/** Tests `RaftLog` (stable and unstable entries) against an array model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -32,7 +32,10 @@ const snapshotOf = (index: number, term: number): Snapshot => ({
   data: new Uint8Array(0),
 });
 
-/** A log of these terms, the first `stable` entries of it in storage, after a snapshot of `base`. */
+/**
+ * Builds a log with these terms after a snapshot at `base`. The first `stable` entries are in
+ * storage.
+ */
 function logOf(
   terms: readonly number[],
   stable: number,
@@ -47,7 +50,7 @@ function logOf(
   return log;
 }
 
-/** The obvious model of a log: the terms of all entries that were ever kept, and where it stands. */
+/** Reference model of a log: an array of terms plus the log's indexes. */
 class Model {
   readonly base: number;
   readonly baseTerm: number;
@@ -122,7 +125,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 const between = (low: number, high: number, at: number) => low + Math.round((high - low) * at);
 
-test("the log behaves as a plain array, wherever its entries are", async () => {
+test("the log matches an array model for any split of stable and unstable entries", async () => {
   const base = fc.integer({ min: 0, max: 5 });
   await fc.assert(
     fc.property(base, fc.array(step, { maxLength: 30 }), share, (baseIndex, steps, cut) => {
@@ -144,7 +147,8 @@ test("the log behaves as a plain array, wherever its entries are", async () => {
           log.append(entries);
           replace(entries);
         } else if (what.kind === "leader") {
-          // What a correct leader may send: it agrees with this log on a prefix past the commit index.
+          // Generate a valid append: the leader's log matches this log at least up to the commit
+          // index.
           const previous = between(model.committed, model.last, what.at);
           const shared = Math.min(what.count, 2);
           const term = (model.term(model.last) ?? 0) + 1;
@@ -219,9 +223,9 @@ test("a log matches where it has the same term, and nowhere else (Raft §5.3)", 
   assert.equal(log.maybeAppend(2, 3, [], 0), 3);
 });
 
-test("conflicting entries and all that follow are cut off, equal ones are kept (Raft §5.3)", () => {
+test("appending truncates from the first conflict and keeps matching entries (Raft §5.3)", () => {
   const log = logOf([1, 1, 1, 1], 4);
-  // The same entries again, shorter than what is there: nothing is cut off.
+  // Re-appending a prefix of the existing entries truncates nothing.
   log.maybeAppend(1, 1, entriesFrom(2, [1]), 0);
   assert.equal(log.lastIndex(), 4);
   assert.equal(log.unstable.length, 0);
@@ -255,7 +259,7 @@ test("only entries of the given term are committed by counting (Raft §5.4.2)", 
   assert.equal(log.committed, 2);
 });
 
-test("the conflict by term is the last place where the logs may match", async () => {
+test("findConflictByTerm() returns the last index at which the logs may match", async () => {
   await fc.assert(fc.property(
     fc.array(fc.integer({ min: 0, max: 1 }), { minLength: 1, maxLength: 8 }),
     fc.integer({ min: 0, max: 10 }),
@@ -265,7 +269,7 @@ test("the conflict by term is the last place where the logs may match", async ()
       const terms = steps.map((more) => current += more);
       const log = logOf(terms, 3, { index: 2, term: 1 });
       const at = (i: number) => i === 2 ? 1 : terms[i - 3];
-      // Obvious: walk down to the first entry whose term is unknown or not too large.
+      // Reference: scan backward to the first entry whose term is unknown or small enough.
       let expected = index;
       while (expected > 0 && at(expected) !== undefined && at(expected) > term) expected--;
       assert.deepEqual(log.findConflictByTerm(index, term), {
@@ -276,7 +280,7 @@ test("the conflict by term is the last place where the logs may match", async ()
   ));
 });
 
-test("committed entries are paged by size, and the rest waits for what is being applied", () => {
+test("committed entries are delivered in size-limited batches as earlier ones are applied", () => {
   const sizes = entriesFrom(1, [1, 1, 1, 1]).map(entrySize);
   const log = logOf([1, 1, 1, 1], 4, undefined, sizes[0] + sizes[1]);
   log.commitTo(4);
@@ -288,9 +292,9 @@ test("committed entries are paged by size, and the rest waits for what is being 
   assert.deepEqual(log.nextCommitted(true).map((entry) => entry.index), [3]);
 });
 
-test("a page that the size limit cut short pauses until some of it is applied", () => {
+test("a batch truncated by the size limit pauses delivery until entries are applied", () => {
   const sizes = entriesFrom(1, [1, 1, 1]).map(entrySize);
-  // Room is left after the first page, but not enough for the next entry.
+  // The first batch leaves some size budget, but not enough for the next entry.
   const log = logOf([1, 1, 1], 3, undefined, sizes[0] + sizes[1] + 1);
   log.commitTo(3);
   const page = log.nextCommitted(true);
@@ -307,7 +311,7 @@ test("with asynchronous writes only stable entries are applied", () => {
   assert.deepEqual(log.nextCommitted(true).map((entry) => entry.index), [1, 2, 3]);
 });
 
-test("nothing is applied while a snapshot waits", () => {
+test("no entries are applied while a snapshot is pending", () => {
   const log = logOf([1, 1, 1], 3);
   log.restore(snapshotOf(8, 2));
   assert.deepEqual([log.firstIndex(), log.lastIndex(), log.lastTerm()], [9, 8, 2]);
@@ -327,7 +331,7 @@ test("a received snapshot is preferred to the one in storage", () => {
   assert.equal(log.snapshot().metadata.index, 8);
 });
 
-test("scanning visits every entry in pages, until told to stop", () => {
+test("scan() visits entries in pages until the callback returns false", () => {
   const log = logOf([1, 1, 1, 1, 1], 3);
   const pages: number[][] = [];
   log.scan(2, 6, entrySize(entriesFrom(2, [1])[0]), (page) => {
@@ -337,7 +341,7 @@ test("scanning visits every entry in pages, until told to stop", () => {
   assert.deepEqual(pages, [[2], [3], [4]]);
 });
 
-test("reading what was compacted is refused, reading beyond the end is a bug", () => {
+test("reading compacted entries fails, and reading past the end violates an invariant", () => {
   const log = logOf([1, 1], 1, { index: 4, term: 1 });
   assert.throws(() => log.slice(4, 6, Infinity), CompactedError);
   assert.throws(() => log.entries(4, Infinity), CompactedError);
@@ -346,7 +350,7 @@ test("reading what was compacted is refused, reading beyond the end is a bug", (
   assert.throws(() => log.slice(6, 5, Infinity), RaftInvariantError);
 });
 
-test("the log refuses to forget what is committed, and to run ahead of itself", () => {
+test("the log rejects overwriting committed entries and out-of-range indexes", () => {
   const log = logOf([1, 1, 1], 3);
   log.commitTo(2);
   assert.throws(() => log.append(entriesFrom(2, [2])), RaftInvariantError);
@@ -359,7 +363,7 @@ test("the log refuses to forget what is committed, and to run ahead of itself", 
   assert.throws(() => log.appliedTo(1, 0), RaftInvariantError);
 });
 
-test("errors of a storage are known ones, or stop the replica", () => {
+test("expected storage errors are handled and other errors propagate", () => {
   let failure: Error = new UnavailableError();
   const failing: LogStorage = {
     initialState: () => ({ hardState: EMPTY_HARD_STATE, confState: CONF }),

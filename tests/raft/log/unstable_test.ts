@@ -1,4 +1,4 @@
-/** The unstable tail of the log against a plain array. */
+/** Tests the unstable log against an array model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -10,7 +10,7 @@ fc.configureGlobal({ numRuns: 300 });
 
 const START = 5;
 
-/** The obvious model: the unstable entries with a mark on those whose write has begun. */
+/** Reference model: the unstable entries, each flagged once its write has started. */
 interface Model {
   offset: number;
   entries: { entry: RaftLogEntry; begun: boolean }[];
@@ -85,7 +85,7 @@ function perform(unstable: Unstable, model: Model, what: Step): void {
     model.snapshot = snapshot;
     model.snapshotBegun = false;
   } else {
-    // Off by `ahead` from the right one, which must leave it alone.
+    // A nonzero `ahead` makes the acknowledgement mismatch, so it must be ignored.
     const index = (model.snapshot?.metadata.index ?? 0) + what.ahead;
     unstable.stableSnapshotTo(index);
     if (what.ahead === 0) model.snapshot = undefined;
@@ -113,7 +113,7 @@ function compare(unstable: Unstable, model: Model): void {
   }
 }
 
-test("the unstable tail behaves as a plain array with a mark on what is being written", async () => {
+test("the unstable log matches an array model that tracks in-progress writes", async () => {
   await fc.assert(fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     const unstable = new Unstable(START);
     const model: Model = { offset: START, entries: [], snapshot: undefined, snapshotBegun: false };
@@ -124,14 +124,14 @@ test("the unstable tail behaves as a plain array with a mark on what is being wr
   }));
 });
 
-test("a slice belongs to its caller", () => {
+test("slice() returns a copy", () => {
   const unstable = new Unstable(1);
   unstable.truncateAndAppend(entriesFrom(1, [1, 1, 1]));
   unstable.slice(1, 4).length = 0;
   assert.equal(unstable.length, 3);
 });
 
-test("an append does not change an array that was handed out before", () => {
+test("appending does not modify a previously returned array", () => {
   const unstable = new Unstable(1);
   const given = entriesFrom(1, [1, 1]);
   unstable.truncateAndAppend(given);
@@ -142,7 +142,7 @@ test("an append does not change an array that was handed out before", () => {
   assert.deepEqual(taken.map((entry) => entry.term), [1, 1]);
 });
 
-test("a gap and a slice out of bounds are bugs", () => {
+test("a gap or an out-of-bounds slice violates an invariant", () => {
   const unstable = new Unstable(3);
   assert.throws(() => unstable.truncateAndAppend(entriesFrom(5, [1])), RaftInvariantError);
   unstable.truncateAndAppend(entriesFrom(3, [1, 1]));

@@ -1,4 +1,4 @@
-/** The changer of configurations under random changes, and what restoring one accepts. */
+/** Property tests for applying and restoring configurations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -54,7 +54,7 @@ function checkInvariants({ confState, progress }: Membership): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
   assert.ok(isDisjoint(voters, learners), "no learner votes");
   assert.ok(isDisjoint(votersOutgoing, learners), "no learner votes in the outgoing half");
-  assert.ok(isDisjoint(learnersNext, voters), "who is to be a learner does not stay a voter");
+  assert.ok(isDisjoint(learnersNext, voters), "learnersNext and the incoming voters are disjoint");
   assert.ok(learnersNext.every((id) => votersOutgoing.includes(id)));
   if (votersOutgoing.length === 0) {
     assert.equal(learnersNext.length, 0);
@@ -70,7 +70,7 @@ function checkInvariants({ confState, progress }: Membership): void {
   for (const [id, state] of progress) assert.equal(state.isLearner, learners.includes(id));
 }
 
-/** Every set of voters that can decide alone. */
+/** Returns every quorum of a configuration. */
 function quorums({ confState }: Membership): number[][] {
   const halves = [confState.voters, confState.votersOutgoing].filter((half) => half.length > 0);
   const universe = [...new Set(halves.flat())];
@@ -85,7 +85,7 @@ function quorums({ confState }: Membership): number[][] {
   return result;
 }
 
-test("every configuration that changes lead to keeps the invariants", async () => {
+test("every reachable configuration satisfies the invariants", async () => {
   await fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
@@ -93,7 +93,7 @@ test("every configuration that changes lead to keeps the invariants", async () =
   }));
 });
 
-test("every quorum of a configuration meets every quorum of the next", async () => {
+test("quorums of consecutive configurations intersect", async () => {
   await fc.assert(
     fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
       let membership = restore({ voters: [1, 2, 3] });
@@ -110,7 +110,7 @@ test("every quorum of a configuration meets every quorum of the next", async () 
   );
 });
 
-test("a change leaves the membership it starts from as it was", async () => {
+test("a change does not modify its input", async () => {
   await fc.assert(fc.property(fc.array(change, { maxLength: 6 }), change, (changes, last) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
@@ -122,7 +122,7 @@ test("a change leaves the membership it starts from as it was", async () => {
   }));
 });
 
-test("restoring the configuration that changes led to gives it back", async () => {
+test("every reachable configuration can be restored", async () => {
   await fc.assert(fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
     let membership = restore({ voters: [1, 2, 3] });
     for (const what of changes) membership = attempt(membership, what) ?? membership;
@@ -132,7 +132,7 @@ test("restoring the configuration that changes led to gives it back", async () =
   }));
 });
 
-test("a joint change ends where the same simple changes end, one at a time", async () => {
+test("a joint change has the same result as the equivalent simple changes", async () => {
   const steps = fc.array(
     fc.record({
       type: fc.constantFrom<ConfChangeType>("add-node", "remove-node", "add-learner"),
@@ -154,7 +154,7 @@ test("a joint change ends where the same simple changes end, one at a time", asy
   }));
 });
 
-/** Every configuration over peers 1 to 3, sensible or not. */
+/** Every valid or invalid configuration of peers 1 to 3. */
 function* everyConfState(): Generator<ConfState> {
   const subset = (mask: number) => [1, 2, 3].filter((id) => (mask >> (id - 1)) & 1);
   for (let i = 0; i < 8 ** 4 * 2; i++) {
@@ -168,7 +168,7 @@ function* everyConfState(): Generator<ConfState> {
   }
 }
 
-test("restoring accepts exactly the configurations that changes can lead to", () => {
+test("restoring accepts exactly the reachable configurations", () => {
   const key = (confState: ConfState) => JSON.stringify(createConfState(confState));
   const empty = restore({});
   const reached = new Map([[key(empty.confState), empty]]);
@@ -217,8 +217,8 @@ test("restoring accepts exactly the configurations that changes can lead to", ()
   }
 });
 
-test("restoring refuses ids that are none, and ids named twice", () => {
-  const refused: Partial<ConfState>[] = [
+test("restoring rejects invalid and duplicate ids", () => {
+  const invalidStates: Partial<ConfState>[] = [
     { voters: [0] },
     { voters: [1.5] },
     { voters: [Number.MAX_SAFE_INTEGER] },
@@ -226,7 +226,7 @@ test("restoring refuses ids that are none, and ids named twice", () => {
     { voters: [1, 1] },
     { voters: [1], learners: [2, 2] },
   ];
-  for (const fields of refused) assert.throws(() => restore(fields), ConfChangeError);
+  for (const fields of invalidStates) assert.throws(() => restore(fields), ConfChangeError);
 });
 
 test("a peer that joins is probed from the end of the log and counts as active at first", () => {
@@ -247,7 +247,7 @@ test("a voter that is demoted in a joint configuration votes until it is left", 
   assert.equal(left.progress.get(1)?.isLearner, true);
 });
 
-test("what is known about a peer survives a change of the others and its own demotion", () => {
+test("a peer's progress survives other changes and its own demotion", () => {
   const from = restore({ voters: [1, 2, 3] });
   const state = from.progress.get(2)!;
   state.matchIndex = 7;
@@ -259,7 +259,7 @@ test("what is known about a peer survives a change of the others and its own dem
   assert.equal(next.progress.get(2)?.isLearner, true);
 });
 
-test("changes that do not fit are refused with what is wrong", () => {
+test("invalid changes are rejected with a reason", () => {
   const three = restore({ voters: [1, 2, 3] });
   const joint = enterJoint(three, false, [{ type: "add-node", peerId: 4 }], PEERS);
   const cases: [() => unknown, string][] = [
@@ -293,7 +293,7 @@ test("changes that do not fit are refused with what is wrong", () => {
   }
 });
 
-test("a membership that contradicts itself is a bug, not a refusal", () => {
+test("an inconsistent membership violates an invariant", () => {
   const wrong: Membership = {
     confState: createConfState({ voters: [1, 2] }),
     progress: restore({ voters: [1] }).progress,

@@ -1,4 +1,4 @@
-/** The bytes of configuration changes, and the sizes of entries, against protobufjs and the .proto file. */
+/** Checks configuration change encoding and entry sizes against protobufjs and the .proto file. */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { test } from "node:test";
@@ -36,7 +36,7 @@ const TRANSITIONS = ["auto", "joint-implicit", "joint-explicit"] as const;
 const integer = fc.oneof(
   fc.integer({ min: 0, max: 300 }),
   fc.maxSafeNat(),
-  // The edges between lengths of the encoding.
+  // Values at the boundaries between varint lengths.
   fc.constantFrom(...[7, 14, 21, 28, 35, 42, 49].flatMap((bits) => [2 ** bits - 1, 2 ** bits])),
 );
 const peerId = integer.map((id) => Math.min(id, PEER_ID_MAX));
@@ -58,7 +58,7 @@ const entry: fc.Arbitrary<RaftLogEntry> = fc.record({
   context: fc.option(someBytes, { nil: undefined }),
 });
 
-/** protobufjs wants a Long, or its parts, for what does not fit 32 bits. */
+/** protobufjs needs a Long, or its low and high words, for values above 32 bits. */
 const long = (value: number) => protobuf.util.LongBits.fromNumber(value).toLong(true);
 const singleFields = (single: ConfChangeSingle) => ({
   ...(single.type === "add-node" ? {} : { changeType: CHANGE_TYPES.indexOf(single.type) }),
@@ -68,7 +68,7 @@ const contextFields = (data: Uint8Array | undefined) =>
   data === undefined || data.length === 0 ? {} : { context: data };
 const plain = (data: Uint8Array) => [...data];
 
-test("a change of one peer is encoded as protobufjs does, and read back", async () => {
+test("ConfChange encoding matches protobufjs and round-trips", async () => {
   await fc.assert(
     fc.property(change, (what) => {
       const encoded = encodeConfChange(what);
@@ -83,7 +83,7 @@ test("a change of one peer is encoded as protobufjs does, and read back", async 
   );
 });
 
-test("a change of many peers is encoded as protobufjs does, and read back", async () => {
+test("ConfChangeV2 encoding matches protobufjs and round-trips", async () => {
   await fc.assert(
     fc.property(changeV2, (what) => {
       const encoded = encodeConfChangeV2(what);
@@ -100,7 +100,7 @@ test("a change of many peers is encoded as protobufjs does, and read back", asyn
   );
 });
 
-test("any bytes decode to a change or are refused with a typed error", async () => {
+test("any bytes decode to a change or are rejected with a typed error", async () => {
   await fc.assert(
     fc.property(someBytes, fc.boolean(), (data, v2) => {
       try {
@@ -113,7 +113,7 @@ test("any bytes decode to a change or are refused with a typed error", async () 
   );
 });
 
-test("cut and changed encodings decode or are refused with a typed error", async () => {
+test("truncated and mutated encodings decode or fail with a typed error", async () => {
   await fc.assert(
     fc.property(changeV2, fc.nat(), fc.nat(255), fc.nat(), (what, at, value, length) => {
       const data = encodeConfChangeV2(what).slice();
@@ -128,7 +128,7 @@ test("cut and changed encodings decode or are refused with a typed error", async
   );
 });
 
-test("the empty change takes no bytes, and no bytes are the empty change", () => {
+test("the empty change round-trips as zero bytes", () => {
   const empty: ConfChangeV2 = { transition: "auto", changes: [], context: undefined };
   assert.equal(encodeConfChangeV2(empty).length, 0);
   assert.deepEqual(decodeConfChange("conf-change-v2", new Uint8Array(0)), empty);
@@ -146,7 +146,7 @@ test("a field of the wrong wire type is unknown", () => {
   assert.deepEqual(decoded, { type: "add-node", peerId: 7, context: undefined });
 });
 
-test("malformed bytes are refused, and the reason says how", () => {
+test("malformed bytes are rejected with a reason", () => {
   const tooLong = [0x18, ...Array(10).fill(0x80), 1];
   const cases: [number[], RegExp][] = [
     [[0x18], /truncated number/],
@@ -162,11 +162,11 @@ test("malformed bytes are refused, and the reason says how", () => {
     [[0x4b], /wire type 3/],
     [[0x10, 3], /unexpected conf type 3/],
   ];
-  for (const [data, why] of cases) {
+  for (const [data, reason] of cases) {
     assert.throws(
       () => decodeConfChange("conf-change", Uint8Array.from(data)),
-      (error: unknown) => error instanceof ConfChangeError && why.test(error.message),
-      String(why),
+      (error: unknown) => error instanceof ConfChangeError && reason.test(error.message),
+      String(reason),
     );
   }
   assert.throws(() => decodeConfChange("conf-change-v2", Uint8Array.from([8, 3])), /transition 3/);
@@ -176,7 +176,7 @@ test("malformed bytes are refused, and the reason says how", () => {
   );
 });
 
-test("a peer id that belongs to a storage thread is refused both ways", () => {
+test("storage thread ids are rejected when encoding and decoding", () => {
   const id = PEER_ID_MAX + 1;
   assert.throws(
     () => encodeConfChange({ type: "add-node", peerId: id, context: undefined }),
@@ -186,7 +186,7 @@ test("a peer id that belongs to a storage thread is refused both ways", () => {
   assert.throws(() => decodeConfChange("conf-change", encoded), ConfChangeError);
 });
 
-test("what has no number in eraftpb cannot be encoded", () => {
+test("values that eraftpb does not define cannot be encoded", () => {
   const context = undefined;
   assert.throws(
     () => encodeConfChange({ type: "update-node", peerId: 1, context }),
@@ -207,14 +207,14 @@ test("what has no number in eraftpb cannot be encoded", () => {
   );
 });
 
-test("the decoded context is a copy of its own", () => {
+test("the decoded context is a copy", () => {
   const data = encodeConfChange({ type: "add-node", peerId: 1, context: bytes("abc") });
   const decoded = decodeConfChange("conf-change", data);
   data.fill(0);
   assert.deepEqual(decoded.context, bytes("abc"));
 });
 
-test("a change of one peer is a change of the general kind that uses no joint configuration", () => {
+test("toConfChangeV2() converts a ConfChange to a non-joint change", () => {
   const one: ConfChange = { type: "add-learner", peerId: 3, context: bytes("c") };
   const general = toConfChangeV2(one);
   assert.equal(isConfChangeV2(one), false);

@@ -1,4 +1,6 @@
-/** Changes of the configuration: thesis §4.1 (one at a time), §4.2.1 (learners), §4.3 (joint consensus). */
+/**
+ * Configuration changes: thesis §4.1 (one at a time), §4.2.1 (learners), §4.3 (joint consensus).
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -38,7 +40,7 @@ function proposeChange(network: Network, id: number, what: ConfChange | ConfChan
   network.settle();
 }
 
-test("a member that was added catches up and counts (thesis §4.1)", () => {
+test("an added voter catches up and counts toward the quorum (thesis §4.1)", () => {
   const network = new Network();
   const alone = createConfState({ voters: [1] });
   const both = createConfState({ voters: [1, 2] });
@@ -47,7 +49,7 @@ test("a member that was added catches up and counts (thesis §4.1)", () => {
   network.isolate(2);
   network.elect(1);
   proposeChange(network, 1, change("add-node", 2));
-  // What joins gets the configuration with a snapshot that has it.
+  // The joining member learns the configuration from a snapshot that includes it.
   const metadata = { index: first.appliedIndex, term: 1, confState: both };
   first.storage.compact(first.appliedIndex, { metadata, data: new Uint8Array(0) }).catch(() => {});
   network.heal();
@@ -90,7 +92,7 @@ test("a second change waits until the first is applied (thesis §4.1)", () => {
   assert.deepEqual(types(leader, 4), ["conf-change"]);
 });
 
-test("of two changes in one proposal only the first is taken, and places are kept", () => {
+test("only the first of two changes in a proposal is accepted, and indexes are preserved", () => {
   const leader = makeLeader(single());
   leader.step(message("append-response", { index: 1, term: 1 }));
   leader.drive();
@@ -127,7 +129,7 @@ test("a change dropped with its proposal is not pending", () => {
   assert.deepEqual(types(leader, 3), ["conf-change"]);
 });
 
-test("a new leader takes no change before all that its log held is applied (thesis §4.1)", () => {
+test("a new leader accepts no change until its existing log is applied (thesis §4.1)", () => {
   const leader = single();
   leader.step(message("append", { term: 1, entries: [createEntry({ index: 1, term: 1 })] }));
   leader.drive();
@@ -142,7 +144,7 @@ test("a new leader takes no change before all that its log held is applied (thes
   assert.deepEqual(types(leader, 4), ["conf-change"]);
 });
 
-test("bytes that are no configuration change refuse the whole proposal", () => {
+test("an undecodable configuration change rejects the whole proposal", () => {
   const leader = makeLeader(single());
   leader.step(message("append-response", { index: 1, term: 1 }));
   leader.drive();
@@ -156,17 +158,17 @@ test("bytes that are no configuration change refuse the whole proposal", () => {
   }
 });
 
-test("changes that do not fit are replaced by empty entries", () => {
+test("invalid changes are replaced by empty entries", () => {
   const network = Network.of(2);
   network.elect(1);
-  const misfits = [
+  const invalidChanges = [
     LEAVE,
     changes("joint-explicit"),
     changes("joint-explicit", ["remove-node", 1], ["remove-node", 2]),
   ];
-  for (const misfit of misfits) {
+  for (const invalidChange of invalidChanges) {
     const before = network.member(1).lastIndex;
-    proposeChange(network, 1, misfit);
+    proposeChange(network, 1, invalidChange);
     assert.deepEqual(types(network.member(1), before + 1), ["normal"]);
     assert.deepEqual(network.member(1).configurations, []);
   }
@@ -176,7 +178,7 @@ test("changes that do not fit are replaced by empty entries", () => {
   assert.deepEqual(types(network.member(1), before + 1), ["normal"], "no voter would be left");
 });
 
-test("without validation every change that can be read is appended", () => {
+test("with validation disabled, every decodable change is appended", () => {
   const leader = makeLeader(single({ disableConfChangeValidation: true }));
   leader.node.proposeConfChange(change("add-node", 4));
   leader.node.proposeConfChange(LEAVE);
@@ -186,7 +188,7 @@ test("without validation every change that can be read is appended", () => {
   assert.ok(leader.step(message("propose", { entries: [broken] })) instanceof ConfChangeError);
 });
 
-test("an applied change that does not fit is refused, and nothing changes", () => {
+test("applying an invalid change fails and leaves the configuration unchanged", () => {
   const leader = makeLeader(single());
   const before = leader.node.status();
   assert.throws(() => leader.node.applyConfChange(LEAVE), ConfChangeError);
@@ -217,7 +219,7 @@ test("an implicit joint change is left automatically even when it is small", () 
   assert.deepEqual(conf(network, 1), createConfState({ voters: [1], learners: [2] }));
 });
 
-test("an explicit joint configuration is left when the application says so, and not before", () => {
+test("an explicit joint configuration is left only on request", () => {
   const network = Network.of(3);
   network.elect(1);
   proposeChange(network, 1, changes("joint-explicit", ["remove-node", 3]));
@@ -238,7 +240,7 @@ test("a joint configuration is left by the leader's entry once it is applied, no
   leader.drive();
   leader.step(message("append-response", { index: 2, term: 1 }));
   leader.drive();
-  // Both majorities, {1,2,4} and {1,2,3}, are needed to commit the leaving; 1 and 2 are both.
+  // Leaving needs majorities of both {1,2,4} and {1,2,3}. Peers 1 and 2 satisfy both.
   assert.deepEqual(leader.node.status().confState.votersOutgoing, [1, 2, 3]);
   assert.deepEqual(types(leader, 3), ["conf-change-v2"]);
   leader.node.propose(bytes("x"));
@@ -249,7 +251,7 @@ test("a joint configuration is left by the leader's entry once it is applied, no
   assert.deepEqual(leader.node.status().confState, createConfState({ voters: [1, 2, 4] }));
 });
 
-test("while the leaving is under way it is not proposed again", () => {
+test("the leave-joint entry is not proposed again while it is pending", () => {
   const leader = makeLeader(single());
   leader.step(message("append-response", { index: 1, term: 1 }));
   leader.drive();
@@ -279,7 +281,7 @@ test("a joint configuration whose leader died is left by the next one", () => {
   assert.deepEqual(conf(network, 4), conf(network, 2));
 });
 
-test("a smaller quorum commits what it allows as soon as it is applied", () => {
+test("applying a change that shrinks the quorum advances the commit index", () => {
   const network = Network.of(2);
   network.elect(1);
   network.node(1).proposeConfChange(change("remove-node", 2));
@@ -291,7 +293,7 @@ test("a smaller quorum commits what it allows as soon as it is applied", () => {
   assert.deepEqual(network.member(1).commands(), ["alone"]);
 });
 
-test("applying a removal commits the entries behind it, and serves the reads that waited", () => {
+test("applying a removal commits later entries and releases postponed reads", () => {
   const leader = makeLeader(single({}, { voters: [1, 2, 3, 4] }));
   leader.node.readIndex(bytes("r"));
   leader.step(message("append-response", { from: 2, index: 1, term: 1 }));
@@ -301,10 +303,10 @@ test("applying a removal commits the entries behind it, and serves the reads tha
   leader.node.applyConfChange(change("remove-node", 4));
   assert.equal(leader.commit, 1);
   const beats = leader.drive().filter((m) => m.type === "heartbeat");
-  assert.equal(beats.length, 2, "the postponed read asks for its confirmation");
+  assert.equal(beats.length, 2, "the postponed read starts a heartbeat round");
 });
 
-test("a new peer is sent to at once", () => {
+test("a new peer is probed immediately", () => {
   const leader = makeLeader(single());
   for (const from of [2, 3]) {
     leader.step(message("append-response", { from, index: 1, term: 1 }));
@@ -314,7 +316,7 @@ test("a new peer is sent to at once", () => {
   assert.deepEqual(leader.drive().map((m) => [m.type, m.to]), [["append", 4]]);
 });
 
-test("a leader that was removed goes on until it is replaced, without counting itself", () => {
+test("a removed leader keeps leading without counting toward the quorum", () => {
   const network = Network.of(3);
   network.elect(1);
   proposeChange(network, 1, change("remove-node", 1));
@@ -327,7 +329,7 @@ test("a leader that was removed goes on until it is replaced, without counting i
   assert.deepEqual(network.member(3).commands(), ["y"]);
 });
 
-test("a leader steps down at its removal or demotion when told to", () => {
+test("with stepDownOnRemoval, a removed or demoted leader steps down", () => {
   for (const what of [change("remove-node", 1), change("add-learner", 1)]) {
     const network = Network.of(3, { stepDownOnRemoval: true });
     network.elect(1);
@@ -357,7 +359,7 @@ test("a learner that is promoted votes and counts (thesis §4.2.1)", () => {
   network.elect(2);
 });
 
-test("adding what is there already changes nothing", () => {
+test("adding an existing member is a no-op", () => {
   const network = Network.of(2);
   network.elect(1);
   proposeChange(network, 1, change("add-node", 2));
@@ -366,7 +368,7 @@ test("adding what is there already changes nothing", () => {
   assert.deepEqual(conf(network, 1), createConfState({ voters: [1, 2] }));
 });
 
-test("a step of id 0 is one that the application voided", () => {
+test("a change with peer id 0 is a no-op", () => {
   const leader = makeLeader(single());
   const confState = leader.node.applyConfChange(change("remove-node", 0));
   assert.deepEqual(confState, createConfState({ voters: [1, 2, 3] }));

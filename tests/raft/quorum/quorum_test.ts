@@ -1,4 +1,4 @@
-/** Quorums against the definitions, computed the slow and obvious way. */
+/** Tests quorum calculations against brute-force reference implementations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -30,8 +30,8 @@ function committedByDefinition(
 }
 
 /**
- * The largest index that a majority has reached and that is stored in two groups. Voters without a
- * group hold it back to what every voter has, when there is but one group.
+ * Returns the largest index stored by a majority and by two commit groups. With fewer than two
+ * groups and an unassigned voter, every voter must have stored the index.
  */
 function groupCommittedByDefinition(
   voters: readonly PeerId[],
@@ -77,7 +77,7 @@ test("a majority commits the largest index that more than half of the voters hav
   }));
 });
 
-test("a joint quorum commits what both halves commit", async () => {
+test("a joint quorum commits only what both majorities commit", async () => {
   await fc.assert(fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
     const quorum = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
     const expected = Math.min(
@@ -88,7 +88,7 @@ test("a joint quorum commits what both halves commit", async () => {
   }));
 });
 
-test("group commit wants a majority and two groups that hold the index", async () => {
+test("group commit requires a majority and two commit groups", async () => {
   await fc.assert(fc.property(
     fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 7 }),
     acks,
@@ -105,7 +105,7 @@ test("group commit wants a majority and two groups that hold the index", async (
   ));
 });
 
-test("group commit in a joint quorum holds in both halves", async () => {
+test("group commit applies to both majorities of a joint quorum", async () => {
   await fc.assert(fc.property(ids, ids, acks, groups, (incoming, outgoing, acked, group) => {
     const of = (voters: readonly PeerId[]) =>
       new MajorityQuorum(voters).groupCommittedIndex((id) => acked[id], (id) => group[id]);
@@ -124,7 +124,7 @@ test("an election is won by more than half, and lost once that cannot be reached
   }));
 });
 
-test("a joint election is won in both halves, and lost once one has lost", async () => {
+test("a joint election is won with both majorities and lost if either is lost", async () => {
   await fc.assert(fc.property(ids, ids, ballots, (incoming, outgoing, votes) => {
     const halves = [outcomeByDefinition(incoming, votes), outcomeByDefinition(outgoing, votes)];
     const expected = halves.includes("lost")
@@ -137,7 +137,7 @@ test("a joint election is won in both halves, and lost once one has lost", async
   }));
 });
 
-test("the voters of a joint quorum are those of both halves, ascending and once", async () => {
+test("a joint quorum's voters are the sorted union of both sets", async () => {
   await fc.assert(fc.property(ids, ids, (incoming, outgoing) => {
     const joint = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
     const expected = [...new Set([...incoming, ...outgoing])].sort((a, b) => a - b);
@@ -146,7 +146,7 @@ test("the voters of a joint quorum are those of both halves, ascending and once"
   }));
 });
 
-test("the empty quorum agrees to everything, so that the other half decides", () => {
+test("an empty quorum defers to the other majority", () => {
   const empty = new MajorityQuorum();
   assert.equal(empty.committedIndex(() => 0), Infinity);
   assert.equal(empty.voteResult(new Map()), "won");
@@ -156,7 +156,7 @@ test("the empty quorum agrees to everything, so that the other half decides", ()
   });
 });
 
-test("the votes of those who are no voters count for nothing", () => {
+test("votes from non-voters are ignored", () => {
   const votes = new Map([[4, true], [5, true], [6, true]]);
   assert.equal(new MajorityQuorum([1, 2, 3]).voteResult(votes), "pending");
 });

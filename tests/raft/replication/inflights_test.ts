@@ -1,4 +1,4 @@
-/** The in-flight window against a plain queue. */
+/** Tests the in-flight window against a queue model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";

@@ -22,7 +22,7 @@ import {
 const ack = (from: number, index: number, fields: Partial<Message> = {}) =>
   message("append-response", { from, index, term: 1, ...fields });
 
-/** A leader of 1, 2 and 3 at term 1 whose peer 2 replicates and has everything. */
+/** Returns a term 1 leader of three voters. Peer 2 is up to date and in replicate mode. */
 function replicatingLeader(options: MemberOptions = {}): Member {
   const leader = makeLeader(single(options));
   leader.step(ack(2, 1));
@@ -35,7 +35,7 @@ function replicatingLeader(options: MemberOptions = {}): Member {
 const progress = (leader: Member, id: number) => leader.node.status().progress!.get(id)!;
 const indices = (m: Message) => m.entries.map((entry) => entry.index);
 
-/** What the leader sends to `id` now. */
+/** Returns the leader's pending appends to `id`. */
 function appendsTo(leader: Member, id: number): Message[] {
   return leader.drive().filter((m) => m.to === id && m.type === "append");
 }
@@ -55,7 +55,7 @@ function followerWith(terms: readonly number[], commit = 0): Member {
 const entries = (from: number, ...terms: number[]) =>
   terms.map((term, i) => createEntry({ index: from + i, term }));
 
-test("what is proposed is applied by everyone in the same order (§5.3)", () => {
+test("all replicas apply proposals in the same order (§5.3)", () => {
   const network = Network.of(3);
   network.elect(1);
   network.propose(1, "a", "b", "c");
@@ -64,7 +64,7 @@ test("what is proposed is applied by everyone in the same order (§5.3)", () => 
   }
 });
 
-test("a new leader's first act is an empty entry of its term (§8)", () => {
+test("a new leader appends an empty entry (§8)", () => {
   const leader = makeLeader(single());
   assert.equal(leader.lastIndex, 1);
   assert.equal(leader.storage.term(1), 1);
@@ -87,7 +87,7 @@ test("a leader never overwrites or deletes its own entries (§5.3, leader append
 test("logs that share an entry share all before it (§5.3, log matching)", () => {
   const follower = followerWith([1, 1, 2, 2]);
   const out = () => follower.drive().at(-1)!;
-  // No entry at 6, and at 4 one of another term.
+  // Index 6 does not exist, and index 4 has a different term.
   follower.step(message("append", { term: 3, index: 6, logTerm: 3 }));
   assert.equal(out().reject, true);
   follower.step(message("append", { term: 3, index: 4, logTerm: 3, entries: entries(5, 3) }));
@@ -98,7 +98,7 @@ test("logs that share an entry share all before it (§5.3, log matching)", () =>
   assert.deepEqual(follower.storedTerms(), [1, 1, 3]);
 });
 
-test("an acknowledgement leaves only after the entries are durable (thesis §3.8)", () => {
+test("an acknowledgement is sent only after the entries are durable (thesis §3.8)", () => {
   const follower = single();
   follower.step(message("append", { term: 1, entries: entries(1, 1) }));
   const ready = follower.node.ready();
@@ -131,12 +131,16 @@ test("a follower commits no further than the last entry the message vouches for 
   assert.equal(follower.commit, 2);
 });
 
-test("an append from before the commit index is answered by the commit index", () => {
+test("an append below the commit index is acknowledged with the commit index", () => {
   const follower = followerWith([1, 1, 1], 2);
   for (const old of [entries(1, 1), entries(1, 1, 1), []]) {
     follower.step(message("append", { term: 1, entries: old }));
-    const answer = follower.drive().at(-1)!;
-    assert.deepEqual([answer.type, answer.reject, answer.index], ["append-response", false, 2]);
+    const response = follower.drive().at(-1)!;
+    assert.deepEqual([response.type, response.reject, response.index], [
+      "append-response",
+      false,
+      2,
+    ]);
   }
 });
 
@@ -151,12 +155,12 @@ test("duplicated and reordered appends change nothing", () => {
   assert.deepEqual([follower.storedTerms(), follower.commit], [[1, 1, 1], 1]);
 });
 
-test("a refusal says where the logs may match, skipping a whole term (§5.3, end)", () => {
+test("a rejection hint skips a whole conflicting term (§5.3)", () => {
   const follower = followerWith([1, 3, 3, 4, 4, 5]);
   follower.step(message("append", { term: 7, index: 5, logTerm: 3 }));
-  const answer = follower.drive().at(-1)!;
+  const response = follower.drive().at(-1)!;
   assert.deepEqual(
-    [answer.reject, answer.index, answer.rejectHint, answer.logTerm],
+    [response.reject, response.index, response.rejectHint, response.logTerm],
     [true, 5, 3, 3],
   );
   follower.step(message("append", { term: 7, index: 9, logTerm: 7 }));
@@ -164,7 +168,7 @@ test("a refusal says where the logs may match, skipping a whole term (§5.3, end
   assert.deepEqual([short.index, short.rejectHint, short.logTerm], [9, 6, 5]);
 });
 
-test("a leader skips the terms that cannot match after a refusal (§5.3, end)", () => {
+test("a leader skips the terms that cannot match after a rejection (§5.3, end)", () => {
   const leader = single();
   write(leader.storage, {
     entries: entries(1, 1, 3, 3, 3, 5, 5),
@@ -178,7 +182,7 @@ test("a leader skips the terms that cannot match after a refusal (§5.3, end)", 
   assert.deepEqual([probe.index, probe.logTerm], [1, 1]);
 });
 
-test("logs that diverge in any way end up the same (§5.3, figure 7)", () => {
+test("divergent logs converge (§5.3, figure 7)", () => {
   const logs = [
     [1, 1, 1, 4, 4, 5, 5, 6, 6],
     [1, 1, 1, 4],
@@ -205,25 +209,25 @@ test("logs that diverge in any way end up the same (§5.3, figure 7)", () => {
   }
 });
 
-test("a peer is probed with one append until it answers", () => {
+test("a peer gets one probe until it responds", () => {
   const leader = makeLeader(single());
   leader.node.propose(bytes("a"));
   assert.deepEqual(appendsTo(leader, 2), []);
   assert.deepEqual([progress(leader, 2).state, progress(leader, 2).paused], ["probe", true]);
   leader.step(message("heartbeat-response", { from: 2, term: 1 }));
-  assert.equal(appendsTo(leader, 2).length, 1, "a sign of life lets it try again");
+  assert.equal(appendsTo(leader, 2).length, 1, "a heartbeat response allows another probe");
   leader.step(ack(2, 1));
   assert.equal(progress(leader, 2).state, "replicate");
 });
 
-test("a refusal of anything but the probe that is out is stale", () => {
+test("a rejection that does not match the in-flight probe is ignored", () => {
   const leader = makeLeader(single());
   const before = progress(leader, 2);
   leader.step(ack(2, 3, { reject: true, rejectHint: 0 }));
   assert.deepEqual(progress(leader, 2), { ...before, recentActive: true });
 });
 
-test("a refusal below what is known to match is stale", () => {
+test("a rejection below the match index is ignored", () => {
   const leader = replicatingLeader();
   leader.step(ack(2, 1, { reject: true, rejectHint: 0 }));
   assert.deepEqual([progress(leader, 2).state, progress(leader, 2).matchIndex], ["replicate", 1]);
@@ -233,7 +237,7 @@ test("a refusal below what is known to match is stale", () => {
   assert.deepEqual([progress(leader, 2).state, progress(leader, 2).nextIndex], ["probe", 2]);
 });
 
-test("an old acknowledgement does not turn progress back", () => {
+test("a stale acknowledgement does not reduce progress", () => {
   const leader = replicatingLeader();
   leader.node.propose(bytes("a"));
   leader.node.propose(bytes("b"));
@@ -243,7 +247,7 @@ test("an old acknowledgement does not turn progress back", () => {
   assert.deepEqual([progress(leader, 2).matchIndex, progress(leader, 2).nextIndex], [3, 4]);
 });
 
-test("a replicating peer is sent to ahead of its acknowledgements (thesis §10.2.1)", () => {
+test("appends are pipelined in replicate mode (thesis §10.2.1)", () => {
   const leader = replicatingLeader();
   leader.node.propose(bytes("a"));
   leader.node.propose(bytes("b"));
@@ -251,7 +255,7 @@ test("a replicating peer is sent to ahead of its acknowledgements (thesis §10.2
   assert.deepEqual([progress(leader, 2).inflight, progress(leader, 2).inflightBytes], [2, 2]);
 });
 
-test("no more than the window's count is under way, and an acknowledgement frees it", () => {
+test("maxInflightMessages limits appends until an acknowledgement arrives", () => {
   const leader = replicatingLeader({ maxInflightMessages: 2, maxSizePerMessage: 0 });
   for (const command of ["a", "b", "c", "d"]) leader.node.propose(bytes(command));
   assert.deepEqual(appendsTo(leader, 2).map(indices), [[2], [3]]);
@@ -262,7 +266,7 @@ test("no more than the window's count is under way, and an acknowledgement frees
   assert.deepEqual(appendsTo(leader, 2).flatMap(indices), [5]);
 });
 
-test("no more than the window's bytes are under way, but for the message that crosses them", () => {
+test("maxInflightBytes limits appends, except for the message that crosses it", () => {
   const leader = replicatingLeader({ maxInflightBytes: 100, maxSizePerMessage: 50 });
   for (let i = 0; i < 5; i++) leader.node.propose(new Uint8Array(45));
   assert.deepEqual(appendsTo(leader, 2).map(indices), [[2], [3], [4]]);
@@ -271,7 +275,7 @@ test("no more than the window's bytes are under way, but for the message that cr
   assert.deepEqual(appendsTo(leader, 2).flatMap(indices), [5]);
 });
 
-test("a full window whose messages were all lost is noticed by an empty append", () => {
+test("an empty append detects the loss of a full in-flight window", () => {
   const leader = replicatingLeader({ maxInflightMessages: 1 });
   leader.node.propose(bytes("a"));
   leader.node.propose(bytes("b"));
@@ -279,7 +283,7 @@ test("a full window whose messages were all lost is noticed by an empty append",
   leader.step(message("heartbeat-response", { from: 2, term: 1 }));
   const [probe] = appendsTo(leader, 2);
   assert.deepEqual([indices(probe), probe.index], [[], 2]);
-  // The peer has only entry 1, so it refuses, and is sent the rest.
+  // The peer has only entry 1, so it rejects, and is sent the rest.
   leader.step(ack(2, 2, { reject: true, rejectHint: 1, logTerm: 1 }));
   assert.deepEqual(appendsTo(leader, 2).map(indices), [[2, 3]]);
 });
@@ -312,7 +316,7 @@ test("a peer reported unreachable is probed again", () => {
   assert.equal(follower.node.hasReady(), false);
 });
 
-test("a peer that is probed although it has everything replicates again when it says so", () => {
+test("an up-to-date peer in probe mode returns to replicate mode when it acknowledges", () => {
   const leader = replicatingLeader();
   leader.node.reportUnreachable(2);
   leader.step(message("heartbeat-response", { from: 2, term: 1 }));
@@ -322,18 +326,18 @@ test("a peer that is probed although it has everything replicates again when it 
   assert.equal(progress(leader, 2).state, "replicate");
 });
 
-test("a commit is told to a peer that has the entries, but only once", () => {
+test("a new commit index is sent once to a peer that has the entries", () => {
   const leader = replicatingLeader();
   leader.node.propose(bytes("a"));
   leader.drive();
   leader.step(ack(2, 2));
-  const told = leader.drive().filter((m) => m.type === "append" && m.to === 3);
-  assert.deepEqual(told.map((m) => m.commit), [2]);
+  const appends = leader.drive().filter((m) => m.type === "append" && m.to === 3);
+  assert.deepEqual(appends.map((m) => m.commit), [2]);
   leader.step(ack(3, 2));
-  assert.deepEqual(leader.drive(), [], "3 was told to commit 2 before");
+  assert.deepEqual(leader.drive(), [], "peer 3 was already sent commit index 2");
 });
 
-test("heartbeats carry no more commit than the peer is known to have", () => {
+test("a heartbeat's commit index is capped at the peer's match index", () => {
   const leader = replicatingLeader();
   leader.node.propose(bytes("a"));
   leader.drive();
@@ -344,7 +348,7 @@ test("heartbeats carry no more commit than the peer is known to have", () => {
   assert.deepEqual(beats.map((m) => [m.to, m.commit]), [[2, 2], [3, 1]]);
 });
 
-test("heartbeats leave every heartbeatTick ticks", () => {
+test("heartbeats are sent every heartbeatTick ticks", () => {
   const leader = makeLeader(single({ heartbeatTick: 3, electionTick: 10 }));
   const counts = Array.from({ length: 6 }, () => {
     leader.node.tick();
@@ -356,9 +360,9 @@ test("heartbeats leave every heartbeatTick ticks", () => {
 test("a follower learns the commit index by heartbeat and echoes its context", () => {
   const follower = followerWith([1, 1]);
   follower.step(message("heartbeat", { term: 1, commit: 2, context: bytes("12345678") }));
-  const answer = follower.drive().at(-1)!;
+  const response = follower.drive().at(-1)!;
   assert.equal(follower.commit, 2);
-  assert.deepEqual([answer.type, answer.context], ["heartbeat-response", bytes("12345678")]);
+  assert.deepEqual([response.type, response.context], ["heartbeat-response", bytes("12345678")]);
 });
 
 test("proposals beyond the uncommitted quota are dropped until some are applied", () => {
@@ -387,7 +391,7 @@ test("a proposal of several commands is appended as a whole or not at all", () =
   assert.equal(leader.lastIndex, 3);
 });
 
-test("a follower forwards proposals to its leader, and nobody takes them without one", () => {
+test("a follower forwards proposals to its leader, and drops them without a leader", () => {
   const network = Network.of(3);
   network.elect(1);
   network.propose(2, "from 2");
@@ -419,7 +423,7 @@ test("a follower that was cut off catches up", () => {
   assert.deepEqual(network.member(3).commands(), network.member(1).commands());
 });
 
-test("a removed peer's late acknowledgement is refused", () => {
+test("a removed peer's late acknowledgement is rejected", () => {
   const leader = makeLeader(single());
   assert.equal(leader.step(ack(9, 1))?.code, "PEER_NOT_FOUND");
 });
@@ -433,7 +437,7 @@ test("a learner receives the log and does not count (thesis §4.2.1)", () => {
   assert.equal(leader.commit, 1);
 });
 
-test("what is replicated to a learner is applied there as well", () => {
+test("a learner applies replicated entries", () => {
   const network = Network.with({ voters: [1], learners: [2] });
   network.elect(1);
   network.propose(1, "a");

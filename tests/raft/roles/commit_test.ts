@@ -40,7 +40,7 @@ test("entries of older terms are not committed by counting copies (§5.4.2, figu
   assert.equal(leader.commit, 3, "its own entry commits all before it");
 });
 
-test("an entry of figure 8 that is replaced was never committed (figure 8)", () => {
+test("an overwritten entry was never committed (figure 8)", () => {
   const network = Network.of(5);
   const start = (id: number, ...terms: number[]) => {
     const member = network.member(id);
@@ -56,8 +56,8 @@ test("an entry of figure 8 that is replaced was never committed (figure 8)", () 
   start(3, 1, 2);
   start(4, 1);
   start(5, 1, 3);
-  // (d): server 5 wins with the votes of 2, 3 and 4? Not of those whose log is more up to date by
-  // term: 3 beats 2, so it does, and replaces the entry everywhere.
+  // (d): server 5 wins because its last term, 3, beats term 2. It overwrites the entry on all
+  // servers.
   network.elect(5);
   for (const member of network.members.values()) {
     assert.deepEqual(member.storedTerms().slice(0, 2), [1, 3]);
@@ -74,11 +74,11 @@ test("in a joint configuration both majorities must have stored an entry (thesis
   assert.equal(leader.commit, 1);
 });
 
-test("a commit is told to everyone at once", () => {
+test("a new commit index is broadcast immediately", () => {
   const leader = makeLeader(single());
   leader.step(ack(2, 1));
-  const told = leader.drive().filter((m) => m.type === "append");
-  assert.deepEqual(told.map((m) => [m.to, m.commit]), [[2, 1]], "3 is probed and waits");
+  const appends = leader.drive().filter((m) => m.type === "append");
+  assert.deepEqual(appends.map((m) => [m.to, m.commit]), [[2, 1]], "3 is probed and waits");
 });
 
 test("group commit waits until two groups hold the entry", () => {
@@ -97,7 +97,7 @@ test("group commit with one group is the plain majority", () => {
   assert.equal(leader.commit, 1);
 });
 
-test("voters without a group hold group commit back to what all have", () => {
+test("with unassigned voters, group commit waits for all voters", () => {
   const leader = makeLeader(single({ groupCommit: true }));
   leader.step(ack(2, 1));
   assert.equal(leader.commit, 0);
@@ -105,7 +105,7 @@ test("voters without a group hold group commit back to what all have", () => {
   assert.equal(leader.commit, 1);
 });
 
-test("assigning groups commits what they allow at once, and keeps over terms", () => {
+test("commit group assignments take effect immediately and persist across terms", () => {
   const leader = makeLeader(single({ groupCommit: true }));
   leader.step(ack(2, 1));
   assert.equal(leader.commit, 0);
@@ -117,7 +117,7 @@ test("assigning groups commits what they allow at once, and keeps over terms", (
   assert.equal(leader.node.status().progress!.get(2)!.commitGroup, 2);
 });
 
-test("without the option groups do not matter, and a bad group is refused", () => {
+test("commit groups are ignored without groupCommit, and invalid groups are rejected", () => {
   const leader = makeLeader(single());
   leader.node.assignCommitGroups([[1, 1], [2, 1], [3, 2]]);
   leader.step(ack(2, 1));
@@ -141,18 +141,18 @@ function behind(commitByVote: boolean, ...terms: number[]): Member {
   return member;
 }
 
-test("commit-by-vote tells the commit index in vote requests and refusals (etcd#12359)", () => {
+test("commit-by-vote adds the commit index to vote requests and rejections (etcd#12359)", () => {
   const member = behind(true, 1, 1);
   member.node.campaign();
   const [request] = member.drive();
   assert.deepEqual([request.type, request.commit, request.commitTerm], ["vote", 1, 1]);
   const voter = behind(true, 1, 1);
   voter.step(message("vote", { term: 2, index: 1, logTerm: 1 }));
-  const [refusal] = voter.drive();
-  assert.deepEqual([refusal.reject, refusal.commit, refusal.commitTerm], [true, 1, 1]);
+  const [rejection] = voter.drive();
+  assert.deepEqual([rejection.reject, rejection.commit, rejection.commitTerm], [true, 1, 1]);
 });
 
-test("commit-by-vote raises the commit index where the very entry is held", () => {
+test("commit-by-vote raises the commit index only if the local entry matches", () => {
   const voter = behind(true, 1, 1, 1);
   voter.step(message("vote", { term: 2, index: 2, logTerm: 1, commit: 3, commitTerm: 2 }));
   assert.equal(voter.commit, 1, "another entry at 3");
@@ -163,8 +163,8 @@ test("commit-by-vote raises the commit index where the very entry is held", () =
   const candidate = behind(true, 1, 1, 1);
   candidate.node.campaign();
   candidate.drive();
-  const refusal = { term: 2, reject: true, commit: 3, commitTerm: 1 };
-  candidate.step(message("vote-response", refusal));
+  const rejection = { term: 2, reject: true, commit: 3, commitTerm: 1 };
+  candidate.step(message("vote-response", rejection));
   assert.deepEqual([candidate.role, candidate.commit], ["candidate", 3]);
 });
 
@@ -179,14 +179,14 @@ test("a candidate that learns of a committed configuration change steps down fir
   assert.deepEqual([candidate.role, candidate.commit], ["follower", 2]);
 });
 
-test("commit-by-vote is off by default: nothing is told and nothing believed", () => {
+test("by default, vote messages neither carry nor update the commit index", () => {
   const member = behind(false, 1, 1);
   member.step(message("vote", { term: 2, index: 1, logTerm: 1, commit: 2, commitTerm: 1 }));
-  const [refusal] = member.drive();
-  assert.deepEqual([member.commit, refusal.commit, refusal.commitTerm], [1, 0, 0]);
+  const [rejection] = member.drive();
+  assert.deepEqual([member.commit, rejection.commit, rejection.commitTerm], [1, 0, 0]);
 });
 
-test("a leader learns nothing from the votes of others", () => {
+test("a leader ignores the commit index in vote messages", () => {
   const leader = behind(true, 1, 1);
   makeLeader(leader);
   leader.step(
@@ -195,7 +195,7 @@ test("a leader learns nothing from the votes of others", () => {
   assert.equal(leader.commit, 1);
 });
 
-test("what was committed stays, whoever leads next (§5.4.3, leader completeness)", () => {
+test("committed entries survive any leader change (§5.4.3, leader completeness)", () => {
   const network = Network.of(5);
   for (let round = 1; round <= 5; round++) {
     network.heal();

@@ -8,7 +8,7 @@ import { createConfState } from "../../../src/raft/mod.ts";
 
 const TRANSFER = new TextEncoder().encode("CampaignTransfer");
 
-/** The last message of this kind that a member wanted to send. */
+/** Returns the last message of this type that a member sent. */
 function lastSent(member: Member, type: Message["type"]): Message {
   const found = member.sent.filter((m) => m.type === type).at(-1);
   assert.ok(found !== undefined, `no ${type} was sent`);
@@ -51,7 +51,7 @@ test("a follower campaigns when it has not heard from a leader for its timeout (
   assert.deepEqual([member.role, member.term, member.vote], ["candidate", 1, 1]);
 });
 
-test("a leader's word restarts a follower's timeout (§5.2)", () => {
+test("a message from the leader resets the election timer (§5.2)", () => {
   const member = single({ electionTick: 10 });
   for (const type of ["append", "heartbeat", "snapshot"] as const) {
     for (let i = 0; i < 9; i++) member.node.tick();
@@ -63,7 +63,7 @@ test("a leader's word restarts a follower's timeout (§5.2)", () => {
   assert.equal(member.role, "candidate");
 });
 
-test("the timeout is drawn anew from [electionTick, 2·electionTick) for each term (§5.2)", () => {
+test("each term draws a timeout from [electionTick, 2·electionTick) (§5.2)", () => {
   const bounds: number[] = [];
   let next = 0;
   const member = single({
@@ -88,13 +88,13 @@ test("the timeout is drawn anew from [electionTick, 2·electionTick) for each te
   assert.deepEqual(waits, [7, 8, 9, 10, 11, 12, 13, 7]);
 });
 
-test("a random function that leaves its range is a bug of the host", () => {
+test("an out-of-range random value violates an invariant", () => {
   for (const bad of [10, -1, 0.5, NaN]) {
     assert.throws(() => single({ electionTick: 10, random: () => bad }), RaftInvariantError);
   }
 });
 
-test("a replica votes for at most one candidate a term, first come first served (§5.2)", () => {
+test("a replica votes only for the first candidate in each term (§5.2)", () => {
   const member = single();
   stepAndDrive(member, vote(2, 1));
   assert.equal(lastSent(member, "vote-response").reject, false);
@@ -116,7 +116,7 @@ test("a vote survives a restart (§5.1, figure 2)", () => {
   assert.equal(lastSent(member, "vote-response").reject, true);
 });
 
-test("a vote leaves only after it is durable (thesis §3.8)", () => {
+test("a vote is sent only after it is durable (thesis §3.8)", () => {
   const member = single();
   member.step(vote(2, 1));
   const ready = member.node.ready();
@@ -126,7 +126,7 @@ test("a vote leaves only after it is durable (thesis §3.8)", () => {
   assert.deepEqual(ready.messagesAfterAppend.map((m) => m.type), ["vote-response"]);
 });
 
-test("requests for a vote leave only after the candidate's own is durable (thesis §3.8)", () => {
+test("vote requests are sent only after the candidate's vote is durable (thesis §3.8)", () => {
   const member = single();
   member.node.campaign();
   const ready = member.node.ready();
@@ -147,7 +147,7 @@ test("a candidate's own vote counts only once it is durable (thesis §3.8)", () 
   assert.equal(member.role, "leader");
 });
 
-test("a vote is refused to a candidate whose log is less up to date (§5.4.1)", () => {
+test("a candidate with a less up-to-date log is rejected (§5.4.1)", () => {
   const member = single();
   write(member.storage, {
     entries: [createEntry({ index: 1, term: 1 }), createEntry({ index: 2, term: 2 })],
@@ -175,9 +175,9 @@ test("no vote is given while a leader of the term is known", () => {
   assert.equal(lastSent(member, "vote-response").reject, true);
 });
 
-test("a vote given restarts the timeout, a refusal does not (§5.2)", () => {
+test("granting a vote resets the election timer, but rejecting does not (§5.2)", () => {
   const member = single({ electionTick: 10 });
-  // In the term already: entering it restarts the timeout as well.
+  // Enter the term first, because a term change also resets the election timer.
   member.step(message("heartbeat-response", { from: 3, term: 1 }));
   for (let i = 0; i < 9; i++) member.node.tick();
   stepAndDrive(member, vote(2, 1));
@@ -188,7 +188,7 @@ test("a vote given restarts the timeout, a refusal does not (§5.2)", () => {
   assert.equal(member.role, "candidate");
 });
 
-test("whoever sees a later term becomes a follower in it (§5.1)", () => {
+test("any replica that sees a higher term becomes a follower (§5.1)", () => {
   for (const type of ["append-response", "vote-response", "heartbeat-response"] as const) {
     const leader = makeLeader(single());
     leader.step(message(type, { term: 7, reject: true }));
@@ -196,7 +196,7 @@ test("whoever sees a later term becomes a follower in it (§5.1)", () => {
   }
 });
 
-test("a leader's message of a later term names the leader at once", () => {
+test("a leader's message with a higher term sets the leader immediately", () => {
   for (const type of ["append", "heartbeat", "snapshot"] as const) {
     const member = single();
     member.node.campaign();
@@ -227,7 +227,7 @@ test("messages of an earlier term are ignored (§5.1)", () => {
   assert.deepEqual(leader.drive(), []);
 });
 
-test("with pre-vote or check-quorum a deposed leader is told of the new term", () => {
+test("with pre-vote or check-quorum, a deposed leader is notified of the new term", () => {
   for (const options of [{ preVote: true }, { checkQuorum: true }]) {
     const member = single(options);
     member.step(message("heartbeat", { from: 3, term: 5 }));
@@ -245,7 +245,7 @@ test("a candidate yields to a leader of its own term (§5.2)", () => {
   assert.deepEqual([member.role, member.leader, member.vote], ["follower", 2, 1]);
 });
 
-test("a candidate that cannot win any more follows nobody and waits", () => {
+test("a candidate that loses becomes a follower without a leader", () => {
   const member = single();
   member.node.campaign();
   member.drive();
@@ -255,7 +255,7 @@ test("a candidate that cannot win any more follows nobody and waits", () => {
   assert.deepEqual([member.role, member.leader, member.term], ["follower", 0, 1]);
 });
 
-test("a voter's first answer counts, whatever comes later", () => {
+test("only a voter's first response counts", () => {
   const member = single({}, { voters: [1, 2, 3, 4, 5] });
   member.node.campaign();
   member.drive();
@@ -289,7 +289,7 @@ test("split votes are settled by the next round (§5.2)", () => {
   assert.deepEqual(network.leaders(), [2]);
 });
 
-test("a learner votes when asked, but never campaigns", () => {
+test("a learner grants votes but never campaigns", () => {
   const member = single({ electionTick: 5 }, { voters: [2, 3], learners: [1] });
   for (let i = 0; i < 20; i++) member.node.tick();
   member.node.campaign();
@@ -322,7 +322,7 @@ test("no campaign while a committed configuration change is not applied (thesis 
   }
 });
 
-test("committed commands that are not applied yet do not hinder a campaign", () => {
+test("unapplied normal entries do not prevent a campaign", () => {
   const member = single();
   const entries = [createEntry({ index: 1, term: 1 }), createEntry({ index: 2, term: 1 })];
   member.step(message("append", { term: 1, entries, commit: 2 }));
@@ -353,15 +353,15 @@ test("in a joint configuration an election needs both majorities (thesis §4.3)"
   const fields = { voters: [1, 2, 3], votersOutgoing: [1, 4, 5], autoLeave: false };
   const member = single({}, fields);
   member.node.campaign();
-  const asked = member.drive().filter((m) => m.type === "vote").map((m) => m.to);
-  assert.deepEqual(asked, [2, 3, 4, 5]);
+  const recipients = member.drive().filter((m) => m.type === "vote").map((m) => m.to);
+  assert.deepEqual(recipients, [2, 3, 4, 5]);
   for (const from of [2, 3]) member.step(message("vote-response", { from, term: 1 }));
   assert.equal(member.role, "candidate");
   member.step(message("vote-response", { from: 5, term: 1 }));
   assert.equal(member.role, "leader");
 });
 
-test("pre-vote asks for the next term without entering it (thesis §9.6)", () => {
+test("pre-vote uses the next term without entering it (thesis §9.6)", () => {
   const member = single({ preVote: true });
   member.node.campaign();
   const out = member.drive();
@@ -384,14 +384,14 @@ test("a granted pre-vote changes neither the voter's term nor its vote (thesis �
   assert.equal(lastSent(member, "pre-vote-response").reject, false, "any number may be granted");
 });
 
-test("a pre-vote for a term in which another got the vote is refused", () => {
+test("a pre-vote is rejected if the replica already voted for another in that term", () => {
   const member = single();
   stepAndDrive(member, vote(2, 1));
   assert.equal(stepAndDrive(member, message("pre-vote", { from: 3, term: 1 }))[0].reject, true);
   assert.equal(stepAndDrive(member, message("pre-vote", { from: 3, term: 2 }))[0].reject, false);
 });
 
-test("only a campaign that the leader asked for says so", () => {
+test("only a leadership transfer sets the transfer context", () => {
   const member = single();
   member.node.campaign();
   assert.deepEqual(member.drive().map((m) => m.context), [undefined, undefined]);
@@ -409,7 +409,7 @@ test("a granted pre-vote does not restart the timeout", () => {
   assert.equal(member.role, "precandidate");
 });
 
-test("a refused pre-vote of a later term makes the candidate a follower in it", () => {
+test("a pre-vote rejection with a higher term makes the candidate a follower", () => {
   const member = single({ preVote: true });
   member.node.campaign();
   member.drive();
@@ -417,7 +417,7 @@ test("a refused pre-vote of a later term makes the candidate a follower in it", 
   assert.deepEqual([member.role, member.term], ["follower", 4]);
 });
 
-test("a pre-vote for a past term is refused with the present one", () => {
+test("a stale pre-vote is rejected with the current term", () => {
   const member = single();
   member.step(message("heartbeat", { from: 3, term: 5 }));
   member.drive();
@@ -428,12 +428,12 @@ test("a pre-vote for a past term is refused with the present one", () => {
   );
 });
 
-test("the answers to a pre-campaign do not count for the campaign, nor the other way round", () => {
+test("pre-vote responses do not count as votes, and vice versa", () => {
   const member = single({ preVote: true }, { voters: [1, 2, 3, 4, 5] });
   member.node.campaign();
   member.drive();
   for (const from of [2, 3]) member.step(message("vote-response", { from, term: 1 }));
-  assert.equal(member.role, "follower", "a vote of a later term only tells the term");
+  assert.equal(member.role, "follower", "a vote with a higher term only updates the term");
   const other = single({ preVote: true }, { voters: [1, 2, 3, 4, 5] });
   other.node.campaign();
   other.drive();
@@ -444,7 +444,7 @@ test("the answers to a pre-campaign do not count for the campaign, nor the other
   assert.equal(other.role, "candidate");
 });
 
-test("a returning replica with pre-vote disturbs nobody (thesis §9.6)", () => {
+test("with pre-vote, a rejoining replica does not disrupt the leader (thesis §9.6)", () => {
   const network = Network.of(3, { preVote: true, checkQuorum: true });
   network.elect(1);
   network.isolate(3);
@@ -468,7 +468,7 @@ test("with check-quorum a follower ignores candidates while its leader is alive 
     for (let i = 0; i < 9; i++) member.node.tick();
     assert.deepEqual(stepAndDrive(member, message(type, { from: 3, term: 2 })), []);
     assert.equal(member.term, 1);
-    // The lease ends with the shortest election timeout, not with this replica's own.
+    // The lease expires after electionTick, not after this replica's randomized timeout.
     member.node.setRandomizedElectionTimeout(19);
     member.node.tick();
     const out = stepAndDrive(member, message(type, { from: 3, term: 2 }));
@@ -476,7 +476,7 @@ test("with check-quorum a follower ignores candidates while its leader is alive 
   }
 });
 
-test("a vote asked for by a transfer of leadership overrides the lease (§6.4.1)", () => {
+test("a leadership transfer overrides the leader lease (§6.4.1)", () => {
   const member = single({ checkQuorum: true });
   member.step(message("heartbeat", { from: 2, term: 1 }));
   member.drive();
@@ -486,7 +486,7 @@ test("a vote asked for by a transfer of leadership overrides the lease (§6.4.1)
   assert.deepEqual(out.map((m) => [m.type, m.reject]), [["vote-response", false]]);
 });
 
-test("without check-quorum a later term wins at once", () => {
+test("without check-quorum a later term wins immediately", () => {
   const member = single();
   member.step(message("heartbeat", { from: 2, term: 1 }));
   member.drive();
@@ -504,7 +504,7 @@ test("a leader that has not heard from a quorum for an election timeout steps do
   assert.deepEqual([leader.role, leader.leader, leader.term], ["follower", 0, 1]);
 });
 
-test("learners do not keep a leader alive", () => {
+test("learners do not count for check-quorum", () => {
   const leader = makeLeader(
     single({ checkQuorum: true, electionTick: 5 }, { voters: [1, 2, 3], learners: [4, 5] }),
   );
@@ -515,19 +515,19 @@ test("learners do not keep a leader alive", () => {
   assert.equal(leader.role, "follower");
 });
 
-test("a replica of a higher priority refuses its vote unless the log is longer", () => {
+test("a higher-priority replica rejects a candidate unless the candidate's log is longer", () => {
   const member = single({ priority: 2 });
-  const ask = (term: number, fields: Partial<Message>) =>
+  const rejectsVote = (term: number, fields: Partial<Message>) =>
     stepAndDrive(member, vote(2, term, fields))[0].reject;
-  assert.equal(ask(1, { priority: 1 }), true);
-  assert.equal(ask(2, { priority: 2 }), false);
-  assert.equal(ask(3, { priority: 1, index: 1, logTerm: 1 }), false);
+  assert.equal(rejectsVote(1, { priority: 1 }), true);
+  assert.equal(rejectsVote(2, { priority: 2 }), false);
+  assert.equal(rejectsVote(3, { priority: 1, index: 1, logTerm: 1 }), false);
   member.node.setPriority(-1);
-  assert.equal(ask(4, { priority: 0 }), false);
-  assert.equal(ask(5, { priority: -2 }), true);
+  assert.equal(rejectsVote(4, { priority: 0 }), false);
+  assert.equal(rejectsVote(5, { priority: -2 }), true);
 });
 
-test("a priority cannot keep the vote from a better log, though that is shorter", () => {
+test("priority does not block a candidate with a shorter but more up-to-date log", () => {
   const member = single({ priority: 2 });
   const entries = [1, 2, 3].map((index) => createEntry({ index, term: 1 }));
   member.step(message("append", { term: 1, entries }));
@@ -536,7 +536,7 @@ test("a priority cannot keep the vote from a better log, though that is shorter"
   assert.equal(response.reject, false);
 });
 
-test("a candidate tells its priority", () => {
+test("vote requests carry the candidate's priority", () => {
   for (const preVote of [false, true]) {
     const member = single({ priority: -3, preVote });
     member.node.campaign();
@@ -545,7 +545,7 @@ test("a candidate tells its priority", () => {
   assert.throws(() => single().node.setPriority(0.5), ConfigError);
 });
 
-test("a follower told to forget its leader may vote for another at once", () => {
+test("after forgetLeader(), a follower can vote immediately", () => {
   const member = single({ checkQuorum: true });
   member.step(message("heartbeat", { from: 2, term: 1 }));
   member.drive();
@@ -554,7 +554,7 @@ test("a follower told to forget its leader may vote for another at once", () => 
   assert.equal(stepAndDrive(member, vote(3, 1))[0].reject, false);
 });
 
-test("forgetting the leader is refused with lease-based reads, and does nothing on others", () => {
+test("forgetLeader() is ignored with lease-based reads and on non-followers", () => {
   const member = single({ checkQuorum: true, readOnly: "lease-based" });
   member.step(message("heartbeat", { from: 2, term: 1 }));
   member.node.forgetLeader();

@@ -1,4 +1,4 @@
-/** Snapshots: Raft §7, their reports, and those that a follower asks for. */
+/** Snapshot installation (Raft §7), status reports and follower-requested snapshots. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -59,13 +59,13 @@ function compactedLeader(index = 10): Member {
 }
 
 const progress = (leader: Member, id: number) => leader.node.status().progress!.get(id)!;
-const answer = (member: Member) => member.drive().at(-1)!;
-const refusal = (index: number, hint: number, fields: Partial<Message> = {}) =>
+const lastResponse = (member: Member) => member.drive().at(-1)!;
+const rejection = (index: number, hint: number, fields: Partial<Message> = {}) =>
   message("append-response", { term: 2, index, reject: true, rejectHint: hint, ...fields });
 
 /** Makes the leader send its snapshot to peer 2. */
 function sendSnapshotTo2(leader: Member): Message {
-  leader.step(refusal(leader.lastIndex - 1, 0));
+  leader.step(rejection(leader.lastIndex - 1, 0));
   const sent = leader.drive().find((m) => m.type === "snapshot");
   assert.ok(sent !== undefined);
   return sent;
@@ -94,43 +94,43 @@ test("a follower installs a snapshot in place of its log and configuration (§7)
   assert.equal(member.commit, 10);
 });
 
-test("a follower whose log has it all only learns the commit index (§7)", () => {
+test("a snapshot that matches the log only advances the commit index (§7)", () => {
   const member = followerWith([1, 1, 1], 1);
   member.step(message("snapshot", { term: 2, snapshot: snapshotOf(2, 1) }));
-  const out = answer(member);
+  const out = lastResponse(member);
   assert.deepEqual([out.index, member.commit, member.lastIndex], [2, 2, 3]);
   assert.equal(member.storage.firstIndex(), 1);
 });
 
-test("an old snapshot is answered by the commit index", () => {
+test("a stale snapshot is acknowledged with the commit index", () => {
   const member = followerWith([1, 1, 1], 3);
   for (const index of [1, 2, 3]) {
     member.step(message("snapshot", { term: 2, snapshot: snapshotOf(index, 1) }));
-    assert.deepEqual([answer(member).index, member.lastIndex], [3, 3]);
+    assert.deepEqual([lastResponse(member).index, member.lastIndex], [3, 3]);
   }
   member.step(message("snapshot", { term: 2 }));
-  assert.equal(answer(member).index, 3, "a snapshot message without a snapshot");
+  assert.equal(lastResponse(member).index, 3, "a snapshot message without a snapshot");
 });
 
-test("a snapshot from before the log begins is old as well", () => {
+test("a snapshot before the first log index is stale", () => {
   const member = new Member(1, newStorage(1, THREE, { index: 10, term: 2 }));
   for (const index of [5, 9]) {
     member.step(message("snapshot", { term: 3, snapshot: snapshotOf(index, 1) }));
-    assert.deepEqual([answer(member).index, member.lastIndex], [10, 10]);
+    assert.deepEqual([lastResponse(member).index, member.lastIndex], [10, 10]);
   }
 });
 
-test("a snapshot that contradicts what is committed is not installed", () => {
+test("a snapshot that conflicts with committed entries is not installed", () => {
   const member = followerWith([1, 1, 1], 3);
   member.step(message("snapshot", { term: 3, snapshot: snapshotOf(3, 2) }));
-  assert.deepEqual([answer(member).index, member.storage.firstIndex()], [3, 1]);
+  assert.deepEqual([lastResponse(member).index, member.storage.firstIndex()], [3, 1]);
 });
 
 test("a snapshot that leaves this replica out is not installed", () => {
   const member = followerWith([1], 1);
   const others = createConfState({ voters: [2, 3] });
   member.step(message("snapshot", { term: 2, snapshot: snapshotOf(9, 2, others) }));
-  assert.deepEqual([answer(member).index, member.lastIndex], [1, 1]);
+  assert.deepEqual([lastResponse(member).index, member.lastIndex], [1, 1]);
   for (
     const fields of [{ voters: [2], learners: [1] }, {
       voters: [2],
@@ -141,18 +141,18 @@ test("a snapshot that leaves this replica out is not installed", () => {
     const other = followerWith([1], 1);
     const confState = createConfState(fields);
     other.step(message("snapshot", { term: 2, snapshot: snapshotOf(9, 2, confState) }));
-    assert.equal(answer(other).index, 9);
+    assert.equal(lastResponse(other).index, 9);
   }
 });
 
 test("a snapshot replaces a log that conflicts with it", () => {
   const member = followerWith([1, 1, 1, 1], 1);
   member.step(message("snapshot", { term: 2, snapshot: snapshotOf(3, 2) }));
-  assert.equal(answer(member).index, 3);
+  assert.equal(lastResponse(member).index, 3);
   assert.deepEqual([member.storage.firstIndex(), member.storage.lastIndex()], [4, 3]);
 });
 
-test("a peer whose next entries are gone gets the snapshot, and nothing else meanwhile", () => {
+test("a peer that needs compacted entries gets a snapshot, and appends pause", () => {
   const leader = compactedLeader();
   const sent = sendSnapshotTo2(leader);
   assert.equal(sent.snapshot?.metadata.index, 10);
@@ -163,7 +163,7 @@ test("a peer whose next entries are gone gets the snapshot, and nothing else mea
   assert.deepEqual(leader.drive().filter((m) => m.to === 2), []);
 });
 
-test("a peer that was not heard from lately gets no snapshot", () => {
+test("an inactive peer gets no snapshot", () => {
   const member = new Member(1, newStorage(1, THREE, { index: 10, term: 1 }), {
     checkQuorum: true,
     electionTick: 5,
@@ -175,7 +175,7 @@ test("a peer that was not heard from lately gets no snapshot", () => {
   leader.storage.snapshot = () => {
     throw new SnapshotTemporarilyUnavailableError();
   };
-  leader.step(refusal(10, 0));
+  leader.step(rejection(10, 0));
   for (let i = 0; i < 5; i++) {
     leader.node.tick();
     leader.step(message("heartbeat-response", { from: 3, term: 2 }));
@@ -187,13 +187,13 @@ test("a peer that was not heard from lately gets no snapshot", () => {
   assert.equal(leader.drive().filter((m) => m.type === "snapshot").length, 1);
 });
 
-test("while a snapshot is being prepared nothing is sent, and it is tried again", () => {
+test("a temporarily unavailable snapshot is retried", () => {
   const leader = compactedLeader();
   const original = leader.storage.snapshot.bind(leader.storage);
   leader.storage.snapshot = () => {
     throw new SnapshotTemporarilyUnavailableError();
   };
-  leader.step(refusal(10, 0));
+  leader.step(rejection(10, 0));
   assert.deepEqual(leader.drive().filter((m) => m.type === "snapshot"), []);
   assert.equal(progress(leader, 2).state, "probe");
   leader.storage.snapshot = original;
@@ -201,7 +201,7 @@ test("while a snapshot is being prepared nothing is sent, and it is tried again"
   assert.equal(leader.drive().filter((m) => m.type === "snapshot").length, 1);
 });
 
-test("any other failure to read a snapshot, and an empty one, stop the replica", () => {
+test("an unexpected snapshot error or an empty snapshot stops the replica", () => {
   for (
     const [snapshot, expected] of [
       [() => {
@@ -212,11 +212,11 @@ test("any other failure to read a snapshot, and an empty one, stop the replica",
   ) {
     const leader = compactedLeader();
     leader.storage.snapshot = snapshot;
-    assert.throws(() => leader.node.step(refusal(10, 0)), expected);
+    assert.throws(() => leader.node.step(rejection(10, 0)), expected);
   }
 });
 
-test("after a reported success the leader waits for the peer's own word", () => {
+test("after a successful snapshot report, the leader waits for the peer's response", () => {
   const leader = compactedLeader();
   sendSnapshotTo2(leader);
   leader.node.reportSnapshot(2, "finish");
@@ -226,7 +226,7 @@ test("after a reported success the leader waits for the peer's own word", () => 
   assert.equal(progress(leader, 2).state, "replicate");
 });
 
-test("after a reported failure the peer is probed from what is known to match", () => {
+test("after a failed snapshot report, the peer is probed from its match index", () => {
   const leader = compactedLeader();
   sendSnapshotTo2(leader);
   leader.node.reportSnapshot(2, "failure");
@@ -245,11 +245,11 @@ test("a report about a peer that awaits no snapshot changes nothing", () => {
   assert.equal(follower.node.hasReady(), false);
 });
 
-test("a peer that caught up by whatever snapshot replicates again", () => {
+test("a peer that caught up from any snapshot returns to replicate mode", () => {
   const leader = compactedLeader();
   sendSnapshotTo2(leader);
   leader.step(message("append-response", { term: 2, index: 9 }));
-  assert.equal(progress(leader, 2).state, "snapshot", "entry 10 is not at hand");
+  assert.equal(progress(leader, 2).state, "snapshot", "entry 10 is compacted");
   assert.deepEqual(leader.drive().filter((m) => m.to === 2), [], "nor is it sent again");
   leader.step(message("append-response", { term: 2, index: 10 }));
   const { state, matchIndex, nextIndex } = progress(leader, 2);
@@ -283,7 +283,7 @@ test("after a restart the state begins with the snapshot", () => {
   assert.equal(member.node.hasReady(), false);
 });
 
-test("a snapshot that was applied while another was on its way does not complete that one", () => {
+test("applying an earlier snapshot does not complete a later pending snapshot", () => {
   const member = followerWith([1], 1, { asyncStorageWrites: true });
   member.holdStorage = true;
   member.step(message("snapshot", { term: 3, snapshot: snapshotOf(9, 2) }));
@@ -298,29 +298,29 @@ test("a snapshot that was applied while another was on its way does not complete
   assert.equal(member.node.basicStatus().applied, 20);
 });
 
-test("a follower may ask for a snapshot, and refuses appends until it arrives", () => {
+test("a follower that requested a snapshot rejects appends until it arrives", () => {
   const member = followerWith([1, 1, 1], 3);
   member.step(message("heartbeat", { term: 1, commit: 3 }));
   member.drive();
   member.node.requestSnapshot();
-  const out = answer(member);
+  const out = lastResponse(member);
   assert.deepEqual(
     [out.type, out.reject, out.index, out.rejectHint, out.requestSnapshot],
     ["append-response", true, 3, 3, 3],
   );
   member.step(message("append", { term: 1, index: 3, logTerm: 1, entries: entries(4, 1) }));
-  assert.deepEqual([answer(member).requestSnapshot, member.lastIndex], [3, 3]);
+  assert.deepEqual([lastResponse(member).requestSnapshot, member.lastIndex], [3, 3]);
   member.step(message("heartbeat", { term: 1, commit: 3 }));
-  assert.equal(answer(member).requestSnapshot, 3);
-  // Its index is committed and its term matches: all the same it is installed, once.
+  assert.equal(lastResponse(member).requestSnapshot, 3);
+  // The requested snapshot is installed once, although its index is committed and its term matches.
   member.step(message("snapshot", { term: 1, snapshot: snapshotOf(3, 1) }));
-  assert.equal(answer(member).index, 3);
+  assert.equal(lastResponse(member).index, 3);
   assert.equal(member.storage.firstIndex(), 4);
   member.step(message("append", { term: 1, index: 3, logTerm: 1, entries: entries(4, 1) }));
-  assert.deepEqual([answer(member).reject, member.lastIndex], [false, 4]);
+  assert.deepEqual([lastResponse(member).reject, member.lastIndex], [false, 4]);
 });
 
-test("a snapshot older than the request throws nothing away that was acknowledged", () => {
+test("a snapshot older than the request does not discard acknowledged entries", () => {
   const member = followerWith([1, 1, 1, 1], 2);
   member.step(message("heartbeat", { term: 1, commit: 2 }));
   member.drive();
@@ -332,11 +332,12 @@ test("a snapshot older than the request throws nothing away that was acknowledge
   assert.throws(() => member.node.requestSnapshot(), SnapshotRequestDroppedError);
 });
 
-test("a snapshot cannot be asked for by a leader, without one, twice, or in a term without entries", () => {
-  const dropped = (member: Member, why: RegExp) =>
+test("requestSnapshot() needs a leader, an entry of the term and no pending request", () => {
+  const dropped = (member: Member, reason: RegExp) =>
     assert.throws(
       () => member.node.requestSnapshot(),
-      (error: unknown) => error instanceof SnapshotRequestDroppedError && why.test(error.message),
+      (error: unknown) =>
+        error instanceof SnapshotRequestDroppedError && reason.test(error.message),
     );
   dropped(makeLeader(single()), /leads/);
   dropped(single(), /no leader/);
@@ -348,17 +349,17 @@ test("a snapshot cannot be asked for by a leader, without one, twice, or in a te
   dropped(member, /pending/);
 });
 
-test("a candidate and a leader have forgotten the request for a snapshot", () => {
+test("becoming candidate or leader clears a snapshot request", () => {
   const member = followerWith([1], 1);
   member.step(message("heartbeat", { term: 1 }));
   member.node.requestSnapshot();
   member.node.campaign();
   member.drive();
   member.step(message("append", { term: 3, index: 1, logTerm: 1, entries: entries(2, 3) }));
-  assert.equal(answer(member).reject, false);
+  assert.equal(lastResponse(member).reject, false);
 });
 
-/** A leader whose storage has a snapshot of its log's middle, and a peer 2 that has everything. */
+/** Returns a leader with a snapshot in the middle of its log. Peer 2 is up to date. */
 function leaderWithSnapshot(index: number): Member {
   const leader = makeLeader(single());
   for (const command of ["a", "b", "c"]) leader.node.propose(bytes(command));
@@ -369,12 +370,12 @@ function leaderWithSnapshot(index: number): Member {
   return leader;
 }
 
-test("a leader sends the snapshot a peer asked for, though the log is at hand", () => {
+test("a leader sends a requested snapshot even if the log is available", () => {
   const leader = leaderWithSnapshot(4);
-  leader.step(refusal(4, 4, { term: 1, requestSnapshot: 4 }));
+  leader.step(rejection(4, 4, { term: 1, requestSnapshot: 4 }));
   const out = leader.drive();
   assert.deepEqual(out.map((m) => [m.type, m.snapshot?.metadata.index]), [["snapshot", 4]]);
-  // The acknowledgement brings no new index and still ends the wait, and the request.
+  // An acknowledgement without a new index still ends snapshot mode and clears the request.
   leader.step(message("append-response", { term: 1, index: 4 }));
   assert.equal(progress(leader, 2).state, "replicate");
   leader.node.propose(bytes("d"));
@@ -383,49 +384,49 @@ test("a leader sends the snapshot a peer asked for, though the log is at hand", 
   assert.equal(progress(leader, 2).state, "replicate");
 });
 
-test("a report ends the request for a snapshot as well", () => {
+test("a snapshot status report clears the request", () => {
   const leader = leaderWithSnapshot(4);
-  leader.step(refusal(4, 4, { term: 1, requestSnapshot: 4 }));
+  leader.step(rejection(4, 4, { term: 1, requestSnapshot: 4 }));
   leader.drive();
   leader.node.reportSnapshot(2, "finish");
   leader.step(message("heartbeat-response", { term: 1 }));
   assert.deepEqual(leader.drive().map((m) => m.type), ["append"]);
 });
 
-test("no snapshot is sent that is older than the request, or than what is acknowledged", () => {
+test("a snapshot older than the requested index or the match index is not sent", () => {
   const leader = leaderWithSnapshot(3);
-  leader.step(refusal(4, 4, { term: 1, requestSnapshot: 4 }));
+  leader.step(rejection(4, 4, { term: 1, requestSnapshot: 4 }));
   assert.deepEqual(leader.drive(), []);
   const other = leaderWithSnapshot(3);
-  other.step(refusal(4, 4, { term: 1, requestSnapshot: 2 }));
+  other.step(rejection(4, 4, { term: 1, requestSnapshot: 2 }));
   assert.deepEqual(other.drive(), []);
   other.storage.compact(0, snapshotOf(4, 1)).catch(() => {});
   other.step(message("heartbeat-response", { term: 1 }));
   assert.deepEqual(other.drive().map((m) => m.type), ["snapshot"]);
 });
 
-test("a snapshot must reach what was asked for, whatever is known of the peer", () => {
+test("a snapshot must reach the requested index regardless of the peer's progress", () => {
   const leader = makeLeader(single());
   for (const command of ["a", "b", "c"]) leader.node.propose(bytes(command));
   leader.drive();
   leader.step(message("append-response", { from: 3, term: 1, index: 4 }));
   leader.drive();
   leader.storage.compact(0, snapshotOf(2, 1)).catch(() => {});
-  leader.step(refusal(0, 3, { term: 1, requestSnapshot: 3 }));
+  leader.step(rejection(0, 3, { term: 1, requestSnapshot: 3 }));
   assert.deepEqual(leader.drive().filter((m) => m.to === 2), []);
   leader.storage.compact(0, snapshotOf(3, 1)).catch(() => {});
   leader.step(message("heartbeat-response", { term: 1 }));
   assert.deepEqual(leader.drive().map((m) => m.type), ["snapshot"]);
 });
 
-test("a request from before what is known to match is stale", () => {
+test("a snapshot request below the match index is ignored", () => {
   const leader = leaderWithSnapshot(4);
-  leader.step(refusal(3, 3, { term: 1, requestSnapshot: 3 }));
+  leader.step(rejection(3, 3, { term: 1, requestSnapshot: 3 }));
   assert.deepEqual(leader.drive(), []);
   assert.equal(progress(leader, 2).state, "replicate");
 });
 
-test("a change that is applied when a later snapshot has arrived does not touch its configuration", () => {
+test("applying an earlier change does not alter a pending snapshot's configuration", () => {
   const member = single();
   const change = { type: "add-node", peerId: 4, context: undefined } as const;
   const entry = createEntry({
@@ -437,7 +438,7 @@ test("a change that is applied when a later snapshot has arrived does not touch 
   member.step(message("append", { term: 1, entries: [entry], commit: 1 }));
   const ready = member.node.ready();
   assert.deepEqual(ready.committedEntries, [entry]);
-  // Peer 4 was removed again by then.
+  // Peer 4 was removed again before the snapshot was taken.
   const confState = createConfState({ voters: [1, 2, 3] });
   const snapshot = { metadata: { index: 5, term: 1, confState }, data: bytes("") };
   member.step(message("snapshot", { term: 1, snapshot }));

@@ -6,7 +6,7 @@ import { bytes, makeLeader, type Member, message, Network, single } from "../net
 
 const ack = (from: number, index: number) => message("append-response", { from, index, term: 1 });
 
-/** A leader of 1, 2 and 3; peer 2 has everything, peer 3 nothing. */
+/** Returns a leader of three voters. Peer 2 is up to date and peer 3 has no entries. */
 function leaderOfThree(): Member {
   const leader = makeLeader(single({ electionTick: 10 }));
   leader.step(ack(2, 1));
@@ -17,7 +17,7 @@ function leaderOfThree(): Member {
 
 const transferee = (member: Member) => member.node.basicStatus().leadTransferee;
 
-test("a peer that is up to date is told to campaign at once", () => {
+test("an up-to-date transferee gets timeout-now immediately", () => {
   const leader = leaderOfThree();
   leader.node.transferLeader(2);
   assert.deepEqual(leader.drive().map((m) => [m.type, m.to]), [["timeout-now", 2]]);
@@ -39,7 +39,7 @@ test("a peer that is behind is brought up to date first", () => {
   );
 });
 
-test("the transferee wins although the others' leases are alive, without pre-vote", () => {
+test("the transferee skips pre-vote and wins despite the leader lease", () => {
   const network = Network.of(3, { checkQuorum: true, preVote: true });
   network.elect(1);
   network.node(1).transferLeader(3);
@@ -59,14 +59,14 @@ test("a transfer that takes an election timeout is aborted", () => {
   for (let i = 0; i < 9; i++) leader.node.tick();
   leader.node.transferLeader(2);
   for (let i = 0; i < 9; i++) leader.node.tick();
-  assert.equal(transferee(leader), 2, "the time begins with the transfer");
+  assert.equal(transferee(leader), 2, "the timeout starts with the transfer");
   leader.node.tick();
   assert.equal(transferee(leader), 0);
   leader.node.propose(bytes("x"));
   assert.equal(leader.lastIndex, 2);
 });
 
-test("the same transfer again does not give it more time, another one replaces it", () => {
+test("repeating a transfer does not extend its timeout, and a new target replaces it", () => {
   const leader = leaderOfThree();
   leader.node.transferLeader(2);
   for (let i = 0; i < 9; i++) leader.node.tick();
@@ -78,7 +78,7 @@ test("the same transfer again does not give it more time, another one replaces i
   assert.equal(transferee(leader), 3);
 });
 
-test("a transfer to the leader itself ends the one under way", () => {
+test("a transfer to the leader itself aborts the transfer in progress", () => {
   const leader = leaderOfThree();
   leader.node.transferLeader(2);
   leader.drive();
@@ -88,7 +88,7 @@ test("a transfer to the leader itself ends the one under way", () => {
   assert.equal(leader.node.hasReady(), false);
 });
 
-test("leadership is not transferred to learners or strangers", () => {
+test("leadership is not transferred to learners or non-members", () => {
   const leader = makeLeader(single({}, { voters: [1, 2], learners: [3] }));
   leader.step(ack(2, 1));
   leader.step(ack(3, 1));
@@ -113,14 +113,14 @@ test("a transfer to a peer that is removed or demoted meanwhile is aborted", () 
   assert.equal(transferee(leader), 3);
 });
 
-test("a leader that is deposed transfers nothing any more", () => {
+test("stepping down aborts a transfer", () => {
   const leader = leaderOfThree();
   leader.node.transferLeader(2);
   leader.step(message("heartbeat", { from: 3, term: 5 }));
   assert.equal(transferee(leader), 0);
 });
 
-test("a follower passes the wish on to its leader, without one it is dropped", () => {
+test("a follower forwards a transfer request, or drops it without a leader", () => {
   const network = Network.of(3);
   network.node(2).transferLeader(2);
   assert.equal(network.node(2).hasReady(), false);
@@ -130,7 +130,7 @@ test("a follower passes the wish on to its leader, without one it is dropped", (
   assert.deepEqual(network.leaders(), [3]);
 });
 
-test("who is no follower ignores the call to campaign at once", () => {
+test("non-followers ignore timeout-now", () => {
   const leader = leaderOfThree();
   leader.step(message("timeout-now", { from: 2, term: 1 }));
   assert.equal(leader.role, "leader");
@@ -161,7 +161,7 @@ test("while leadership is being transferred a joint configuration is not left", 
   assert.equal(leader.lastIndex, 4, "the next applied entry tries again");
 });
 
-test("taking a transfer back leaves the joint configuration that it held up", () => {
+test("aborting a transfer proposes the deferred leave-joint entry", () => {
   const network = Network.of(4);
   const leader = network.elect(1);
   network.isolate(4);

@@ -1,7 +1,7 @@
 /**
- * Histories made by hand, in a notation of one line an operation on one register:
- * `client call-return what`, where `what` is `put v`, `get v` (the answer), `cas a b yes|no` or
- * `del`; a return of `?` is an unknown outcome. Several keys: `x:put 1`.
+ * A text notation for register histories, one operation per line: `client call-return op`. `op` is
+ * `put v`, `get v` (the value read), `cas a b yes|no` or `del`, with an optional key prefix (`x:put
+ * 1`). A return time of `?` means an unknown outcome.
  *
  * @module
  */
@@ -19,7 +19,7 @@ export interface RegisterInput {
 /** The value read, or whether a comparison held. */
 export type RegisterOutput = number | boolean | undefined;
 
-/** Registers that hold 0 at first. */
+/** Model of registers with initial value 0. */
 export const REGISTER: Model<RegisterInput, RegisterOutput, number> = {
   partition: (input) => input.key,
   initial: () => 0,
@@ -39,7 +39,7 @@ export const REGISTER: Model<RegisterInput, RegisterOutput, number> = {
   stateKey: (state) => state,
 };
 
-/** Reads a history in the notation above. */
+/** Parses a history in this module's text notation. */
 export function history(text: string): HistoryOperation<RegisterInput, RegisterOutput>[] {
   return text.trim().split("\n").map((line) => operation(line.trim()));
 }

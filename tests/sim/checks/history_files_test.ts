@@ -13,24 +13,24 @@ import {
   type Model,
 } from "../../../src/sim/mod.ts";
 
-/** The histories that a run of a seed writes, by file. */
+/** Runs a seed and returns the histories it wrote, by file name. */
 async function writtenHistories(seed: number): Promise<Map<string, HistoryOperation[]>> {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-histories-"));
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-histories-"));
   try {
-    const file = join(folder, "history.json");
+    const file = join(directory, "history.json");
     const args = parseSimArguments(["--seed", String(seed), "--history", file]);
     assert.equal(await oneRun(runOfSeed(seed, args.options), args, () => {}), 0);
     return new Map(
-      readdirSync(folder).sort().map((name) => {
-        return [name, historyFromJson(readFileSync(join(folder, name), "utf8"))];
+      readdirSync(directory).sort().map((name) => {
+        return [name, historyFromJson(readFileSync(join(directory, name), "utf8"))];
       }),
     );
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
-test("the history of each region is a file of its own, and linearizable", async () => {
+test("each region's history is written to its own file and is linearizable", async () => {
   const histories = await writtenHistories(4);
   assert.deepEqual([...histories.keys()], ["history.json", "history.json.2"]);
   for (const [name, history] of histories) {
@@ -40,6 +40,6 @@ test("the history of each region is a file of its own, and linearizable", async 
   }
 });
 
-test("the history of the only region is one file", async () => {
+test("a single region's history is written to one file", async () => {
   assert.deepEqual([...(await writtenHistories(5)).keys()], ["history.json"]);
 });

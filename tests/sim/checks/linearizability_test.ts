@@ -45,7 +45,7 @@ const LINEARIZABLE: Readonly<Record<string, string>> = {
 };
 
 const NOT_LINEARIZABLE: Readonly<Record<string, string>> = {
-  "a read of what nobody wrote": "1 0-1 get 1",
+  "a read of a value that was never written": "1 0-1 get 1",
   "a stale read": "1 0-1 put 1\n1 2-3 get 0",
   "a stale read by another client": "1 0-1 put 1\n1 2-3 put 2\n2 4-5 get 1",
   "a read of what is written later": "1 0-1 get 1\n2 2-3 put 1",
@@ -79,7 +79,7 @@ for (const [name, text] of Object.entries(NOT_LINEARIZABLE)) {
   test(`not linearizable: ${name}`, () => {
     const operations = history(text);
     assert.equal(checkLinearizability(operations, REGISTER).verdict, "not linearizable");
-    // The order in which operations are listed says nothing.
+    // The verdict must not depend on the order in which operations are listed.
     const reversed = [...operations].reverse();
     assert.equal(checkLinearizability(reversed, REGISTER).verdict, "not linearizable");
   });
@@ -90,13 +90,13 @@ test("the partition that is not linearizable is named", () => {
   assert.deepEqual([found.verdict, found.partition], ["not linearizable", "y"]);
 });
 
-test("a search beyond its limit is given up", () => {
+test("a search that exceeds its step limit returns unknown", () => {
   const text = Array.from({ length: 14 }, (_, at) => `${at} ${at}-? put ${at}`).join("\n") +
     "\n20 20-21 get 99";
   assert.equal(checkLinearizability(history(text), REGISTER, 1000).verdict, "unknown");
 });
 
-/** A history of clients on a real key-value state, with answers delayed at random. */
+/** A history of clients on a real key-value state, with responses delayed at random. */
 function manyOperations(
   operations: number,
   clients: number,
@@ -132,12 +132,12 @@ function manyOperations(
   return done;
 }
 
-test("a thousand operations on ten keys are checked without giving up", () => {
+test("a thousand operations on ten keys are checked within the step limit", () => {
   const found = checkLinearizability(manyOperations(1000, 16), new KvModel());
   assert.equal(found.verdict, "linearizable");
 });
 
-test("one wrong answer among a thousand is found", () => {
+test("one wrong response among a thousand is found", () => {
   const operations = manyOperations(1000, 16);
   const position = operations.findIndex(({ input, output }, at) =>
     at > 500 && input.then[0].type === "range" && output!.results[0].length > 0
@@ -151,12 +151,12 @@ test("one wrong answer among a thousand is found", () => {
 /** A thousand operations of 16 clients on ten registers, some 50 of which have an unknown outcome. */
 const REGISTERS = { operations: 1000, clients: 16, keys: 10, unknownPercent: 5 };
 const HISTORIES = 20;
-/** Steps of a search that finds an order. */
+/** Step budget for a linearizable history. */
 const FOUND_STEPS_MAX = 20_000;
-/** Steps of a search through all orders of the part that has none. */
+/** Step budget for exhaustively searching a non-linearizable partition. */
 const EXHAUSTED_STEPS_MAX = 500_000;
 
-test("a thousand operations on ten registers, some of unknown outcome, are ordered soon", () => {
+test("a thousand operations, some of unknown outcome, are linearized within the step budget", () => {
   for (let seed = 0; seed < HISTORIES; seed++) {
     const operations = randomHistory({ seed, ...REGISTERS });
     const unknown = operations.filter((operation) => operation.return === undefined).length;
@@ -167,7 +167,7 @@ test("a thousand operations on ten registers, some of unknown outcome, are order
   }
 });
 
-test("one stale read among a thousand operations on ten registers is found soon", () => {
+test("one stale read among a thousand operations is found within the step budget", () => {
   for (let seed = 0; seed < HISTORIES; seed++) {
     const operations = withStaleRead(randomHistory({ seed, ...REGISTERS }));
     const found = checkLinearizability(operations, REGISTER, EXHAUSTED_STEPS_MAX);
@@ -175,7 +175,7 @@ test("one stale read among a thousand operations on ten registers is found soon"
   }
 });
 
-test("a history survives its way through JSON", () => {
+test("a history round-trips through JSON", () => {
   const operations = history("1 0-3 put 1\n2 1-? put 2\n3 4-5 get 1");
   const again = historyFromJson(historyToJson(operations));
   assert.equal(again[1].return, undefined);
@@ -184,7 +184,7 @@ test("a history survives its way through JSON", () => {
   assert.equal(checkLinearizability(again, model).verdict, "linearizable");
 });
 
-test("a history that returns before it is called is refused", () => {
+test("an operation that returns before its call is rejected", () => {
   const text = '{"version": 1, "operations": [{"client": 1, "call": 5, "return": 4, "input": {}}]}';
   assert.throws(() => historyFromJson(text), /operation 0 must have a client, a call and a later/);
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { checkLinearizability } from "../../../src/sim/mod.ts";
 import { history, REGISTER } from "./histories.ts";
 
-/** Whatever the order in which the operations are listed. */
+/** Returns the verdicts for a history with its operations listed in different orders. */
 function verdicts(text: string): Set<string> {
   const operations = history(text);
   return new Set(
@@ -12,12 +12,12 @@ function verdicts(text: string): Set<string> {
   );
 }
 
-test("a read that is called at the moment at which a write returns overlaps it", () => {
+test("a read called at a write's return time is concurrent with the write", () => {
   assert.deepEqual([...verdicts("1 0-2 put 1\n2 2-3 get 0")], ["linearizable"]);
   assert.deepEqual([...verdicts("1 0-2 put 1\n2 2-3 get 1")], ["linearizable"]);
 });
 
-test("a read that is called a moment later must see the write", () => {
+test("a read called after a write returns must see the write", () => {
   assert.deepEqual([...verdicts("1 0-2 put 1\n2 3-4 get 0")], ["not linearizable"]);
 });
 

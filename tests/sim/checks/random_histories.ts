@@ -1,6 +1,6 @@
 /**
- * Histories drawn from a seed: clients at work on registers, of which each operation takes effect at some
- * moment between its call and its answer, or, when no answer comes, at any moment after its call or never.
+ * Generates seeded random register histories. Each operation takes effect between its call and its
+ * response. An operation without a response takes effect at any time after its call, or never.
  *
  * @module
  */
@@ -12,17 +12,17 @@ import { REGISTER, type RegisterInput, type RegisterOutput } from "./histories.t
 /** An operation on a register. */
 export type RegisterOperation = HistoryOperation<RegisterInput, RegisterOutput>;
 
-/** What a history is drawn from. */
-export interface DrawnFrom {
+/** Parameters of a random history. */
+export interface HistoryOptions {
   readonly seed: number;
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
-  /** Operations of a hundred whose outcome stays unknown. */
+  /** Percentage of operations with an unknown outcome. */
   readonly unknownPercent: number;
 }
 
-/** An operation under way. */
+/** An in-flight operation. */
 interface Open {
   readonly client: number;
   readonly call: number;
@@ -32,8 +32,8 @@ interface Open {
   output: RegisterOutput;
 }
 
-/** A history that is linearizable, as each operation took effect at one moment. */
-export function randomHistory(drawn: DrawnFrom): RegisterOperation[] {
+/** Generates a history that is linearizable by construction. */
+export function randomHistory(drawn: HistoryOptions): RegisterOperation[] {
   const random = new Random(drawn.seed);
   const state = new Map<string, number>();
   const open = new Map<number, Open>();
@@ -56,7 +56,7 @@ export function randomHistory(drawn: DrawnFrom): RegisterOperation[] {
     const client = random.below(drawn.clients);
     const operation = open.get(client);
     if (operation === undefined) {
-      // All that takes effect is in the history: it ends when the last operation has.
+      // Run until the last operation ends, so that every effect is in the history.
       if (begun++ >= drawn.operations) continue;
       const key = `key ${random.below(drawn.keys)}`;
       const isUnknown = random.below(100) < drawn.unknownPercent;
@@ -72,7 +72,7 @@ export function randomHistory(drawn: DrawnFrom): RegisterOperation[] {
           ? { client, call, return: undefined, input, output: undefined }
           : { client, call, return: moment, input, output },
       );
-      // Half of what is abandoned never happens.
+      // Half of the abandoned operations never take effect.
       if (isUnknown && random.below(2) === 0) abandoned.push(operation);
       open.delete(client);
     }
@@ -80,7 +80,7 @@ export function randomHistory(drawn: DrawnFrom): RegisterOperation[] {
   return history;
 }
 
-/** A read, or a write of a value that nobody else writes: the moment at hand. */
+/** Returns a read, or a write of a unique value (the current logical time). */
 function randomInput(random: Random, key: string, value: number, current: number): RegisterInput {
   const kind = random.below(10);
   if (kind < 4) return { key, type: "get", value: 0, expected: 0 };
@@ -88,16 +88,15 @@ function randomInput(random: Random, key: string, value: number, current: number
 }
 
 /**
- * The history with the answer to one read of its second half replaced by a value that was overwritten
- * before the read began: two puts that were answered, one after the other, lie before it. As values are
- * written once, no order explains that answer.
+ * Makes one read in the second half of a history return a value that was overwritten before the
+ * read began. Written values are unique, so the result is not linearizable.
  */
 export function withStaleRead(history: readonly RegisterOperation[]): RegisterOperation[] {
-  const answered = history.filter((operation) => operation.return !== undefined);
-  const puts = answered.filter(({ input }) => input.type === "put");
+  const completed = history.filter((operation) => operation.return !== undefined);
+  const puts = completed.filter(({ input }) => input.type === "put");
   const lastBefore = (call: number, key: string) =>
     puts.findLast((put) => put.input.key === key && put.return! < call);
-  for (const read of answered.slice(answered.length / 2)) {
+  for (const read of completed.slice(completed.length / 2)) {
     if (read.input.type !== "get") continue;
     const second = lastBefore(read.call, read.input.key);
     const first = second && lastBefore(second.call, read.input.key);

@@ -3,15 +3,15 @@ import { test } from "node:test";
 import type { ApplyBatch, SessionOperation } from "../../../src/node/mod.ts";
 import { type ConfState, createConfState, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { Coverage } from "../../../src/sim/mod.ts";
-import { KeptResults } from "../../../src/sim/checks/retained_results.ts";
+import { RetainedResults } from "../../../src/sim/checks/retained_results.ts";
 import { type Attempt, RegionOracle } from "../../../src/sim/checks/region_oracle.ts";
 import { SessionOracle } from "../../../src/sim/checks/session_oracle.ts";
 
 const TEN_BYTES = "12345678";
 const VOTERS: ConfState = createConfState({ voters: [1, 2, 3] });
 
-test("results are kept as long as their session and all sessions have room", () => {
-  const kept = new KeptResults({ sessionResultBytesMax: 20, resultBytesMax: 30 });
+test("results are retained within the per-session and total limits", () => {
+  const kept = new RetainedResults({ sessionResultBytesMax: 20, resultBytesMax: 30 });
   for (const [session, index] of [[1, 3], [1, 4], [1, 5], [2, 6], [2, 7]]) {
     kept.add(session, index);
     kept.settle(index, TEN_BYTES);
@@ -19,8 +19,8 @@ test("results are kept as long as their session and all sessions have room", () 
   assert.deepEqual([3, 4, 5, 6, 7].filter((index) => kept.has(index)), [3, 4, 6]);
 });
 
-test("room is made at the place in the log where results are released", () => {
-  const kept = new KeptResults({ sessionResultBytesMax: 20, resultBytesMax: 20 });
+test("capacity is freed at the log position where results are released", () => {
+  const kept = new RetainedResults({ sessionResultBytesMax: 20, resultBytesMax: 20 });
   kept.add(1, 3);
   kept.add(1, 4);
   kept.add(1, 5);
@@ -67,14 +67,14 @@ class Repeated {
   }
 }
 
-test("a result that had to be kept must not be forgotten", () => {
+test("the oracle detects a missing result that should have been retained", () => {
   const { oracle, attempts } = new Repeated(10);
-  assert.throws(() => oracle.refused(attempts[2], "RESULT_FORGOTTEN"), /exactly-once/);
-  oracle.answered(attempts[2], 3, TEN_BYTES);
+  assert.throws(() => oracle.checkRejection(attempts[2], "RESULT_FORGOTTEN"), /exactly-once/);
+  oracle.checkResponse(attempts[2], 3, TEN_BYTES);
 });
 
-test("a result that was too large to be kept must not be known", () => {
+test("the oracle detects a retained result that exceeds the limit", () => {
   const { oracle, attempts } = new Repeated(9);
-  assert.throws(() => oracle.answered(attempts[2], 3, TEN_BYTES), /exactly-once/);
-  oracle.refused(attempts[2], "RESULT_FORGOTTEN");
+  assert.throws(() => oracle.checkResponse(attempts[2], 3, TEN_BYTES), /exactly-once/);
+  oracle.checkRejection(attempts[2], "RESULT_FORGOTTEN");
 });

@@ -14,7 +14,7 @@ const WITNESSES: Readonly<Record<string, string>> = {
 };
 
 const NONE: Readonly<Record<string, string>> = {
-  "a wrong answer": "1 0-1 put 1\n1 2-3 get 0",
+  "a wrong response": "1 0-1 put 1\n1 2-3 get 0",
   "an order against real time": "1 2-3 get 0\n1 0-1 put 1",
   "an order against real time with another operation between them":
     "1 4-5 get 0\n2 0-9 get 0\n3 0-1 put 1",
@@ -23,11 +23,11 @@ const NONE: Readonly<Record<string, string>> = {
 };
 
 for (const [name, text] of Object.entries(WITNESSES)) {
-  test(`shows a history to be linearizable: ${name}`, () => {
+  test(`valid witness: ${name}`, () => {
     assert.equal(isWitness(history(text), REGISTER), true);
   });
 }
 
 for (const [name, text] of Object.entries(NONE)) {
-  test(`shows nothing: ${name}`, () => assert.equal(isWitness(history(text), REGISTER), false));
+  test(`invalid witness: ${name}`, () => assert.equal(isWitness(history(text), REGISTER), false));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createEntry } from "../../../src/raft/mod.ts";
-import { Chance } from "../../../src/sim/world/random.ts";
+import { RandomStream } from "../../../src/sim/world/random.ts";
 import { Cluster } from "../../../src/sim/cluster/cluster.ts";
 import { converge } from "../../../src/sim/checks/convergence.ts";
 import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
@@ -24,9 +24,12 @@ const WRITE: Operation = {
   input: { compare: [], then: [{ type: "put", key: 1, value: 1 }], else: [] },
 };
 
-/** Three nodes without clients and faults, and an operator. */
+/** Returns a three-node cluster with an operator but no clients or faults. */
 function quietCluster(): Cluster {
-  const drawn = drawEnvironment(new Chance(SEED, 0), { intervalUs: Infinity, lossPerMille: 0 });
+  const drawn = drawEnvironment(new RandomStream(SEED, 0), {
+    intervalUs: Infinity,
+    lossPerMille: 0,
+  });
   const world = new World({
     ...drawn,
     tickUs: 10_000,
@@ -49,21 +52,21 @@ function quietCluster(): Cluster {
   return cluster;
 }
 
-async function find<T>({ world }: Cluster, look: () => T | undefined | false): Promise<T> {
+async function find<T>({ world }: Cluster, probe: () => T | undefined | false): Promise<T> {
   const end = world.steps + STEPS_MAX;
   let found: T | undefined | false;
-  await world.run(() => (found = look()) !== undefined && found !== false || world.steps >= end);
-  return found || assert.fail(`not within ${STEPS_MAX} steps: ${look}`);
+  await world.run(() => (found = probe()) !== undefined && found !== false || world.steps >= end);
+  return found || assert.fail(`not within ${STEPS_MAX} steps: ${probe}`);
 }
 
-test("a voter that is replaced goes on until its vote is not needed any more", async () => {
+test("a replaced voter keeps running until its vote is no longer needed", async () => {
   const cluster = quietCluster();
   const membership = new Membership(cluster);
   const region = cluster.region(1);
   const { oracle } = region;
   const leader = await find(cluster, () => cluster.leaderOf(region));
   await find(cluster, () => leader.peer!.lastApplied > 1);
-  membership.change(region, "add-learner", new Chance(SEED, 1));
+  membership.change(region, "add-learner", new RandomStream(SEED, 1));
   const [learner] = await find(cluster, () => {
     const { learners } = oracle.configuration;
     return learners.length > 0 && region.replicas.get(learners[0])!.durable.lastIndex > 0 &&
@@ -75,7 +78,7 @@ test("a voter that is replaced goes on until its vote is not needed any more", a
   membership.swap(region, leader, leaving.peerId, learner);
   await find(cluster, () => leaving.peer!.isRemoved(leaving.peerId));
   assert.equal(leaving.peer!.hasLeft(leaving.peerId), false);
-  // Nobody hears of anybody for long.
+  // Keep the nodes partitioned for a long time.
   const { hosts, network, world } = cluster;
   const ids = [...hosts.keys()];
   const links = ids.flatMap((id) => cutLinks([id], ids.filter((other) => other > id), "both"));
@@ -89,7 +92,7 @@ test("a voter that is replaced goes on until its vote is not needed any more", a
   assert.equal(oracle.configuration.votersOutgoing.length, 0);
 });
 
-test("a member that was away while all others were replaced is told who they are now", async () => {
+test("a member that was down while all others were replaced gets the current member list", async () => {
   const cluster = quietCluster();
   const membership = new Membership(cluster);
   const region = cluster.region(1);
@@ -106,7 +109,7 @@ test("a member that was away while all others were replaced is told who they are
   };
   cutFrom([first.nodeId, other.nodeId]);
   for (const leaving of [other, first]) {
-    membership.change(region, "add-learner", new Chance(SEED, 1));
+    membership.change(region, "add-learner", new RandomStream(SEED, 1));
     cutFrom([cluster.hosts.size]);
     const learner = await find(cluster, () => {
       const [id] = oracle.configuration.learners;

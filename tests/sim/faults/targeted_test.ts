@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { Coverage, type Environment, type RareEvent, simulate } from "../../../src/sim/mod.ts";
-import { STEERED_KINDS, type SteeredKind } from "../../../src/sim/faults/targeted/kinds.ts";
-import { THEMES } from "../../../src/sim/world/profiles.ts";
+import { TARGETED_KINDS, type TargetedKind } from "../../../src/sim/faults/targeted/kinds.ts";
+import { PROFILES } from "../../../src/sim/world/profiles.ts";
 import { fullTest } from "../../harness/tiers.ts";
 
 const SEEDS = 10;
 
-/** What each is there to bring about. */
-const REACHES: Readonly<Record<SteeredKind, RareEvent>> = {
+/** The coverage event that each targeted fault must produce. */
+const REACHES: Readonly<Record<TargetedKind, RareEvent>> = {
   "split-majorities": "partitions along the two majorities of a joint configuration",
-  "shorten-tail": "leaders again with a shorter log",
+  "shorten-tail": "leaders re-elected with a shorter log",
   "hang-at-new-term": "disks that hung between the term and the entries of a new leader",
-  "keep-snapshot-back": "snapshots wanted of a leader whose disk hangs",
-  "delay-echoes": "reads asked of a leader that was replaced",
-  "lead-again": "reads that waited until their leader led again",
-  "forget-voter": "voters without their data that a majority depends on",
+  "keep-snapshot-back": "snapshots needed from a leader with a stalled disk",
+  "delay-echoes": "reads issued on a deposed leader",
+  "lead-again": "reads pending across a leader's re-election",
+  "forget-voter": "wiped voters needed for a majority",
   "crash-installing": "crashes while a snapshot is installed",
 };
 
@@ -31,11 +31,11 @@ const FAST: Partial<Environment> = {
   thinkMaxUs: 8_000,
 };
 
-for (const kind of STEERED_KINDS) {
-  fullTest(`${kind} comes about within ${SEEDS} seeds, and breaks nothing`, async () => {
-    const theme = THEMES.find(({ weights }) => weights[kind] !== undefined)!;
-    const environment = { ...FAST, ...theme.settings };
-    const faults = { weights: theme.weights, intervalUs: 30_000, lossPerMille: 0 };
+for (const kind of TARGETED_KINDS) {
+  fullTest(`${kind} reaches its scenario within ${SEEDS} seeds without a violation`, async () => {
+    const profile = PROFILES.find(({ weights }) => weights[kind] !== undefined)!;
+    const environment = { ...FAST, ...profile.settings };
+    const faults = { weights: profile.weights, intervalUs: 30_000, lossPerMille: 0 };
     const coverage = new Coverage();
     for (let seed = 0; seed < SEEDS; seed++) {
       const result = await simulate({ seed, nodes: 5, environment, faults });

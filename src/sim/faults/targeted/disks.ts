@@ -1,96 +1,103 @@
 /**
- * Steered faults around disks: they hang between the two writes of a new term, or while a follower waits
- * for a snapshot; and a process ends between the two writes of an installation.
+ * Targeted disk faults: stalls between a new term's hard state and entry writes, stalls while a
+ * follower awaits a snapshot, and crashes during snapshot installation.
  *
  * @module
  */
 
 import { INITIAL_INDEX } from "../../../node/mod.ts";
 import type { Replica } from "../../cluster/replica.ts";
-import { bringsEntries, pass, type Script, type Stage, until } from "./stage.ts";
+import { delay, type FaultContext, hasEntries, type Script, until } from "./context.ts";
 
 /**
- * The disk of a leader hangs while others elect another one. What it wrote becomes durable once it
- * knows the new term; then its disk hangs again, while the new leader's entries replace its own, and
- * answers the write of the term alone before that of the entries.
+ * Stalls the leader's disk while a new leader is elected, and completes the old writes once the old
+ * leader learns the new term. Then stalls the disk again while the new leader overwrites those
+ * entries, and completes the term write before the entry write.
  */
-export function* hangAtNewTerm(stage: Stage, leader: Replica): Script {
-  const everybody = stage.everybodyBut(leader);
+export function* hangAtNewTerm(context: FaultContext, leader: Replica): Script {
+  const others = context.allExcept(leader);
   const { term } = leader.peer!;
-  const letOut = stage.sieve([leader], everybody, (message) => !bringsEntries(message));
-  const letWrite = stage.stall(leader, 20 * stage.electionTimeoutUs);
+  const unblockOutgoing = context.filterMessages(
+    [leader],
+    others,
+    (message) => !hasEntries(message),
+  );
+  const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
   const hasTail = (): boolean =>
     leader.written.lastIndex > leader.durable.lastIndex &&
-    everybody.every(({ written }) => written.lastIndex < leader.written.lastIndex);
-  if (!(yield until(() => stage.isLive(leader) && hasTail(), 30_000))) return;
-  const join = stage.sever([leader], everybody);
-  const isReplaced = (): boolean => (stage.laterLeader(term)?.peer?.commitIndex ?? 0) > 0;
-  if (!(yield until(isReplaced, 5 * stage.electionTimeoutUs))) return;
+    others.every(({ written }) => written.lastIndex < leader.written.lastIndex);
+  if (!(yield until(() => context.isLive(leader) && hasTail(), 30_000))) return;
+  const heal = context.sever([leader], others);
+  const isReplaced = (): boolean => (context.laterLeader(term)?.peer?.commitIndex ?? 0) > 0;
+  if (!(yield until(isReplaced, 5 * context.electionTimeoutUs))) return;
   const last = leader.written.lastIndex;
-  const letIn = stage.sieve(everybody, [leader], ({ type }) => type !== "append");
-  letOut();
-  join();
-  const knows = (): boolean => leader.written.state.hardState.currentTerm > term;
-  if (!(yield until(() => stage.isLive(leader) && knows(), 6 * stage.tickUs))) return;
-  letWrite();
+  const unblockIncoming = context.filterMessages(others, [leader], ({ type }) => type !== "append");
+  unblockOutgoing();
+  heal();
+  const knowsNewTerm = (): boolean => leader.written.state.hardState.currentTerm > term;
+  if (!(yield until(() => context.isLive(leader) && knowsNewTerm(), 6 * context.tickUs))) return;
+  resumeDisk();
   const before = leader.written.entriesReplaced;
   if (!(yield until(() => leader.durable.lastIndex >= last, 30_000))) return;
-  const letWriteTerm = stage.stall(leader, 20 * stage.electionTimeoutUs);
+  const resumeTermWrite = context.stall(leader, 20 * context.electionTimeoutUs);
   if (leader.durable.state.hardState.currentTerm > term) return;
-  letIn();
+  unblockIncoming();
   const isOvertaken = (): boolean =>
     leader.written.entriesReplaced > before && (leader.peer?.commitIndex ?? 0) >= last;
-  if (!(yield until(isOvertaken, 2 * stage.electionTimeoutUs))) return;
-  stage.reached("disks that hung between the term and the entries of a new leader");
-  letWriteTerm();
+  if (!(yield until(isOvertaken, 2 * context.electionTimeoutUs))) return;
+  context.reached("disks that hung between the term and the entries of a new leader");
+  resumeTermWrite();
   yield until(() => leader.durable.state.hardState.currentTerm > term, 20_000);
-  stage.stall(leader, 3 * stage.tickUs);
-  yield pass(3 * stage.tickUs);
+  context.stall(leader, 3 * context.tickUs);
+  yield delay(3 * context.tickUs);
 }
 
 /**
- * A follower falls behind what the leader's log keeps, and says so only when the leader's disk hangs:
- * the leader is silent then, and keeps the snapshot back. Nobody else can be elected meanwhile, and
- * the disk answers again.
+ * Makes a follower need a snapshot, and delays its responses until the leader's disk is stalled, so
+ * the leader withholds the snapshot. Prevents other elections until the disk resumes.
  */
-export function* keepSnapshotBack(stage: Stage, leader: Replica): Script {
-  const [follower, ...rest] = stage.otherVoters(leader);
+export function* withholdSnapshot(context: FaultContext, leader: Replica): Script {
+  const [follower, ...rest] = context.otherVoters(leader);
   if (rest.length < 1) return;
-  const answer = stage.hold([follower], [leader]);
-  const letAppends = stage.sieve([leader], [follower], (message) => !bringsEntries(message));
-  stage.push(leader, { type: "unreachable", peerId: follower.peerId });
+  const releaseResponses = context.hold([follower], [leader]);
+  const unblockAppends = context.filterMessages(
+    [leader],
+    [follower],
+    (message) => !hasEntries(message),
+  );
+  context.push(leader, { type: "unreachable", peerId: follower.peerId });
   const isBehind = (): boolean =>
-    stage.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
+    context.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
   if (!(yield until(isBehind, 80_000))) return;
-  stage.push(leader, { type: "unreachable", peerId: follower.peerId });
-  const letWrite = stage.stall(leader, 20 * stage.electionTimeoutUs);
-  for (const replica of rest) stage.sever([replica], stage.everybodyBut(replica));
+  context.push(leader, { type: "unreachable", peerId: follower.peerId });
+  const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
+  for (const replica of rest) context.sever([replica], context.allExcept(replica));
   const { diskHangs } = leader.peer!.counters;
-  const hangs = (): boolean => stage.leads(leader) && leader.peer!.counters.diskHangs > diskHangs;
-  if (!(yield until(hangs, 3 * stage.electionTimeoutUs))) return;
-  answer();
-  yield pass(2 * stage.tickUs);
-  letAppends();
-  if (stage.leads(leader)) stage.reached("snapshots wanted of a leader whose disk hangs");
-  letWrite();
+  const hangs = (): boolean => context.leads(leader) && leader.peer!.counters.diskHangs > diskHangs;
+  if (!(yield until(hangs, 3 * context.electionTimeoutUs))) return;
+  releaseResponses();
+  yield delay(2 * context.tickUs);
+  unblockAppends();
+  if (context.leads(leader)) context.reached("snapshots needed from a leader with a stalled disk");
+  resumeDisk();
 }
 
 /**
- * A follower falls behind what the leader's log keeps, and gets a snapshot. Its process ends when its log
- * begins after that, and its state machine does not have the state yet: the next start must finish this.
+ * Crashes a follower during snapshot installation, after its log is truncated but before its state
+ * machine is restored. The restart must complete the installation.
  */
-export function* crashInstalling(stage: Stage, leader: Replica): Script {
-  const [follower, ...rest] = stage.otherVoters(leader);
+export function* crashInstalling(context: FaultContext, leader: Replica): Script {
+  const [follower, ...rest] = context.otherVoters(leader);
   if (rest.length < 1) return;
-  const join = stage.sever([follower], stage.everybodyBut(follower));
+  const heal = context.sever([follower], context.allExcept(follower));
   const isBehind = (): boolean =>
-    stage.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
+    context.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
   if (!(yield until(isBehind, 150_000))) return;
-  join();
+  heal();
   const isInstalling = (): boolean =>
-    stage.isLive(follower) && follower.durable.truncatedIndex > follower.state.lastApplied() &&
+    context.isLive(follower) && follower.durable.truncatedIndex > follower.state.lastApplied() &&
     follower.durable.truncatedIndex > INITIAL_INDEX;
-  if (!(yield until(isInstalling, 5 * stage.electionTimeoutUs))) return;
-  stage.reached("crashes while a snapshot is installed");
-  stage.crash(follower, 2_000);
+  if (!(yield until(isInstalling, 5 * context.electionTimeoutUs))) return;
+  context.reached("crashes while a snapshot is installed");
+  context.crash(follower, 2_000);
 }

@@ -1,11 +1,11 @@
 /**
- * The names of the steered faults.
+ * Names of the targeted faults.
  *
  * @module
  */
 
-/** The kinds of steered faults. */
-export const STEERED_KINDS = [
+/** Targeted faults: scripted scenarios that wait for specific cluster states. */
+export const TARGETED_KINDS = [
   "split-majorities",
   "shorten-tail",
   "hang-at-new-term",
@@ -16,5 +16,5 @@ export const STEERED_KINDS = [
   "crash-installing",
 ] as const;
 
-/** A kind of steered fault. */
-export type SteeredKind = (typeof STEERED_KINDS)[number];
+/** Name of a targeted fault. */
+export type TargetedKind = (typeof TARGETED_KINDS)[number];

@@ -1,36 +1,36 @@
 /**
- * Steered faults: they wait for telling moments, and strike then. Chance alone would bring about what
- * they do once in thousands of runs.
+ * Targeted faults: scripts that wait for a specific cluster state before injecting each fault.
+ * Random injection would produce these scenarios only once in thousands of runs.
  *
  * @module
  */
 
-import { crashInstalling, hangAtNewTerm, keepSnapshotBack } from "./disks.ts";
-import { forgetVoter, shortenTail, splitMajorities } from "./elections.ts";
-import { delayEchoes, leadAgainOverRead } from "./reads.ts";
-import type { SteeredKind } from "./kinds.ts";
+import { crashInstalling, hangAtNewTerm, withholdSnapshot } from "./disks.ts";
+import { shortenTail, splitMajorities, wipeVoter } from "./elections.ts";
+import { delayHeartbeatResponses, reelectDuringRead } from "./reads.ts";
+import type { TargetedKind } from "./kinds.ts";
 import type { Replica } from "../../cluster/replica.ts";
-import type { Play, Script } from "./stage.ts";
-import { Stage } from "./stage.ts";
+import type { Script, ScriptFactory } from "./context.ts";
+import { FaultContext } from "./context.ts";
 
-export { type Script, Stage };
+export { FaultContext, type Script };
 
-/** What each does. */
-export const PLAYS: Readonly<Record<SteeredKind, Play>> = {
+/** The script for each targeted fault. */
+export const SCRIPTS: Readonly<Record<TargetedKind, ScriptFactory>> = {
   "split-majorities": splitMajorities,
   "shorten-tail": withLeader(shortenTail),
   "hang-at-new-term": withLeader(hangAtNewTerm),
-  "keep-snapshot-back": withLeader(keepSnapshotBack),
-  "delay-echoes": withLeader(delayEchoes),
-  "lead-again": withLeader(leadAgainOverRead),
-  "forget-voter": withLeader(forgetVoter),
+  "keep-snapshot-back": withLeader(withholdSnapshot),
+  "delay-echoes": withLeader(delayHeartbeatResponses),
+  "lead-again": withLeader(reelectDuringRead),
+  "forget-voter": withLeader(wipeVoter),
   "crash-installing": withLeader(crashInstalling),
 };
 
-/** Ends at once when nobody leads. */
-function withLeader(play: (stage: Stage, leader: Replica) => Script): Play {
-  return function* (stage) {
-    const leader = stage.leader();
-    if (leader !== undefined) yield* play(stage, leader);
+/** Passes the current leader to a script, or skips the script if there is no leader. */
+function withLeader(script: (context: FaultContext, leader: Replica) => Script): ScriptFactory {
+  return function* (context) {
+    const leader = context.leader();
+    if (leader !== undefined) yield* script(context, leader);
   };
 }

@@ -1,14 +1,13 @@
 /**
- * What a steered fault works with: it waits for telling moments, and does to the cluster only what
- * networks, disks, processes and operators do anyway, but at those moments. Whatever it does to links
- * and disks is undone when it ends, however it ends.
+ * Building blocks for targeted fault scripts: waits on cluster state, and ordinary network, disk,
+ * process and operator faults. Link and disk faults are always undone when the script ends.
  *
  * @module
  */
 
 import type { PeerEvent } from "../../../node/mod.ts";
 import type { Message } from "../../../raft/mod.ts";
-import type { Chance } from "../../world/random.ts";
+import type { RandomStream } from "../../world/random.ts";
 import type { Cluster, SimRegion } from "../../cluster/cluster.ts";
 import type { RareEvent } from "../../world/coverage.ts";
 import type { Host } from "../../cluster/host.ts";
@@ -17,56 +16,56 @@ import { cutLinks, type Links } from "../../cluster/network.ts";
 import type { ProbeRead } from "../../workload/calls.ts";
 import type { Replica } from "../../cluster/replica.ts";
 
-/** A moment that a steered fault waits for. The wait says whether it came in time. */
-export interface Moment {
+/** A condition that a fault script waits for. The `yield` returns false on timeout. */
+export interface WaitCondition {
   readonly holds: () => boolean;
-  readonly patienceUs: number;
+  readonly timeoutUs: number;
 }
 
-/** A steered fault: it stops at each moment that it waits for. */
-export type Script = Generator<Moment, void, boolean>;
+/** A running targeted fault, which yields each condition that it waits for. */
+export type Script = Generator<WaitCondition, void, boolean>;
 
-/** Begins a steered fault. */
-export type Play = (stage: Stage) => Script;
+/** Creates a targeted fault's script. */
+export type ScriptFactory = (context: FaultContext) => Script;
 
-/** Waits for a moment. */
-export function until(holds: () => boolean, patienceUs: number): Moment {
-  return { holds, patienceUs };
+/** Waits until `holds` returns true or the timeout expires. */
+export function until(holds: () => boolean, timeoutUs: number): WaitCondition {
+  return { holds, timeoutUs };
 }
 
-/** Lets time go by. */
-export function pass(durationUs: number): Moment {
-  return { holds: () => false, patienceUs: durationUs };
+/** Waits for a fixed duration of virtual time. */
+export function delay(durationUs: number): WaitCondition {
+  return { holds: () => false, timeoutUs: durationUs };
 }
 
-/** Whether a message brings entries. */
-export function bringsEntries({ type, entries }: Message): boolean {
+/** Whether a message is a non-empty append. */
+export function hasEntries({ type, entries }: Message): boolean {
   return type === "append" && entries.length > 0;
 }
 
-/** The cluster, as a steered fault of one region sees it. */
-export class Stage {
+/** The queries and fault operations available to a targeted fault in one region. */
+export class FaultContext {
   readonly region: SimRegion;
-  readonly chance: Chance;
+  readonly random: RandomStream;
   readonly membership: Membership;
   /** The shortest election timeout, in microseconds. */
   readonly electionTimeoutUs: number;
-  /** A tick, in microseconds. */
+  /** Tick interval, in microseconds. */
   readonly tickUs: number;
   readonly #cluster: Cluster;
   readonly #undo = new Set<() => void>();
 
-  constructor(cluster: Cluster, membership: Membership, region: SimRegion, chance: Chance) {
+  constructor(cluster: Cluster, membership: Membership, region: SimRegion, random: RandomStream) {
     this.#cluster = cluster;
     this.membership = membership;
     this.region = region;
-    this.chance = chance;
+    this.random = random;
     const { electionTick, tickUs } = cluster.world.environment;
     this.tickUs = tickUs;
     this.electionTimeoutUs = electionTick * tickUs;
   }
 
-  /** Microseconds of virtual time. */
+  /** Current virtual time, in microseconds. */
   get now(): number {
     return this.#cluster.world.now;
   }
@@ -85,18 +84,18 @@ export class Stage {
     return leader !== undefined && leader.peer!.term > term ? leader : undefined;
   }
 
-  /** The other voters that run, in an order of chance. */
+  /** Returns the other running voters, in random order. */
   otherVoters(of: Replica): Replica[] {
     const found: Replica[] = [];
     for (const id of this.region.oracle.configuration.voters) {
       const replica = this.region.replicas.get(id);
       if (replica === undefined || replica === of || !this.#cluster.isLive(replica)) continue;
-      found.splice(this.chance.below(found.length + 1), 0, replica);
+      found.splice(this.random.below(found.length + 1), 0, replica);
     }
     return found;
   }
 
-  /** A learner that runs and has a log. */
+  /** Returns a running learner with a non-empty log, if any. */
   learner(): Replica | undefined {
     const { learners } = this.region.oracle.configuration;
     const replicas = learners.map((id) => this.region.replicas.get(id));
@@ -105,56 +104,54 @@ export class Stage {
     );
   }
 
-  /** All replicas of the region but these. */
-  everybodyBut(...these: readonly Replica[]): Replica[] {
-    return [...this.region.replicas.values()].filter((replica) => !these.includes(replica));
+  /** Returns the region's replicas other than `excluded`. */
+  allExcept(...excluded: readonly Replica[]): Replica[] {
+    return [...this.region.replicas.values()].filter((replica) => !excluded.includes(replica));
   }
 
-  /** Whether a replica runs and leads, as far as it knows. */
+  /** Whether a replica is running and considers itself the leader. */
   leads(replica: Replica): boolean {
     return this.isLive(replica) && replica.peer!.state === "leader";
   }
 
-  /** Whether a replica runs. */
   isLive(replica: Replica): boolean {
     return this.#cluster.isLive(replica);
   }
 
-  /** The node of a replica. */
   hostOf(replica: Replica): Host {
     return this.#cluster.hostOf(replica);
   }
 
-  /** Lets a replica's peer know of something. */
+  /** Delivers an event to a replica's peer. */
   push(replica: Replica, event: PeerEvent): void {
     this.hostOf(replica).push(this.region.regionId, event);
   }
 
-  /** Asks a member for a linearizable read. */
+  /** Issues a linearizable read on a replica. */
   read(replica: Replica): ProbeRead {
     return this.#cluster.probe(this.region, replica);
   }
 
-  /** Cuts all links between two groups. @returns what mends them. */
+  /** Partitions two groups of replicas. Returns a function that heals the partition. */
   sever(a: readonly Replica[], b: readonly Replica[]): () => void {
     return this.#undoable(this.#cluster.network.sever(linksOf(a, b, "both")));
   }
 
-  /** Lets only some messages pass from one group to another. @returns what ends that. */
-  sieve(
+  /** Drops messages between two groups unless `allows` accepts them. Returns an undo function. */
+  filterMessages(
     from: readonly Replica[],
     to: readonly Replica[],
-    lets: (message: Message) => boolean,
+    allows: (message: Message) => boolean,
   ): () => void {
     const links = linksOf(from, to, "out");
     const { network } = this.#cluster;
-    for (const [a, b] of links) network.link(a, b).lets = lets;
+    for (const [a, b] of links) network.link(a, b).allows = allows;
     return this.#undoable(() => {
-      for (const [a, b] of links) network.link(a, b).lets = undefined;
+      for (const [a, b] of links) network.link(a, b).allows = undefined;
     });
   }
 
-  /** Keeps what one group sends to another under way. @returns what lets it arrive. */
+  /** Buffers messages from one group to another. Returns a function that delivers them. */
   hold(from: readonly Replica[], to: readonly Replica[]): () => void {
     const links = linksOf(from, to, "out");
     const { network } = this.#cluster;
@@ -164,34 +161,34 @@ export class Stage {
     });
   }
 
-  /** A replica's disk hangs. @returns what lets it answer. */
+  /** Stalls a replica's disk. Returns a function that resumes it. */
   stall(replica: Replica, durationUs: number): () => void {
     const { disk } = this.hostOf(replica);
     disk.stallUntil(this.now + durationUs);
     return this.#undoable(() => disk.resume());
   }
 
-  /** The process of a replica's node ends, and starts again. */
+  /** Crashes a replica's node and restarts it after `downUs`. */
   crash(replica: Replica, downUs: number): void {
     const host = this.hostOf(replica);
     host.crash(true);
     this.#cluster.world.schedule(downUs, () => host.start());
   }
 
-  /** A replica's node loses what its disk held, and comes back under its old id. */
+  /** Erases a node's disk and restarts the node with the same ID after `downUs`. */
   forget(replica: Replica, downUs: number): void {
     const host = this.hostOf(replica);
-    this.reached("nodes that came back without their data");
+    this.reached("restarts with an empty disk");
     this.#cluster.forget(host);
     this.#cluster.world.schedule(downUs, () => host.start());
   }
 
-  /** Counts a rare event. */
+  /** Records a coverage event. */
   reached(event: RareEvent): void {
     this.#cluster.world.coverage.add(event);
   }
 
-  /** Undoes what still lasts. */
+  /** Undoes the script's remaining link and disk faults. */
   clear(): void {
     for (const undo of [...this.#undo]) undo();
   }
@@ -206,23 +203,23 @@ export class Stage {
 }
 
 /**
- * Whoever leads in a later term than `term` is asked to hand leadership back to `former`.
+ * Requests that a leader of a term after `term` transfer leadership back to `former`.
  *
- * @returns whether `former` leads again.
+ * @returns Whether `former` is leader again.
  */
-export function* handBack(
-  stage: Stage,
+export function* transferBack(
+  context: FaultContext,
   former: Replica,
   term: number,
   attempts: number,
-): Generator<Moment, boolean, boolean> {
-  const leadsAgain = (): boolean => stage.leads(former) && former.peer!.term > term;
+): Generator<WaitCondition, boolean, boolean> {
+  const leadsAgain = (): boolean => context.leads(former) && former.peer!.term > term;
   for (let attempt = 0; attempt < attempts && !leadsAgain(); attempt++) {
-    const successor = stage.laterLeader(term);
+    const successor = context.laterLeader(term);
     if (successor !== undefined && successor !== former) {
-      stage.push(successor, { type: "transfer-leader", to: former.peerId });
+      context.push(successor, { type: "transfer-leader", to: former.peerId });
     }
-    yield until(leadsAgain, 2 * stage.tickUs);
+    yield until(leadsAgain, 2 * context.tickUs);
   }
   return leadsAgain();
 }
