@@ -1,10 +1,14 @@
 /**
- * Raft for TypeScript: `open` replicates a state machine of three methods to all members of a cluster.
+ * Raft for TypeScript. `open` replicates a three-method state machine across a cluster.
  *
- * The rest has entrances of its own: `@flaredb/raft/node` for `Node` over a storage and a transport of
- * yours, with `/storage`, `/storage/sqlite`, `/transport` and `/transport/grpc`; `/raft` for the consensus
- * core alone, without gRPC and SQLite; `/kv` and `/etcd` for the key-value store and its etcd v3 API; `/sim`
- * for the simulator.
+ * Other entry points of `@flaredb/raft`:
+ *
+ * - `/node`: `Node`, for use with a custom storage or transport.
+ * - `/storage`, `/storage/sqlite`, `/transport`, `/transport/grpc`: their interfaces and
+ *   implementations.
+ * - `/raft`: the consensus core, without gRPC or SQLite.
+ * - `/kv`, `/etcd`: the key-value store and its etcd v3 API.
+ * - `/sim`: the deterministic simulator.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The embed room: `open` replicates a state machine of three methods, with everything it needs.
+ * Embedding API: `open` replicates a state machine using the built-in storage and transport.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * `open`: a replicated state machine in one call, over the log in SQLite and the transport over gRPC. It
- * is `Node.open` with these parts; whoever brings others calls that.
+ * Opens a replicated state machine with SQLite log storage and the gRPC transport. To use another
+ * storage or transport, call `Node.open` directly.
  *
  * @module
  */
@@ -20,69 +20,80 @@ import { isLocal } from "../transport/address.ts";
 import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
 
 /**
- * The largest `commandBytesMax`. While a larger command travels, heartbeats may come too late; and a leader
- * loses its place with an entry that no message can hold.
+ * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry that fits in
+ * no message costs the leader its leadership.
  */
 const COMMAND_BYTES_BOUND = 16 * 1024 * 1024;
 
-/** What `open` needs besides the state machine; the options of `NodeOptions` may be given too. */
+/**
+ * Options for `open`, apart from the state machine. Includes the tuning options of `NodeOptions`.
+ */
 export interface OpenNodeOptions
   extends
     Omit<NodeOptions, "nodeId" | "clusterId" | "localOnly" | "storage" | "transport" | "regions"> {
-  /** This node: an integer from 1, which no other node of the cluster ever had. */
+  /** Node ID: a positive integer that no other node of the cluster has ever used. */
   readonly id: number;
-  /** The name of the cluster, from 1 to 128 characters, the same on all its nodes. */
+  /** Cluster name, 1 to 128 characters. Must be the same on all nodes. */
   readonly cluster: string;
-  /** The folder of this node's data, on a local file system; created when missing. */
+  /** Data directory, on a local file system. Created if missing. */
   readonly data: string;
   /**
-   * The first members by id, and where their nodes listen for each other, `host:port`; the same on all. A
-   * node that is not among them joins later: it waits until a member adds it (`Node.addLearner`).
+   * Peer addresses (`host:port`) of the initial members, by ID. Must be the same on all nodes. A
+   * node that is not listed waits until a member adds it with `Node.addLearner`.
    */
   readonly members: Readonly<Record<number, string>>;
-  /** Where the others reach this node, `host:port`. Default: what `members` says. */
+  /**
+   * Peer address (`host:port`) to advertise to other nodes.
+   * @default this node's entry in `members`
+   */
   readonly address?: string | undefined;
-  /** Where this node listens, if that is elsewhere, as in a container: `0.0.0.0:7001`. Default: `address`. */
+  /**
+   * Address to bind, such as `0.0.0.0:7001` in a container.
+   * @default `address`
+   */
   readonly listen?: string | undefined;
-  /** Mutual TLS between the nodes. Without it they must all be on this machine, unless `insecure`. */
+  /** Mutual TLS between nodes. Required for non-loopback addresses unless `insecure` is set. */
   readonly tls?: TlsOptions | undefined;
   /**
-   * Talk to other machines without encryption: whoever reaches the address can read and change everything.
-   * Default false.
+   * Allows non-loopback peer traffic without TLS. Any host that can reach the peer address can then
+   * read and modify all data.
+   * @default false
    */
   readonly insecure?: boolean;
 }
 
 /**
- * The options of `open` for a state machine in memory.
+ * Options for `open` with an in-memory state machine.
  *
- * @typeParam Command what is proposed and applied: bytes, or what `commands` takes.
- * @typeParam Result what `apply` returns for a command.
+ * @typeParam Command Command type: bytes, or the value type of the `commands` codec.
+ * @typeParam Result Return type of `apply`.
  */
 export interface OpenOptions<Command = Uint8Array, Result = unknown> extends OpenNodeOptions {
-  /** What is replicated. */
+  /** The state machine to replicate. */
   readonly machine: StateMachine<Command, Result>;
-  /** How commands become bytes, for objects `json()`. Default: they are bytes. */
+  /** Command codec, such as `json()`. If omitted, commands are raw bytes. */
   readonly commands?: Codec<Command> | undefined;
-  /** How results are kept for client sessions. Default: sessions are refused. */
+  /** Codec for results cached by client sessions. If omitted, sessions are disabled. */
   readonly results?: Codec<Result> | undefined;
 }
 
-/** The options of `open` for a state machine with a disk of its own. */
+/** Options for `open` with a state machine that persists its own state. */
 export interface OpenDurableOptions<Result = unknown> extends OpenNodeOptions {
-  /** What is replicated. */
+  /** The state machine to replicate. */
   readonly machine: DurableStateMachine<Result>;
 }
 
 /**
  * Opens one node of a cluster that replicates a state machine.
  *
- * @returns the node, which takes commands at once: they wait until a majority runs, and in a new cluster
- *   until all its first members do. `Node.stopped` tells of a node that must not run, as it was removed
- *   or its disk is lost: `BootstrapError`.
- * @throws ConfigError when an option is invalid; what `SqliteNodeStorage.open` and `Node.open` throw.
+ * The node accepts proposals immediately. They wait until a quorum is running or, in a new cluster,
+ * until all initial members are. If the node was removed or has lost its data, `Node.stopped`
+ * reports a `BootstrapError`.
  *
- * @example One node alone
+ * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
+ * are passed on.
+ *
+ * @example A single-node cluster
  * ```ts
  * import { open } from "@flaredb/raft";
  *
@@ -106,7 +117,7 @@ export interface OpenDurableOptions<Result = unknown> extends OpenNodeOptions {
 export function open<Command = Uint8Array, Result = unknown>(
   options: OpenOptions<Command, Result>,
 ): Promise<Node<Command, Result>>;
-/** The same for a state machine with a disk of its own. */
+/** Opens one node of a cluster whose state machine persists its own state. */
 export function open<Result>(
   options: OpenDurableOptions<Result>,
 ): Promise<Node<Uint8Array, Result>>;
@@ -122,13 +133,13 @@ export async function open(
   const members = membersOf(options);
   const address = members.find(({ peerId }) => peerId === id)?.address;
   if (address === undefined) {
-    throw new ConfigError(`address must be given, as node ${id} is not among the first members`);
+    throw new ConfigError(`address is required because node ${id} is not an initial member`);
   }
   const localOnly = tls === undefined && !insecure;
   if (localOnly && listen !== undefined && !isLocal(listen)) {
     throw new ConfigError(
-      "listen must be on this machine, as nothing protects what nodes send each other: current value is " +
-        `${listen}; give TLS, or allow it by name`,
+      "listen must be a loopback address without TLS: current value is " +
+        `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
   const identity = { clusterId: cluster, nodeId: id };
@@ -152,7 +163,7 @@ export async function open(
   });
 }
 
-/** The first members, and this node with its own address. */
+/** Returns the initial members, plus this node if `address` is set. */
 function membersOf({ id, members, address }: OpenNodeOptions): Member[] {
   const addresses = address === undefined ? members : { ...members, [id]: address };
   return Object.entries(addresses).map(([peerId, address]) => ({

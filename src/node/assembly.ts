@@ -1,6 +1,5 @@
 /**
- * The parts of a node, from its start to its end: they are wired together, so that everything that
- * arrives or is settled gets to whom it concerns; regions are opened, time passes, all is closed.
+ * Node lifecycle: wires the components together, opens regions, runs the tick timer and shuts down.
  *
  * @module
  */
@@ -9,12 +8,12 @@ import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./region/calls.ts";
 import type { CheckedNodeOptions } from "./region/resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
-import { Directory } from "./common/peer_directory.ts";
+import { PeerDirectory } from "./common/peer_directory.ts";
 import { NodeRequestError } from "./contract/errors.ts";
 import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
-import { MemberWatch } from "./membership/monitor.ts";
+import { MemberMonitor } from "./membership/monitor.ts";
 import { NodeMembers } from "./region/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
 import { hostRegion } from "./region/open.ts";
@@ -25,24 +24,23 @@ import { ClientSessions } from "./sessions/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
 import type { SnapshotStore } from "./snapshots/store.ts";
-import type { SharedParts } from "./region/node_context.ts";
+import type { NodeContext } from "./region/node_context.ts";
 import { NodeCounters, type NodeStatus, SessionCounters } from "./contract/status.ts";
-import { Transfers } from "./region/leader_transfers.ts";
+import { LeaderTransfers } from "./region/leader_transfers.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
 
 const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionCounters() };
 
-/** The parts of a node. */
-export interface NodeParts extends SharedParts {
-  /** By id, in the order of the options. */
+/** All components of a running node. */
+export interface NodeComponents extends NodeContext {
+  /** Regions by ID, in the order of `NodeOptions.regions`. */
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
-  /** What the node was opened with. */
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
   readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
-  readonly watch: MemberWatch;
+  readonly monitor: MemberMonitor;
   readonly calls: Calls;
   readonly sessions: ClientSessions;
   readonly snapshots: SnapshotStore;
@@ -53,27 +51,27 @@ export interface NodeParts extends SharedParts {
 }
 
 /**
- * Makes the parts of a node.
+ * Creates and connects the components of a node.
  *
- * @param begin opens the regions once the cluster is founded.
- * @param fail ends the node.
+ * @param begin Opens the regions once bootstrap completes.
+ * @param fail Stops the node with an error.
  */
-export function createParts(
+export function createComponents(
   options: NodeOptions,
   checked: CheckedNodeOptions,
   begin: () => Promise<void>,
   fail: (error: RaftError) => void,
-): NodeParts {
+): NodeComponents {
   const { nodeId, logger, clock, snapshots } = checked;
   const { transport, electionTick = ELECTION_TICK_DEFAULT } = options;
-  const directory = new Directory();
+  const directory = new PeerDirectory();
   const shared = {
     nodeId,
     regions: new Map<number, Region>(),
     directory,
     members: new NodeMembers(nodeId, directory, transport),
     transport,
-    transfers: new Transfers(),
+    transfers: new LeaderTransfers(),
     notifier: new Notifier(nodeId, logger, options.observer ?? {}),
     counters: new NodeCounters(),
     clock,
@@ -85,7 +83,7 @@ export function createParts(
   const receiver = new SnapshotReceiver(snapshots, logger);
   const forwarding = new MemberForwarding(shared);
   const change = forwarding.change.bind(forwarding);
-  const watch = new MemberWatch({ ...shared, change, electionTick });
+  const monitor = new MemberMonitor({ ...shared, change, electionTick });
   const bootstrap = new BootstrapCoordinator({
     ...shared,
     options,
@@ -97,9 +95,9 @@ export function createParts(
     const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
     if (bootstrap.isComplete) return await forwarding.respond(fromNodeId, request);
-    throw new NodeRequestError(`the cluster is not founded: ${bootstrap.waitsFor}`);
+    throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
   };
-  const inquire = watch.inquire.bind(watch);
+  const refreshMembers = monitor.refreshMembers.bind(monitor);
   const { requestTimeoutMs, regions } = checked;
   const servesSessions = regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
@@ -110,41 +108,44 @@ export function createParts(
     checked,
     bootstrap,
     forwarding,
-    watch,
+    monitor,
     calls,
     sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs),
     snapshots,
     receiver,
     sender,
-    router: new Router({ ...shared, inquire, bootstrap, receiver, respond, servesSessions }),
+    router: new Router({ ...shared, refreshMembers, bootstrap, receiver, respond, servesSessions }),
     eventLoop: new EventLoop({ ...shared, sender }),
   };
 }
 
-/** Opens all regions. @throws as `hostRegion` */
-export async function openRegions(parts: NodeParts, isBootstrapped: boolean): Promise<void> {
-  const wake = (): void => parts.eventLoop.wake();
-  for (const checked of parts.checked.regions) {
-    parts.members.tell(checked.regionId, checked.members);
-    const region = await hostRegion(checked, isBootstrapped, { ...parts, wake });
-    parts.regions.set(checked.regionId, region);
-    parts.members.refresh(region.peer);
+/** Opens all regions and deletes unused snapshot files. See `hostRegion` for errors. */
+export async function openRegions(
+  components: NodeComponents,
+  isBootstrapped: boolean,
+): Promise<void> {
+  const wake = (): void => components.eventLoop.wake();
+  for (const checked of components.checked.regions) {
+    components.members.configure(checked.regionId, checked.members);
+    const region = await hostRegion(checked, isBootstrapped, { ...components, wake });
+    components.regions.set(checked.regionId, region);
+    components.members.refresh(region.peer);
   }
-  await parts.snapshots.clean(
-    [...parts.regions.values()].flatMap((region) => region.kept?.newest ?? []),
+  await components.snapshots.clean(
+    [...components.regions.values()].flatMap((region) => region.retention?.newest ?? []),
   );
 }
 
-/** Listens, and lets ticks pass until the returned function is called. */
-export async function startTicking(parts: NodeParts): Promise<() => void> {
-  const { options, checked, router, regions, sender, forwarding, watch, eventLoop, sessions } =
-    parts;
-  const { bootstrap } = parts;
+/** Starts the transport and the tick timer. Returns a function that stops the timer. */
+export async function startTicking(components: NodeComponents): Promise<() => void> {
+  const { options, checked, router, regions, sender, forwarding, monitor, eventLoop, sessions } =
+    components;
+  const { bootstrap } = components;
   await options.transport.start(router);
   bootstrap.start();
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
-    // Nobody else could lead: it need not wait for a word of a leader.
+    // A sole voter can campaign without waiting for the election timeout.
     const isAlone = voters.length === 1 && voters[0] === peerId;
     if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
@@ -153,7 +154,7 @@ export async function startTicking(parts: NodeParts): Promise<() => void> {
     const now = checked.clock.now();
     for (const region of regions.values()) {
       region.tick(now, sender.lowestIndex(region.regionId));
-      watch.tick(region);
+      monitor.tick(region);
     }
     sender.tick();
     forwarding.tick();
@@ -164,12 +165,13 @@ export async function startTicking(parts: NodeParts): Promise<() => void> {
 }
 
 /**
- * Lets others lead the regions that this node leads, so that nobody has to find out that it is gone.
+ * Transfers leadership of every region this node leads, so that followers need not wait for an
+ * election timeout after it stops.
  *
- * @param handoverMs how long to wait for them, in milliseconds. Default: an election timeout.
+ * @param handoverMs Maximum wait in milliseconds. Defaults to one election timeout.
  */
-export async function handOver(parts: NodeParts, handoverMs?: number): Promise<void> {
-  const { options, checked, regions, transfers, calls } = parts;
+export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
+  const { options, checked, regions, transfers, calls } = components;
   const electionMs = (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs;
   const deadline = calls.now() + (handoverMs ?? electionMs);
   if (handoverMs === 0) return;
@@ -181,9 +183,9 @@ export async function handOver(parts: NodeParts, handoverMs?: number): Promise<v
   }));
 }
 
-/** The state of a region, and of its node. */
-export function statusOf(parts: NodeParts, region: Region): NodeStatus {
-  const { sender, receiver, bootstrap, counters } = parts;
+/** Returns the status of a region, with the node's counters. */
+export function statusOf(components: NodeComponents, region: Region): NodeStatus {
+  const { sender, receiver, bootstrap, counters } = components;
   const peer = region.peer.status();
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   return {
@@ -199,47 +201,50 @@ export function statusOf(parts: NodeParts, region: Region): NodeStatus {
 }
 
 /**
- * Ends a node: nothing leaves it from here on, every caller is rejected. What it owns is closed once what is
- * being written and applied has ended: the transport first, so that nothing arrives any more, and the storage
- * last. What fails is logged.
+ * Shuts a node down. Stops sending, rejects all pending requests and closes the transport. Once
+ * in-flight writes and applies finish, closes the state machines and then the storage. Close errors
+ * are logged, not thrown.
  */
-export async function endParts(parts: NodeParts, error: RaftError | undefined): Promise<void> {
-  const { options, checked, regions, notifier } = parts;
-  parts.calls.stop(error);
-  parts.eventLoop.stop();
-  parts.router.stop();
-  const now = parts.calls.now();
+export async function stopComponents(
+  components: NodeComponents,
+  error: RaftError | undefined,
+): Promise<void> {
+  const { options, checked, regions, notifier } = components;
+  components.calls.stop(error);
+  components.eventLoop.stop();
+  components.router.stop();
+  const now = components.calls.now();
   for (const region of regions.values()) rejectEnded(region.stop(error, now));
-  parts.bootstrap.stop(error);
-  parts.transfers.stop(error);
-  parts.forwarding.stop();
-  parts.sender.stop();
-  parts.receiver.stop();
+  components.bootstrap.stop(error);
+  components.transfers.stop(error);
+  components.forwarding.stop();
+  components.sender.stop();
+  components.receiver.stop();
   if (error !== undefined) notifier.failed(error);
-  const quietly = async (what: string, close: () => void | Promise<void>): Promise<void> => {
+  const closeOrWarn = async (name: string, close: () => void | Promise<void>): Promise<void> => {
     try {
       await close();
     } catch (error) {
-      notifier.warnOnce(`close ${what}`, `${what} could not be closed: ${error}`);
+      notifier.warnOnce(`close ${name}`, `failed to close ${name}: ${error}`);
     }
   };
-  await quietly("the transport", () => options.transport.close());
+  await closeOrWarn("the transport", () => options.transport.close());
   for (const region of regions.values()) await region.idle;
   for (const { stateMachine } of checked.regions) {
-    await quietly("a state machine", () => stateMachine.close?.());
+    await closeOrWarn("a state machine", () => stateMachine.close?.());
   }
-  await quietly("the storage", () => options.storage.close());
+  await closeOrWarn("the storage", () => options.storage.close());
   notifier.stopped(error);
 }
 
-/** Closes what a node was given when it cannot be built; the error that prevents it counts more. */
-export async function closeParts({ transport, storage, regions }: NodeOptions): Promise<void> {
+/** Closes the transport, state machines and storage after a node fails to open. */
+export async function closeResources({ transport, storage, regions }: NodeOptions): Promise<void> {
   const machines = Array.isArray(regions) ? regions.map((region) => region.stateMachine) : [];
-  for (const part of [transport, ...machines, storage]) {
+  for (const resource of [transport, ...machines, storage]) {
     try {
-      await part?.close?.();
+      await resource?.close?.();
     } catch {
-      // The caller is told about the options.
+      // Do not mask the error that prevented the node from opening.
     }
   }
 }

@@ -1,8 +1,7 @@
 /**
- * How a node uses the event loop: everything that arrives in one event is collected, then handed to the
- * regions at once, and their effects are carried out in an order that is safe and fast: what they
- * send and write first, over all regions, as applying may take its time. Then those are told who wait
- * for what is settled: callers, transfers of leadership, streams of snapshots, the observer.
+ * The node's main loop. It batches the events that arrive in one event-loop tick, passes them to
+ * the regions and executes the effects. Sends and log writes of all regions go first, then callers
+ * and the observer are notified. Applying comes last because it can be slow.
  *
  * @module
  */
@@ -12,61 +11,61 @@ import type { RegionMessage } from "../transport/contract.ts";
 import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
 import type { Region } from "./region/region.ts";
-import { EarlierResult } from "./sessions/machine.ts";
+import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
 import type { NodeMembers } from "./region/node_members.ts";
-import type { SharedParts } from "./region/node_context.ts";
+import type { NodeContext } from "./region/node_context.ts";
 
-/** How often a region is handled again in one event-loop tick when its work completed at once. */
+/** Maximum passes over the regions per event-loop tick, when work completes synchronously. */
 const ROUNDS_PER_TICK_MAX = 4;
 
-/** After how many milliseconds it is not: others have the event loop first. */
+/** Time after which the loop yields instead of starting another pass. */
 const TICK_MS = 10;
 
-/** What an `EventLoop` is made of. */
-export interface EventLoopParts extends SharedParts {
+/** Dependencies of an `EventLoop`. */
+export interface EventLoopDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly sender: SnapshotSender;
 }
 
-/** Does the work of a node, an event-loop tick at a time. */
+/** Processes the queued events of all regions, one batch per event-loop tick. */
 export class EventLoop {
-  readonly #parts: EventLoopParts;
-  /** The messages that the regions send in this event-loop tick, by node. */
+  readonly #deps: EventLoopDeps;
+  /** Outgoing messages of the current event-loop tick, by node ID. */
   #outbox = new Map<number, RegionMessage[]>();
   #scheduled = false;
   #stopped = false;
 
-  constructor(parts: EventLoopParts) {
-    this.#parts = parts;
+  constructor(deps: EventLoopDeps) {
+    this.#deps = deps;
   }
 
-  /** Works once everything that has arrived with the current event is collected. */
+  /** Schedules processing after the current I/O event, so that its inputs form one batch. */
   wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#parts.clock.after(0, () => {
+    this.#deps.clock.after(0, () => {
       this.#scheduled = false;
       try {
         this.#work();
       } catch (cause) {
-        this.#parts.fail(
-          new InternalError(`an unexpected error in an event-loop tick: ${cause}`, { cause }),
+        this.#deps.fail(
+          new InternalError(`unexpected error in the node's event loop: ${cause}`, { cause }),
         );
       }
     });
   }
 
-  /** Does nothing more, also in the event-loop tick that is under way. */
+  /** Stops processing, including the rest of the current event-loop tick. */
   stop(): void {
     this.#stopped = true;
     this.#outbox.clear();
   }
 
-  /** Handles what has arrived, and what completes at once because of it. */
+  /** Processes queued events and any synchronous completions they cause. */
   #work(): void {
-    const { counters, clock, transfers } = this.#parts;
+    const { counters, clock, transfers } = this.#deps;
     counters.eventLoopTicks++;
     const now = clock.now();
     for (let round = 0; round < ROUNDS_PER_TICK_MAX && !this.#stopped; round++) {
@@ -76,7 +75,7 @@ export class EventLoop {
   }
 
   #handleRegions(now: number): boolean {
-    const { regions } = this.#parts;
+    const { regions } = this.#deps;
     const handled: { region: Region; effects: PeerEffects }[] = [];
     for (const region of regions.values()) {
       if (region.inbox.isEmpty) continue;
@@ -91,23 +90,23 @@ export class EventLoop {
         effects.appends.forEach((work) => region.append(work));
       }
     }
-    for (const { region, effects } of handled) this.#tellCallers(region, effects);
+    for (const { region, effects } of handled) this.#notifyCallers(region, effects);
     if (failure !== undefined) {
-      this.#parts.fail(failure);
+      this.#deps.fail(failure);
       return false;
     }
     for (const { region, effects } of handled) {
       const { apply } = effects;
       if (apply === undefined || this.#stopped) continue;
-      if (apply.type === "batch") this.#parts.notifier.committed(region.peer, apply.batch);
+      if (apply.type === "batch") this.#deps.notifier.committed(region.peer, apply.batch);
       region.apply(apply);
     }
     return handled.length > 0;
   }
 
-  /** Takes a message that a region sends. */
+  /** Queues an outgoing message, or drops it if the recipient's node is unknown. */
   #post(region: Region, message: Message): void {
-    const { nodeId, directory, counters, notifier } = this.#parts;
+    const { nodeId, directory, counters, notifier } = this.#deps;
     const { regionId } = region;
     const to = directory.nodeOf(regionId, message.to);
     if (to !== 0 && to !== nodeId) {
@@ -119,16 +118,16 @@ export class EventLoop {
     counters.messagesUndeliverable++;
     notifier.warnOnce(
       `undeliverable ${regionId}/${message.to}`,
-      `the node of peer ${message.to} of region ${regionId} is not known: its messages are dropped`,
+      `dropping messages to peer ${message.to} of region ${regionId}: its node is unknown`,
     );
     if (message.type !== "propose") return;
     region.inbox.push({ type: "proposals-unsent", entries: message.entries });
   }
 
-  /** Sends what was posted: one batch a node. */
+  /** Sends the queued messages, one batch per node. */
   #flush(): void {
     if (this.#outbox.size === 0) return;
-    const { transport, counters } = this.#parts;
+    const { transport, counters } = this.#deps;
     const outbox = this.#outbox;
     this.#outbox = new Map();
     for (const [nodeId, batch] of outbox) {
@@ -138,12 +137,12 @@ export class EventLoop {
     }
   }
 
-  /** Settles what callers wait for, and tells the observer. */
-  #tellCallers(region: Region, effects: PeerEffects): void {
-    const { sender, members, notifier } = this.#parts;
+  /** Settles completed requests and notifies the observer. */
+  #notifyCallers(region: Region, effects: PeerEffects): void {
+    const { sender, members, notifier } = this.#deps;
     for (const applied of effects.applied) {
       const { caller } = applied.proposal;
-      const { index, term, result } = applied.result instanceof EarlierResult
+      const { index, term, result } = applied.result instanceof DuplicateResult
         ? applied.result.outcome()
         : applied;
       if (result instanceof RequestError) reject(caller, result);
@@ -156,14 +155,14 @@ export class EventLoop {
       resolve(request.caller, { index, voters, learners });
     }
     members.refresh(region.peer);
-    for (const error of effects.refused) notifier.messageRejected(region.peer, error);
+    for (const error of effects.messageErrors) notifier.messageRejected(region.peer, error);
     if (effects.appliedBatch !== undefined) notifier.applied(region.peer, effects.appliedBatch);
-    this.#tellLeader(region, effects);
+    this.#notifyLeaderChange(region, effects);
   }
 
-  #tellLeader(region: Region, { leaderState }: PeerEffects): void {
+  #notifyLeaderChange(region: Region, { leaderState }: PeerEffects): void {
     if (leaderState === undefined) return;
-    const { directory, transfers, notifier } = this.#parts;
+    const { directory, transfers, notifier } = this.#deps;
     const { leaderPeerId } = leaderState;
     const leaderNodeId = directory.nodeOf(region.regionId, leaderPeerId);
     notifier.leaderState(region.peer, leaderState, leaderNodeId);
@@ -171,18 +170,16 @@ export class EventLoop {
   }
 }
 
-/** Tells those whose requests ended without success. */
+/** Rejects the promises of all failed requests. */
 export function rejectEnded({ rejected }: PeerEffects): void {
   for (const { request, error } of rejected) reject(request.caller, error);
 }
 
-/** Resolves a caller's promise. */
 function resolve<Value>(caller: WaitingCaller<Value>, value: Value): void {
   caller.unwatch?.();
   caller.resolve(value);
 }
 
-/** Rejects a caller's promise. */
 function reject(caller: WaitingCaller<never>, error: RequestError): void {
   caller.unwatch?.();
   caller.reject(error);

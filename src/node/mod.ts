@@ -1,8 +1,8 @@
 /**
- * The node room: `Node` replicates an application's `StateMachine`; `Peer` is one replica of one
- * region, for those who drive it themselves.
+ * The Raft runtime. `Node` replicates an application's `StateMachine` over any storage and
+ * transport. `Peer` is one replica of one region (Raft group), for custom drivers.
  *
- * @example A counter on one node, in memory. Bring a file and a network to make it last and grow.
+ * @example A single-node counter with in-memory storage and transport
  * ```ts
  * import { Node } from "@flaredb/raft/node";
  * import { MemoryNodeStorage } from "@flaredb/raft/storage";
@@ -38,7 +38,7 @@ export * from "./bootstrap/protocol.ts";
 export { restoredBootstrap, soleBootstrap } from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
-export { requestStanding, type Standing } from "./membership/request_codec.ts";
+export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";
 export { Membership } from "./membership/membership.ts";
 export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";

@@ -1,12 +1,12 @@
 /**
- * `Node`: one process of a cluster. It hosts a peer for each of its regions, over one storage and one
- * transport. Promises, timers and streams live here only: it collects what arrives (messages,
- * completions, callers, ticks), hands it to the peers once an event-loop tick, and carries their effects out.
- * Messages of all regions for one node leave in one batch, and what the regions write at one time reaches the
- * storage together, which makes one transaction of it.
+ * `Node` is one process of a cluster. It hosts one `Peer` per region (Raft group) over a shared
+ * storage and transport, and performs all their I/O. Messages, completions, requests and ticks
+ * reach the peers in one batch per event-loop tick. Across regions, messages to the same node are
+ * sent together and concurrent writes share a transaction.
  *
- * The first failure of the storage, an exception of a state machine and a broken invariant end the
- * node: nothing is sent or acknowledged any more, every caller is told, and `stopped` says why.
+ * A node is fail-stop. After a storage failure, fatal state machine error or invariant violation,
+ * it sends and acknowledges nothing more, rejects all requests, and reports the cause through
+ * `stopped`.
  *
  * @module
  */
@@ -25,14 +25,14 @@ import type {
   StopOptions,
 } from "./contract/options.ts";
 import {
-  closeParts,
-  createParts,
-  endParts,
+  closeResources,
+  createComponents,
   handOver,
-  type NodeParts,
+  type NodeComponents,
   openRegions,
   startTicking,
   statusOf,
+  stopComponents,
 } from "./assembly.ts";
 import type { ClientSession } from "./sessions/client_session.ts";
 import type { NodeStatus } from "./contract/status.ts";
@@ -40,44 +40,46 @@ import type { NodeStatus } from "./contract/status.ts";
 /**
  * One process of a cluster.
  *
- * @typeParam Command what is proposed: bytes, or what the codec of the region's commands takes.
- * @typeParam Result what the state machine returns for a command.
+ * @typeParam Command Command type: bytes, or the value type of the region's `commands` codec.
+ * @typeParam Result The state machine's result for a command.
  */
 export class Node<Command = Uint8Array, Result = unknown> extends Membership
   implements AsyncDisposable {
-  /** This node. */
+  /** ID of this node. */
   readonly nodeId: number;
   /**
-   * Resolves when the node has stopped and released everything: with undefined after `stop()`, with
-   * the error that ended it otherwise. Never rejects.
+   * Resolves once the node has stopped and released its resources, with the fatal error or, after
+   * `stop()`, with undefined. Never rejects.
    */
   readonly stopped: Promise<RaftError | undefined>;
 
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   #stopTicks: () => void = () => {};
-  #hasEnded = false;
+  #isStopping = false;
   #reportStopped: (error: RaftError | undefined) => void = () => {};
 
-  private constructor(parts: NodeParts) {
-    super(parts);
-    this.#parts = parts;
-    this.nodeId = parts.checked.nodeId;
+  private constructor(components: NodeComponents) {
+    super(components);
+    this.#components = components;
+    this.nodeId = components.checked.nodeId;
     this.stopped = new Promise((resolve) => this.#reportStopped = resolve);
   }
 
   /**
-   * Opens a node: recovers its regions from the storage, or creates them, and starts to listen. The
-   * node owns the storage, the transport and the state machines from here on, also when this rejects.
+   * Recovers or creates the node's regions and starts the transport. The node takes ownership of
+   * the storage, transport and state machines, even if opening fails.
    *
-   * A new cluster begins once all its first nodes run. This resolves before; `status().waitsFor` says whom
-   * the node waits for, and requests wait until their deadline.
+   * Does not wait for bootstrap, which needs all initial members to be running. Until then,
+   * requests are queued and `status().waitsFor` gives the reason. Later bootstrap errors are
+   * reported through `stopped`.
    *
-   * @throws ConfigError when an option is invalid; RecoveryError when storage, state machine and
-   *   options do not fit together; BootstrapError when the data was made to found another cluster;
-   *   StorageError when the disk fails; what the transport rejects with when it cannot listen. One that
-   *   finds out later that it must not take part ends: see `stopped`.
+   * @throws ConfigError if an option is invalid.
+   * @throws RecoveryError if the storage, state machine and options are inconsistent.
+   * @throws BootstrapError if the stored initial members differ from the configured ones.
+   * @throws StorageError if the disk fails.
+   * @throws The transport's error if it cannot listen.
    *
-   * @example In memory. `open` of `@flaredb/raft` brings a disk and a network.
+   * @example In-memory storage and transport (`open` provides SQLite and gRPC)
    * ```ts
    * import { Node } from "@flaredb/raft/node";
    * import { MemoryNodeStorage } from "@flaredb/raft/storage";
@@ -100,34 +102,38 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     try {
       checked = checkNodeOptions(options);
     } catch (error) {
-      await closeParts(options);
+      await closeResources(options);
       throw error;
     }
-    const begin = (): Promise<void> => openRegions(parts, true);
-    const parts = createParts(options, checked, begin, (error) => void node.#end(error));
-    const node = new Node<Command, Result>(parts);
+    const begin = (): Promise<void> => openRegions(components, true);
+    const components = createComponents(
+      options,
+      checked,
+      begin,
+      (error) => void node.#shutDown(error),
+    );
+    const node = new Node<Command, Result>(components);
     try {
-      await parts.bootstrap.open();
-      await openRegions(parts, parts.bootstrap.isComplete);
-      node.#stopTicks = await startTicking(parts);
+      await components.bootstrap.open();
+      await openRegions(components, components.bootstrap.isComplete);
+      node.#stopTicks = await startTicking(components);
     } catch (error) {
-      await node.#end(undefined);
+      await node.#shutDown(undefined);
       throw error;
     }
     return node;
   }
 
   /**
-   * Replicates a command. It may be called on any member; a follower forwards to the leader, and
-   * while there is none the command waits.
+   * Replicates a command. Can be called on any member: followers forward to the leader, and the
+   * command is queued while there is no leader.
    *
-   * @param command what the state machine applies; bytes must not change afterwards.
-   * @returns where it is in the log and what the local state machine returned for it, once applied.
-   * @throws RequestError by rejection: `OverloadedError`, `CommandTooLargeError`, `TimedOutError`,
-   *   `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError`, and with `session`
-   *   `SessionError`. Each says in `mayHaveTakenEffect` whether the command may still
-   *   be applied. ConfigError by rejection when the command is no bytes and there is no codec for it, or
-   *   `session` is malformed.
+   * @param command The command to apply. Bytes must not be modified afterwards.
+   * @returns The command's log position and result, once the local state machine has applied it.
+   * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `TimedOutError`,
+   * `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError` or `SessionError`. Check
+   * `mayHaveTakenEffect` before retrying.
+   * @throws ConfigError if `session` is malformed, or the command is not bytes and no codec is set.
    *
    * @example
    * ```ts
@@ -144,17 +150,17 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     command: Command,
     options: ProposalOptions = {},
   ): Promise<ProposalResult<Outcome>> {
-    const { calls, sessions } = this.#parts;
+    const { calls, sessions } = this.#components;
     if (options.session === undefined) return calls.propose(command, options);
     return sessions.propose(command, options, options.session);
   }
 
   /**
-   * A linearizable barrier, on any member: once it resolves, the local state machine holds everything
-   * that was acknowledged anywhere before the call, and may answer reads (thesis §6.4).
+   * Waits until the local state machine can serve a linearizable read, that is, until it has
+   * applied every write acknowledged before the call (thesis §6.4). Works on any member.
    *
-   * @throws RequestError by rejection: `OverloadedError`, `TimedOutError`, `CancelledError`,
-   *   `StoppedError`, `UnknownRegionError`.
+   * @throws RequestError: `OverloadedError`, `TimedOutError`, `CancelledError`, `StoppedError` or
+   * `UnknownRegionError`.
    *
    * @example
    * ```ts
@@ -170,17 +176,17 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   read(options: RequestOptions = {}): Promise<ReadResult> {
-    return this.#parts.calls.read(options);
+    return this.#components.calls.read(options);
   }
 
   /**
-   * Opens a client session: commands that are proposed through it take effect once, however often they
-   * are tried, across lost responses, leaders and restarts (thesis §6.3). Its methods work on this
-   * member; its id on any (`ProposalOptions.session`). Close it when it is not needed any more.
+   * Opens a client session. Its commands are applied once despite retries, lost responses, leader
+   * changes and restarts (thesis §6.3). The object is bound to this member, but its ID works on any
+   * member through `ProposalOptions.session`. Close it after use.
    *
-   * @throws SessionError by rejection, `SESSIONS_UNSUPPORTED`, when the state machine has no
-   *   `resultCodec` or a member has not confirmed session support (see `docs/guides/sessions.md`);
-   *   the errors of `propose`: what was opened and not learned of expires by itself.
+   * @throws SessionError `SESSIONS_UNSUPPORTED` if the state machine has no `resultCodec` or a
+   * member has not confirmed session support (see `docs/guides/sessions.md`).
+   * @throws The errors of `propose`. A session left behind by a failed call expires.
    *
    * @example
    * ```ts
@@ -195,17 +201,16 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   openSession(options: SessionOptions = {}): Promise<ClientSession<Command, Result>> {
-    return this.#parts.sessions.open(options);
+    return this.#components.sessions.open(options);
   }
 
   /**
-   * Opens a client session for a remote client, which names it in `ProposalOptions.session`; nobody
-   * keeps it alive but its commands.
+   * Opens a session for a remote client to use in `ProposalOptions.session`. Only its commands keep
+   * it alive. See `openSession` for errors.
    *
-   * @returns its id, for any member.
-   * @throws as `openSession`.
+   * @returns The session ID, valid on any member.
    *
-   * @example A command that is proposed twice, and takes effect once
+   * @example A command proposed twice is applied once
    * ```ts
    * import { json, open } from "@flaredb/raft";
    *
@@ -219,13 +224,13 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   openSessionId(options: SessionIdOptions = {}): Promise<string> {
-    return this.#parts.sessions.openId(options);
+    return this.#components.sessions.openId(options);
   }
 
   /**
-   * Closes a session by its id; one that is not there is closed already.
+   * Closes a session by ID. Succeeds if the session does not exist.
    *
-   * @throws the errors of `propose`; ConfigError when it is no id.
+   * @throws ConfigError if the ID is malformed. See `propose` for other errors.
    *
    * @example
    * ```ts
@@ -235,18 +240,18 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine, results: json() };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * await node.closeSessionId(await node.openSessionId());
-   * if (node.status().sessions !== 0) throw new Error("it is still there");
+   * if (node.status().sessions !== 0) throw new Error("the session is still open");
    * ```
    */
   closeSessionId(id: string, options: SessionEndOptions = {}): Promise<void> {
-    return this.#parts.sessions.closeId(id, options);
+    return this.#components.sessions.closeId(id, options);
   }
 
   /**
-   * The state of this node's replica of a region, the first one by default.
+   * Returns the status of the local replica of a region, by default the first region.
    *
-   * @throws UnknownRegionError when the region is not hosted here, StoppedError when the node has
-   *   stopped.
+   * @throws UnknownRegionError if this node does not host the region.
+   * @throws StoppedError if the node has stopped.
    *
    * @example
    * ```ts
@@ -261,12 +266,12 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   status(regionId?: number): NodeStatus {
-    return statusOf(this.#parts, this.#parts.calls.region(regionId));
+    return statusOf(this.#components, this.#components.calls.region(regionId));
   }
 
   /**
-   * Makes a node known to the transport, or changes its address (`host:port`). Members are made known by
-   * themselves; this is for the other `founders`.
+   * Registers or updates a node's address (`host:port`) in the transport. Members are registered
+   * automatically, so this is needed only for `initialNodes` that share no region with this node.
    *
    * @example
    * ```ts
@@ -279,13 +284,13 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   addNode(nodeId: number, address: string): void {
-    if (nodeId !== this.nodeId) this.#parts.options.transport.addNode(nodeId, address);
+    if (nodeId !== this.nodeId) this.#components.options.transport.addNode(nodeId, address);
   }
 
   /**
-   * Stops: a leader lets another member lead first, as well as it can; then every caller is rejected, the
-   * transport closed, and what is being written and applied ends before the state machines and the storage
-   * are closed. Idempotent.
+   * Stops the node. A leader first tries to transfer leadership. Pending requests are then rejected
+   * and the transport is closed. In-flight writes and applies finish before the state machines and
+   * storage are closed. Idempotent.
    *
    * @example
    * ```ts
@@ -295,25 +300,25 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
    * const node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * await node.stop();
-   * if (await node.stopped !== undefined) throw new Error("an error has ended it");
+   * if (await node.stopped !== undefined) throw new Error("the node failed");
    * ```
    */
   async stop(options: StopOptions = {}): Promise<void> {
-    if (!this.#hasEnded) await handOver(this.#parts, options.handoverMs);
-    await this.#end(undefined);
+    if (!this.#isStopping) await handOver(this.#components, options.handoverMs);
+    await this.#shutDown(undefined);
   }
 
-  /** The same as `stop`. */
+  /** Calls `stop`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }
 
-  /** Ends the node, once: nothing leaves it from the first line on. */
-  async #end(error: RaftError | undefined): Promise<void> {
-    if (!this.#hasEnded) {
-      this.#hasEnded = true;
+  /** Shuts the node down once. Sending stops synchronously. */
+  async #shutDown(error: RaftError | undefined): Promise<void> {
+    if (!this.#isStopping) {
+      this.#isStopping = true;
       this.#stopTicks();
-      await endParts(this.#parts, error);
+      await stopComponents(this.#components, error);
       this.#reportStopped(error);
     }
     await this.stopped;

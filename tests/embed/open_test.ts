@@ -1,4 +1,4 @@
-/** `open`: what it refuses before anything runs, and one node alone. */
+/** Tests for `open`: option validation and addressing. */
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -10,14 +10,14 @@ import { reservePorts } from "../harness/reserved_ports.ts";
 
 const LONG = { deadlineMs: 60_000 };
 
-test("plaintext leaves the machine only where that is asked for by name, also with members that come later", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+test("open() and addLearner() reject non-loopback members without TLS or insecure", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
   const [port] = await reservePorts(1);
   const texts: string[] = [];
   const options = {
     id: 1,
     cluster: "texts",
-    data: join(folder, "1"),
+    data: join(directory, "1"),
     commands: json<string>(),
     machine: {
       apply: (text: string) => texts.push(text),
@@ -26,26 +26,26 @@ test("plaintext leaves the machine only where that is asked for by name, also wi
     },
   };
   try {
-    const beyond = { 1: `127.0.0.1:${port}`, 2: "10.1.2.3:7002" };
-    const refused = { code: "INVALID_CONFIG", message: /must be on this machine.*10\.1\.2\.3/ };
-    await assert.rejects(open({ ...options, members: beyond }), refused);
+    const remote = { 1: `127.0.0.1:${port}`, 2: "10.1.2.3:7002" };
+    const rejected = { code: "INVALID_CONFIG", message: /must be a loopback address.*10\.1\.2\.3/ };
+    await assert.rejects(open({ ...options, members: remote }), rejected);
     await assert.rejects(open({ ...options, members: { 2: "127.0.0.1:7002" } }), {
-      message: /address must be given, as node 1 is not among the first members/,
+      message: /address is required because node 1 is not an initial member/,
     });
     const node = await open({ ...options, members: { 1: `127.0.0.1:${port}` } });
     try {
       assert.equal((await node.propose("first", { deadlineMs: 60_000 })).result, 1);
-      await assert.rejects(node.addLearner({ peerId: 2, address: "10.1.2.3:7002" }), refused);
+      await assert.rejects(node.addLearner({ peerId: 2, address: "10.1.2.3:7002" }), rejected);
     } finally {
       await node.stop();
     }
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 });
 
-test("a member that comes back at another address takes part again, though only its own options say so", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+test("a member rejoins at a new address that only its own options specify", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
   const ports = await reservePorts(4);
   const address = (id: number): string => `127.0.0.1:${ports[id]}`;
   const members = { 1: address(1), 2: address(2), 3: address(3) };
@@ -53,7 +53,7 @@ test("a member that comes back at another address takes part again, though only 
     open({
       id,
       cluster: "moved",
-      data: join(folder, `${id}`),
+      data: join(directory, `${id}`),
       members,
       address: at,
       tickMs: 20,
@@ -67,45 +67,45 @@ test("a member that comes back at another address takes part again, though only 
     assert.equal((await nodes[0].propose(Uint8Array.of(2), LONG)).result, 1);
   } finally {
     await Promise.all(nodes.map((node) => node.stop()));
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 });
 
-test("options that could not serve are refused by name, before anything is made of them", async () => {
+test("open() rejects invalid options by name before creating anything", async () => {
   const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
   const options = { id: 1, cluster: "a", data: "", members: { 1: "127.0.0.1:1" }, machine };
-  const refused = (message: RegExp) => ({ code: "INVALID_CONFIG", message });
-  // As it comes from a command line.
+  const rejected = (message: RegExp) => ({ code: "INVALID_CONFIG", message });
+  // An unparsed command-line argument.
   const id = "1" as unknown as number;
-  await assert.rejects(open({ ...options, id }), refused(/^id must be an integer >= 1/));
-  // Such a command could cost the leader its place.
+  await assert.rejects(open({ ...options, id }), rejected(/^id must be an integer >= 1/));
+  // A command this large could cost the leader its leadership.
   const limits = { commandBytesMax: 2 ** 24 + 1 };
-  await assert.rejects(open({ ...options, limits }), refused(/^limits\.commandBytesMax must be/));
+  await assert.rejects(open({ ...options, limits }), rejected(/^limits\.commandBytesMax must be/));
 });
 
-test("a node may listen elsewhere than where others reach it, as in a container", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+test("the listen address may differ from the advertised address", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
   const [port] = await reservePorts(1);
   const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
-  // Nobody can listen there: the address is for documents.
+  // A documentation address (RFC 5737), which cannot be bound.
   const members = { 1: `192.0.2.1:${port}` };
-  const options = { id: 1, cluster: "a", data: folder, members, machine };
+  const options = { id: 1, cluster: "a", data: directory, members, machine };
   try {
     await assert.rejects(open({ ...options, listen: `0.0.0.0:${port}` }), {
       code: "INVALID_CONFIG",
-      message: /^listen must be on this machine/,
+      message: /^listen must be a loopback address/,
     });
     const node = await open({ ...options, listen: `127.0.0.1:${port}`, insecure: true });
     const { address } = node.members()[0];
     await node.propose(Uint8Array.of(1), LONG).finally(() => node.stop());
     assert.equal(address, members[1]);
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 });
 
-test("a machine in memory may keep the index it has applied as `lastApplied`", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+test("an in-memory state machine may have a `lastApplied` property", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
   const [port] = await reservePorts(1);
   const machine = {
     lastApplied: 0,
@@ -115,10 +115,10 @@ test("a machine in memory may keep the index it has applied as `lastApplied`", a
   };
   try {
     const members = { 1: `127.0.0.1:${port}` };
-    const node = await open({ id: 1, cluster: "a", data: folder, members, machine });
+    const node = await open({ id: 1, cluster: "a", data: directory, members, machine });
     const { index, result } = await node.propose(Uint8Array.of(1), LONG).finally(() => node.stop());
     assert.equal(result, index);
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 });

@@ -1,4 +1,4 @@
-/** What a node does when its disk, its state machine or its peers misbehave. */
+/** Node behaviour on disk, state machine and peer failures. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ import { bootstrappedBy, settle, TestCluster, withResource } from "./support/clu
 import { Gate, gated } from "./support/gated_storage.ts";
 import { command, emptyState, ListMachine } from "./support/machines.ts";
 
-test("the first failed write stops the node, acknowledges nothing and says why", async () => {
+test("a failed write stops the node and reports the cause", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);
@@ -43,7 +43,7 @@ test("the first failed write stops the node, acknowledges nothing and says why",
   });
 });
 
-test("a follower whose write fails acknowledges nothing of it", async () => {
+test("a follower does not acknowledge a failed write", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.others(leader);
@@ -58,7 +58,7 @@ test("a follower whose write fails acknowledges nothing of it", async () => {
   });
 });
 
-test("a failure that is not of this project is wrapped with its cause", async () => {
+test("a storage error that is not a RaftError is wrapped in StorageFailedError", async () => {
   const gate = new Gate();
   await withResource(
     await TestCluster.open({
@@ -77,7 +77,7 @@ test("a failure that is not of this project is wrapped with its cause", async ()
 });
 
 class FailingMachine extends ListMachine {
-  fault: "throw" | "reject" | "short" | "astray" | undefined = undefined;
+  fault: "throw" | "reject" | "short" | "wrong-index" | undefined = undefined;
   override apply(batch: ApplyBatch): number[] | Promise<number[]> {
     if (batch.commands.length === 0 || this.fault === undefined) return super.apply(batch);
     if (this.fault === "throw") throw new Error("broken machine");
@@ -89,8 +89,8 @@ class FailingMachine extends ListMachine {
   }
 }
 
-for (const fault of ["throw", "reject", "short", "astray"] as const) {
-  test(`a state machine that fails (${fault}) stops its node and says why`, async () => {
+for (const fault of ["throw", "reject", "short", "wrong-index"] as const) {
+  test(`a state machine failure (${fault}) stops the node and reports the cause`, async () => {
     await withResource(
       await TestCluster.open({
         machine: (state) => new FailingMachine(state),
@@ -106,12 +106,12 @@ for (const fault of ["throw", "reject", "short", "astray"] as const) {
         });
         const reason = await cluster.node(leader).stopped;
         assert.ok(reason instanceof StateMachineError);
-        const said = fault === "short"
-          ? /must return one result a command: expected 1, found 0/
-          : fault === "astray"
-          ? /lastApplied\(\) must be what the batch says, \d+: it is \d+/
+        const expected = fault === "short"
+          ? /must return one result per command: expected 1, found 0/
+          : fault === "wrong-index"
+          ? /lastApplied\(\) must return \d+ after this batch: it returned \d+/
           : /broken machine/;
-        assert.match(reason.message, said);
+        assert.match(reason.message, expected);
         cluster.nodes.delete(leader);
         await cluster.leader();
       },
@@ -149,7 +149,7 @@ test("an asynchronous state machine is given one batch at a time, in order", asy
   );
 });
 
-test("a leader whose disk hangs gives leadership up, and rejoins when it answers again", async () => {
+test("a leader steps down during a disk stall and rejoins afterwards", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
     await TestCluster.open({
@@ -162,21 +162,21 @@ test("a leader whose disk hangs gives leadership up, and rejoins when it answers
       const pending = cluster.node(old).propose<number>(command("a"), { deadlineMs: 60_000 });
       const others = cluster.others(old);
       const leader = await cluster.leader(others);
-      assert.equal(cluster.node(old).status().diskHangs, true);
-      assert.equal(cluster.node(old).status().counters.diskHangs, 1);
+      assert.equal(cluster.node(old).status().isDiskStalled, true);
+      assert.equal(cluster.node(old).status().counters.diskStalls, 1);
       await cluster.complete(cluster.node(leader).propose(command("b")));
       assert.ok(cluster.node(leader).status().term > term);
       assert.deepEqual(cluster.machine(old).texts, []);
       gates[old - 1].release();
       await cluster.complete(pending);
       await cluster.complete(cluster.node(old).read());
-      assert.equal(cluster.node(old).status().diskHangs, false);
+      assert.equal(cluster.node(old).status().isDiskStalled, false);
       assert.deepEqual(cluster.machine(old).texts, ["a", "b"]);
     },
   );
 });
 
-test("a leader whose disk hangs falls silent even when no one can take over at once", async () => {
+test("a leader with a stalled disk stops sending even if the leadership transfer fails", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
     await TestCluster.open({
@@ -184,7 +184,9 @@ test("a leader whose disk hangs falls silent even when no one can take over at o
     }),
     async (cluster) => {
       const old = await cluster.leader();
-      cluster.network.setFate(({ item }) => item.message.type === "timeout-now" ? [] : [0]);
+      cluster.network.setDeliveryPolicy(({ item }) =>
+        item.message.type === "timeout-now" ? [] : [0]
+      );
       gates[old - 1].hang();
       cluster.node(old).propose(command("a")).catch(() => {});
       await cluster.ticks(12);
@@ -196,7 +198,7 @@ test("a leader whose disk hangs falls silent even when no one can take over at o
   );
 });
 
-test("a follower whose disk hangs does not disturb the others", async () => {
+test("a follower's disk stall does not disrupt the cluster", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
     await TestCluster.open({
@@ -216,7 +218,7 @@ test("a follower whose disk hangs does not disturb the others", async () => {
   );
 });
 
-test("messages for nobody here are counted, logged once and dropped", async () => {
+test("misrouted messages are counted, logged once and dropped", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const network = await cluster.stranger(9);
@@ -236,28 +238,28 @@ test("messages for nobody here are counted, logged once and dropped", async () =
   });
 });
 
-test("a message that the core refuses is counted, reported, logged once and changes nothing", async () => {
-  const refused: string[] = [];
+test("a rejected message is counted, reported, logged once and changes nothing", async () => {
+  const rejected: string[] = [];
   await withResource(
     await TestCluster.open({
-      observer: { messageRejected: (_peer, error) => refused.push(error.code) },
+      observer: { messageRejected: (_peer, error) => rejected.push(error.code) },
     }),
     async (cluster) => {
       const leader = await cluster.leader();
-      const [follower, liar] = cluster.others(leader);
-      await cluster.crash(liar);
-      const network = await cluster.stranger(liar);
+      const [follower, impersonated] = cluster.others(leader);
+      await cluster.crash(impersonated);
+      const network = await cluster.stranger(impersonated);
       const { term } = cluster.node(leader).status();
       const impossible = createMessage({
         type: "append-response",
-        from: liar,
+        from: impersonated,
         to: leader,
         term,
         index: 500,
       });
       const propose = createMessage({
         type: "propose",
-        from: liar,
+        from: impersonated,
         to: follower,
         entries: [createEntry({ command: command("x") })],
       });
@@ -267,7 +269,7 @@ test("a message that the core refuses is counted, reported, logged once and chan
       }
       await settle();
       await network.close();
-      assert.deepEqual(refused.sort(), [
+      assert.deepEqual(rejected.sort(), [
         "MESSAGE_REJECTED",
         "MESSAGE_REJECTED",
         "NOT_LEADING",
@@ -275,7 +277,7 @@ test("a message that the core refuses is counted, reported, logged once and chan
       ]);
       assert.equal(cluster.node(leader).status().counters.messagesRejected, 2);
       assert.equal(
-        cluster.logger.lines.filter((line) => line.includes("refused a message")).length,
+        cluster.logger.lines.filter((line) => line.includes("rejected a message")).length,
         2,
       );
       await cluster.complete(cluster.node(leader).propose(command("a")));
@@ -284,27 +286,27 @@ test("a message that the core refuses is counted, reported, logged once and chan
   );
 });
 
-test("an observer is told of leaders, roles, batches and the end, and may throw", async () => {
-  const told: string[] = [];
+test("an observer receives leader, role, apply and stop events, and may throw", async () => {
+  const events: string[] = [];
   await withResource(
     await TestCluster.open({
       nodes: 1,
       observer: {
-        roleChanged: (peer, role, term) => told.push(`role ${peer.regionId} ${role} ${term}`),
+        roleChanged: (peer, role, term) => events.push(`role ${peer.regionId} ${role} ${term}`),
         leaderChanged: (_peer, { leaderNodeId, term }) =>
-          told.push(`leader ${leaderNodeId} ${term}`),
+          events.push(`leader ${leaderNodeId} ${term}`),
         applied: (_peer, { commands }) => {
-          if (commands > 0) told.push(`applied ${commands}`);
+          if (commands > 0) events.push(`applied ${commands}`);
           throw new Error("observer bug");
         },
-        stopped: (nodeId, error) => told.push(`stopped ${nodeId} ${error}`),
+        stopped: (nodeId, error) => events.push(`stopped ${nodeId} ${error}`),
       },
     }),
     async (cluster) => {
       await cluster.leader();
       await cluster.complete(cluster.node(1).propose(command("a")));
       await cluster.crash(1);
-      assert.deepEqual(told, [
+      assert.deepEqual(events, [
         "role 1 candidate 2",
         "leader 0 2",
         "role 1 leader 2",
@@ -317,7 +319,7 @@ test("an observer is told of leaders, roles, batches and the end, and may throw"
   );
 });
 
-/** Opens node 1 of one on a disk that has seen three commands, with another state machine. */
+/** Restarts a single node whose log holds three commands, with a different state machine. */
 async function reopen(state: { lastApplied: number }, peerId = 1): Promise<Node> {
   const cluster = await TestCluster.open({ nodes: 1 });
   await cluster.leader();
@@ -345,7 +347,7 @@ test("a node does not start when its state machine is ahead of the log", async (
   });
 });
 
-test("a node does not start when the log no longer holds what its state machine lacks", async () => {
+test("a node does not start when its state machine needs compacted entries", async () => {
   const disk = new MemoryNodeStorage({ clusterId: "test", nodeId: 1 });
   const initial = {
     index: 50,
@@ -358,7 +360,7 @@ test("a node does not start when the log no longer holds what its state machine 
       autoLeave: false,
     },
   };
-  await disk.saveBootstrap(bootstrappedBy(1, [1]));
+  await disk.saveBootstrapRecord(bootstrappedBy(1, [1]));
   await disk.createRegion({ regionId: 1, peerId: 1, initial });
   const opening = Node.open({
     nodeId: 1,
@@ -373,7 +375,7 @@ test("a node does not start with another peer's region", async () => {
   await assert.rejects(reopen({ lastApplied: 0 }, 4), /belongs to peer 1, not to 4/);
 });
 
-test("options that make no sense are refused and everything is closed", async () => {
+test("Node.open() rejects invalid options and closes its resources", async () => {
   const attempts: [string, object][] = [
     ["nodeId must be 1", { nodeId: 2 }],
     ["clusterId must be", { clusterId: "other" }],
@@ -412,7 +414,7 @@ test("a lost commit index is recovered from what the state machine has applied",
     learnersNext: [],
     autoLeave: false,
   };
-  await disk.saveBootstrap(bootstrappedBy(1, [1, 2, 3]));
+  await disk.saveBootstrapRecord(bootstrappedBy(1, [1, 2, 3]));
   const region = await disk.createRegion({
     regionId: 1,
     peerId: 1,

@@ -1,4 +1,4 @@
-/** A leader that stops hands leadership over first, so that nobody waits for an election. */
+/** Leadership transfer on graceful shutdown. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,32 +8,32 @@ import { command } from "./support/machines.ts";
 const withCluster = (body: (cluster: TestCluster) => Promise<void>): Promise<void> =>
   TestCluster.open().then((cluster) => withResource(cluster, body));
 
-/** Stops a node as a program does that ends. */
+/** Stops a node gracefully. */
 async function stop(cluster: TestCluster, nodeId: number): Promise<void> {
   await cluster.node(nodeId).stop();
   cluster.nodes.delete(nodeId);
 }
 
-test("a rolling restart costs one term a leader, and no time without one", () =>
+test("a rolling restart takes one term per leader and no election timeout", () =>
   withCluster(async (cluster) => {
     for (let restart = 0; restart < 3; restart++) {
       const leader = await cluster.leader();
       const { term } = cluster.node(leader).status();
       const now = cluster.clock.now();
-      const [one, other] = cluster.others(leader);
+      const [first, other] = cluster.others(leader);
       await stop(cluster, leader);
       await settle();
       assert.equal(cluster.clock.now(), now, "time has passed");
-      const seen = [one, other].map((id) => cluster.node(id).status());
+      const seen = [first, other].map((id) => cluster.node(id).status());
       assert.deepEqual(seen.map((status) => status.term), [term + 1, term + 1]);
-      assert.ok([one, other].includes(seen[0].leaderNodeId), `${seen[0].leaderNodeId} leads`);
+      assert.ok([first, other].includes(seen[0].leaderNodeId), `${seen[0].leaderNodeId} leads`);
       assert.equal(seen[0].leaderNodeId, seen[1].leaderNodeId);
       await cluster.start(leader);
       await cluster.complete(cluster.node(leader).propose(command(`${restart}`)));
     }
   }));
 
-test("a follower that stops changes nothing for the others", () =>
+test("stopping a follower does not change the leader or term", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const { term } = cluster.node(leader).status();
@@ -43,7 +43,7 @@ test("a follower that stops changes nothing for the others", () =>
     assert.equal(cluster.node(leader).status().role, "leader");
   }));
 
-test("a leader whose successor has just ended does not wait for it", () =>
+test("a stopping leader does not wait for a successor that has stopped", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const now = cluster.clock.now();
@@ -52,7 +52,7 @@ test("a leader whose successor has just ended does not wait for it", () =>
     assert.equal(cluster.clock.now(), now, "time has passed");
   }));
 
-test("a leader that reaches nobody stops after an election timeout", () =>
+test("an isolated leader stops after one election timeout", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const now = cluster.clock.now();

@@ -1,4 +1,4 @@
-/** Three nodes on the real parts in one process: SQLite files, gRPC streams, the machine's clock. */
+/** Three in-process nodes with SQLite, gRPC and the system clock. */
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -10,20 +10,13 @@ import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../src/transport/grpc/mod.ts";
 import { RecordingLogger, withResource } from "./support/cluster.ts";
 import { command, emptyState, ListMachine, type ListState } from "./support/machines.ts";
+import { until } from "../harness/wait.ts";
 
 const DEADLINE_MS = 60_000;
-/** On a busy machine; usually two seconds. */
+/** Allows for a loaded machine. The test usually takes two seconds. */
 const LONG = { timeout: 300_000 };
 const REGIONS = [1, 2];
 const MEMBERS = [1, 2, 3].map((peerId) => ({ peerId }));
-
-async function until(what: string, condition: () => boolean): Promise<void> {
-  const end = performance.now() + DEADLINE_MS;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`after ${DEADLINE_MS} ms still not: ${what}`);
-    await new Promise((done) => setTimeout(done, 5));
-  }
-}
 
 class RealCluster implements AsyncDisposable {
   readonly nodes = new Map<number, Node>();

@@ -13,7 +13,7 @@ import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { bootstrappedBy } from "./support/cluster.ts";
 import { ListMachine } from "./support/machines.ts";
 
-test("limits of a replica are integers from 1, and have defaults", () => {
+test("replica limits are positive integers with defaults", () => {
   const defaults = checkLimits();
   for (const name of Object.keys(defaults) as (keyof PeerLimits)[]) {
     assert.ok(defaults[name] >= 1, name);
@@ -27,13 +27,13 @@ test("limits of a replica are integers from 1, and have defaults", () => {
   assert.throws(() => checkLimits(beyond), { code: "INVALID_CONFIG" });
 });
 
-test("a region lets 16,384 messages wait for its turn, and drops and counts what is beyond", async () => {
+test("a region's inbox holds 16,384 messages, and drops and counts the rest", async () => {
   const transport = new MemoryNetwork().transport(1);
   let handler: TransportHandler | undefined;
   const start = transport.start.bind(transport);
   transport.start = (given) => start(handler = given);
   const storage = new MemoryNodeStorage({ clusterId: "limits", nodeId: 1 });
-  await storage.saveBootstrap(bootstrappedBy(1, [1, 2]));
+  await storage.saveBootstrapRecord(bootstrappedBy(1, [1, 2]));
   const node = await Node.open({
     nodeId: 1,
     storage,
@@ -57,7 +57,7 @@ test("a region lets 16,384 messages wait for its turn, and drops and counts what
   }
 });
 
-test("a snapshot kept in memory may have 64 MiB, and no more", async () => {
+test("an in-memory snapshot is limited to 64 MiB", async () => {
   const metadata = { index: 2, term: 1 } as Parameters<MemorySnapshotStore["create"]>[1];
   const writer = await new MemorySnapshotStore().create(1, metadata);
   const part = new Uint8Array(1 << 20);

@@ -24,7 +24,7 @@ test("three nodes elect one leader and apply a command everywhere", async () => 
   });
 });
 
-test("a follower forwards a proposal and answers with the result of its own state machine", async () => {
+test("a follower forwards a proposal and returns the result of its own state machine", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     const done = await cluster.complete(cluster.node(follower).propose<number>(command("a")));
@@ -33,7 +33,7 @@ test("a follower forwards a proposal and answers with the result of its own stat
   });
 });
 
-test("a command of no bytes is applied, unlike the empty entry of a new leader", async () => {
+test("an empty command is applied, unlike a new leader's no-op entry", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).propose(new Uint8Array(0)));
@@ -41,7 +41,7 @@ test("a command of no bytes is applied, unlike the empty entry of a new leader",
   });
 });
 
-test("a proposal that is made before there is a leader waits for one", async () => {
+test("a proposal waits for the first leader", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const pending = cluster.node(2).propose<number>(command("early"));
     await settle();
@@ -52,10 +52,10 @@ test("a proposal that is made before there is a leader waits for one", async () 
   });
 });
 
-test("proposals that wait together become one message, one write and one batch", async () => {
+test("concurrent proposals share one message, one write and one batch", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     for (const nodeId of [await cluster.leader(), cluster.others(await cluster.leader())[0]]) {
-      // A follower for whom nobody waits learns with a heartbeat what is committed.
+      // A follower without waiters learns the commit index from a heartbeat.
       await cluster.ticks(2);
       const node = cluster.node(nodeId);
       const before = node.status().counters;
@@ -77,7 +77,7 @@ test("proposals that wait together become one message, one write and one batch",
   });
 });
 
-test("a write that only moves the commit index rides with the next one", async () => {
+test("a commit index update is not written immediately", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.ticks(3);
@@ -91,7 +91,7 @@ test("a write that only moves the commit index rides with the next one", async (
   });
 });
 
-test("a read on any member sees what was acknowledged before it, and reads share a round", async () => {
+test("reads on any member see acknowledged writes and share a ReadIndex round", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     for (const id of [1, 2, 3]) {
@@ -108,36 +108,36 @@ test("a read on any member sees what was acknowledged before it, and reads share
   });
 });
 
-test("a read whose messages are lost is asked again", async () => {
+test("a lost ReadIndex request is retried", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     let lost = 0;
-    cluster.network.setFate(({ item }) =>
+    cluster.network.setDeliveryPolicy(({ item }) =>
       item.message.type === "read-index" && lost++ === 0 ? [] : [0]
     );
     await cluster.complete(cluster.node(follower).read());
     assert.equal(lost, 2);
-    assert.equal(cluster.node(follower).status().counters.readRoundsRepeated, 1);
+    assert.equal(cluster.node(follower).status().counters.readRoundsRetried, 1);
   });
 });
 
-test("a leader cut off from the others answers no read", async () => {
+test("an isolated leader serves no reads", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     cluster.isolate(old);
     const stale = cluster.node(old).read({ deadlineMs: 60_000 });
-    let answered = false;
-    stale.then(() => answered = true);
+    let completed = false;
+    stale.then(() => completed = true);
     const leader = await cluster.leader(cluster.others(old));
     const written = await cluster.complete(cluster.node(leader).propose(command("new")));
     await cluster.ticks(10);
-    assert.equal(answered, false);
+    assert.equal(completed, false);
     cluster.network.heal();
     assert.ok((await cluster.complete(stale)).index >= written.index);
   });
 });
 
-test("the others go on when the leader crashes, and it recovers from its disk", async () => {
+test("the cluster survives a leader crash, and the old leader recovers from its disk", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     await cluster.complete(cluster.node(old).propose(command("a")));
@@ -153,7 +153,7 @@ test("the others go on when the leader crashes, and it recovers from its disk", 
   });
 });
 
-test("a follower that was away catches up in batches", async () => {
+test("a restarted follower catches up in batches", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [away] = cluster.others(leader);
@@ -165,7 +165,10 @@ test("a follower that was away catches up in batches", async () => {
       await pending;
     }
     await cluster.start(away);
-    await cluster.until("it has caught up", () => cluster.machine(away).texts.length === 500);
+    await cluster.until(
+      "the member has caught up",
+      () => cluster.machine(away).texts.length === 500,
+    );
     assert.deepEqual(cluster.machine(away).texts, texts);
     assert.ok(cluster.machine(away).batches.length < 50);
   });
@@ -173,7 +176,7 @@ test("a follower that was away catches up in batches", async () => {
 
 for (const volatile of [false, true]) {
   const kind = volatile ? "lost" : "kept";
-  test(`all nodes restart and apply each command exactly once, the machines' state ${kind}`, async () => {
+  test(`each command is applied exactly once across full restarts (state ${kind})`, async () => {
     await withResource(await TestCluster.open({ volatile }), async (cluster) => {
       const texts: string[] = [];
       for (let round = 0; round < 3; round++) {
@@ -193,7 +196,7 @@ for (const volatile of [false, true]) {
   });
 }
 
-test("one node alone leads and serves", async () => {
+test("a single node elects itself and serves requests", async () => {
   await withResource(await TestCluster.open({ nodes: 1 }), async (cluster) => {
     assert.equal(await cluster.leader(), 1);
     assert.equal((await cluster.complete(cluster.node(1).propose<number>(command("a")))).result, 1);
@@ -212,12 +215,12 @@ test("leadership is transferred from any member", async () => {
   });
 });
 
-test("a follower that campaigns once its leader is gone leads at once", async () => {
+test("campaign() wins immediately once the leader is gone", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     const [next] = cluster.others(old);
     await cluster.crash(old);
-    // The others answer nobody as long as the leader may live.
+    // Followers ignore vote requests until the leader lease expires.
     await cluster.ticks(10);
     cluster.node(next).campaign();
     await settle();
@@ -256,12 +259,12 @@ test("two regions on the same nodes share disk and stream and are independent", 
   });
 });
 
-test("a state machine with a disk gets bytes of one kind on all members, whoever proposed a Buffer", async () => {
+test("a durable state machine receives a plain Uint8Array when a Buffer is proposed", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).propose(Buffer.from("a")));
     await cluster.until(
-      "all have it",
+      "all members have applied the writes",
       () => [1, 2, 3].every((id) => cluster.machine(id).texts.length > 0),
     );
     for (const id of [1, 2, 3]) {

@@ -7,14 +7,14 @@
 import { randomBytes } from "node:crypto";
 import * as pb from "../../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
-import type { BootstrapDisks, BootstrapRecord, FoundingReport } from "./protocol.ts";
+import type { BootstrapDisks, BootstrapRecord, BootstrapReport } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
 const RECORD_VERSION = 1;
 
 /** Encodes a report as a `PeerRequest`. */
-export function encodeBootstrapRequest(report: FoundingReport): Uint8Array {
+export function encodeBootstrapRequest(report: BootstrapReport): Uint8Array {
   return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
 }
 
@@ -23,13 +23,13 @@ export function encodeBootstrapRequest(report: FoundingReport): Uint8Array {
  *
  * @throws NodeRequestError if it is malformed.
  */
-export function decodeBootstrapRequest(bytes: Uint8Array): FoundingReport | undefined {
+export function decodeBootstrapRequest(bytes: Uint8Array): BootstrapReport | undefined {
   const { bootstrap } = decodePayload(pb.PeerRequest, bytes);
   return bootstrap && fromMessage(bootstrap);
 }
 
 /** Encodes a report as a `BootstrapReport`. */
-export function encodeBootstrapResponse(report: FoundingReport): Uint8Array {
+export function encodeBootstrapResponse(report: BootstrapReport): Uint8Array {
   return pb.BootstrapReport.encode(toMessage(report));
 }
 
@@ -38,21 +38,21 @@ export function encodeBootstrapResponse(report: FoundingReport): Uint8Array {
  *
  * @throws NodeRequestError if it is malformed.
  */
-export function decodeBootstrapResponse(bytes: Uint8Array): FoundingReport {
+export function decodeBootstrapResponse(bytes: Uint8Array): BootstrapReport {
   return fromMessage(decodePayload(pb.BootstrapReport, bytes));
 }
 
-function toMessage(report: FoundingReport): pb.BootstrapReport {
+function toMessage(report: BootstrapReport): pb.BootstrapReport {
   return {
     diskId: report.disk,
     origin: report.origin,
-    initialNodes: report.founders,
+    initialNodes: report.initialNodes,
     disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
     complete: report.isBootstrapped,
   };
 }
 
-function fromMessage(message: pb.BootstrapReport): FoundingReport {
+function fromMessage(message: pb.BootstrapReport): BootstrapReport {
   const { diskId, origin, initialNodes, complete } = message;
   const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
   if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
@@ -63,7 +63,7 @@ function fromMessage(message: pb.BootstrapReport): FoundingReport {
   if (complete && disks.length === 0) {
     throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
   }
-  return { disk: diskId, origin, founders: initialNodes, disks, isBootstrapped: complete };
+  return { disk: diskId, origin, initialNodes: initialNodes, disks, isBootstrapped: complete };
 }
 
 /** Encodes the stored bootstrap record. */
@@ -84,23 +84,23 @@ export function decodeBootstrapRecord(text: string): BootstrapRecord {
     return { disk, origin, disks, isBootstrapped };
   }
   throw new RecoveryError(
-    "what the data says of the bootstrap of the cluster cannot be read: a newer version wrote it",
+    "cannot read the bootstrap record: its format is unknown; use the newer version that wrote it",
   );
 }
 
 /**
- * What `NodeStorage.saveBootstrap` takes beside a region that was restored, as from a backup, before the
- * first start. The founders found the cluster when all of them run, as always, and only with the same origin.
+ * Creates the record to pass to `NodeStorage.saveBootstrapRecord` after restoring a backup. Bootstrap
+ * then runs as usual, and completes only if all initial members have the same origin.
  *
- * @param origin names what was restored, such as by a hash, and for which members: the same on all founders.
+ * @param origin Identifies the restored data and its member set, for example by a hash.
  */
 export function restoredBootstrap(origin: string): string {
   return encodeBootstrapRecord({ disk: randomDisk(), origin, disks: [], isBootstrapped: false });
 }
 
 /**
- * What `NodeStorage.saveBootstrap` takes on a node that goes on alone, as the first one of a new cluster:
- * nodes of the old one are refused from then on, whatever the two are called.
+ * Creates the record to pass to `NodeStorage.saveBootstrapRecord` to force a new single-node cluster.
+ * Nodes of the old cluster are then rejected, even if the cluster name is unchanged.
  */
 export function soleBootstrap(nodeId: number): string {
   const disk = randomDisk();

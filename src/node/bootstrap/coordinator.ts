@@ -1,6 +1,6 @@
 /**
- * The bootstrap of the cluster in a node: asks the other founders, saves what they agree on, and keeps
- * callers waiting until the node takes part. The rules are those of `protocol.ts`.
+ * Performs the I/O of the bootstrap protocol (`protocol.ts`): polls the other initial members,
+ * persists the agreed record, and queues client requests until bootstrap completes.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import {
   StoppedError,
   TimedOutError,
 } from "../contract/errors.ts";
-import { Bootstrap, type BootstrapRecord, type FoundingReport } from "./protocol.ts";
+import { Bootstrap, type BootstrapRecord, type BootstrapReport } from "./protocol.ts";
 import {
   decodeBootstrapRecord,
   decodeBootstrapResponse,
@@ -22,44 +22,44 @@ import {
   encodeBootstrapResponse,
 } from "./codec.ts";
 import type { NodeOptions } from "../contract/options.ts";
-import type { SharedParts } from "../region/node_context.ts";
+import type { NodeContext } from "../region/node_context.ts";
 
-/** How long a response of another founder may take, in milliseconds. */
+/** Timeout of a bootstrap request. */
 const REQUEST_MS = 2_000;
 
-/** How often the log repeats whom the node waits for, in rounds of requests. */
-const ROUNDS_BETWEEN_LINES = 120;
+/** Polling rounds between repeats of the warning that bootstrap is still waiting. */
+const ROUNDS_BETWEEN_WARNINGS = 120;
 
-/** Most callers that wait for the bootstrap. */
+/** Maximum number of requests queued until bootstrap completes. */
 const WAITING_MAX = 16_384;
 
-/** What the work is made of. */
-export interface BootstrapCoordinatorOptions extends SharedParts {
+/** Dependencies of a `BootstrapCoordinator`. */
+export interface BootstrapCoordinatorOptions extends NodeContext {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
-  /** Ticks between two rounds of requests. */
+  /** Ticks between polling rounds. */
   readonly roundTicks: number;
-  /** Lets the regions begin: the node takes part once this resolves. */
+  /** Opens the regions. Bootstrap is complete when the promise resolves. */
   readonly begin: () => Promise<void>;
 }
 
-/** A caller whose request begins once the node takes part. */
+/** A request queued until bootstrap completes. */
 interface Waiter {
-  readonly what: string;
+  readonly operation: string;
   readonly deadline: number;
   readonly resolve: () => void;
   readonly reject: (error: RaftError) => void;
 }
 
-/** Names a disk: 32 hexadecimal digits. */
+/** Generates a disk ID of 32 hexadecimal digits. */
 function randomDisk(entropy: () => number): string {
   const words = [entropy(), entropy(), entropy()];
   return words.map((word) => word.toString(16).padStart(12, "0")).join("").slice(-32);
 }
 
-/** Carries the bootstrap out. */
+/** Runs the bootstrap protocol for one node. */
 export class BootstrapCoordinator {
-  readonly #parts: BootstrapCoordinatorOptions;
+  readonly #deps: BootstrapCoordinatorOptions;
   readonly #waiters = new Set<Waiter>();
   #bootstrap: Bootstrap | undefined;
   #saving: Promise<void> | undefined;
@@ -67,80 +67,92 @@ export class BootstrapCoordinator {
   #stopped = false;
   #ticks = 0;
   #rounds = 0;
-  #told = "";
-  #waitsFor = "it starts";
+  #lastReason = "";
+  #waitsFor = "the node is starting";
 
-  constructor(parts: BootstrapCoordinatorOptions) {
-    this.#parts = parts;
+  constructor(deps: BootstrapCoordinatorOptions) {
+    this.#deps = deps;
   }
 
-  /** Whether the node takes part. */
+  /** Whether bootstrap has completed on this node. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
 
-  /** What the bootstrap waits for, as a clause; undefined once the node takes part. */
+  /** Human-readable reason why bootstrap is waiting, or undefined once it is complete. */
   get waitsFor(): string | undefined {
     return this.#isComplete ? undefined : this.#waitsFor;
   }
 
   /**
-   * Reads what is on the disk. A node that needs no other one takes part when this resolves: one that did
-   * before, and one that founds a cluster alone.
+   * Loads the bootstrap record. Completes immediately if the node was already bootstrapped or is
+   * the only initial member.
    *
-   * @throws RecoveryError when it cannot be read, BootstrapError when the node must not run, StorageError.
+   * @throws RecoveryError if the record is unreadable.
+   * @throws BootstrapError if the node must not run.
+   * @throws StorageError if the storage fails.
    */
   async open(): Promise<void> {
-    const { nodeId, options: { storage, founders: others = [] }, checked } = this.#parts;
-    const text = storage.bootstrap();
-    const founders = new Set<number>();
+    const { nodeId, options: { storage, initialNodes: others = [] }, checked } = this.#deps;
+    const text = storage.bootstrapRecord();
+    const initialNodes = new Set<number>();
     const members = new Set<number>();
     for (const region of checked.regions) {
-      for (const member of region.members) (region.join ? members : founders).add(member.nodeId);
+      for (const member of region.members) {
+        (region.join ? members : initialNodes).add(member.nodeId);
+      }
     }
-    if (founders.size > 0) { for (const id of others) founders.add(id); }
+    if (initialNodes.size > 0) { for (const id of others) initialNodes.add(id); }
     this.#bootstrap = new Bootstrap({
       nodeId,
-      founders: [...founders].sort((a, b) => a - b),
+      initialNodes: [...initialNodes].sort((a, b) => a - b),
       members: [...members],
       disk: randomDisk(checked.entropy),
       record: text === undefined ? undefined : decodeBootstrapRecord(text),
     });
     const step = this.#bootstrap.next();
-    if (step.type === "refuse") throw step.error;
+    if (step.type === "reject") throw step.error;
     if (step.type === "save" && step.record.isBootstrapped) {
-      await storage.saveBootstrap(encodeBootstrapRecord(step.record));
+      await storage.saveBootstrapRecord(encodeBootstrapRecord(step.record));
       this.#bootstrap.saved(step.record);
     }
     if (this.#bootstrap.isBootstrapped) this.#complete();
   }
 
-  /** Begins to ask the others, once the transport runs. */
+  /** Starts polling the other nodes. The transport must be running. */
   start(): void {
     if (!this.#isComplete) this.#proceed();
   }
 
-  /** A tick has passed. */
+  /** Times out queued requests and starts a polling round when one is due. */
   tick(): void {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     for (const waiter of this.#waiters) {
       if (now < waiter.deadline) continue;
       this.#waiters.delete(waiter);
       waiter.reject(
-        new TimedOutError(waiter.what, false, `the cluster is not founded: ${this.#waitsFor}`),
+        new TimedOutError(
+          waiter.operation,
+          false,
+          `the cluster is not bootstrapped: ${this.#waitsFor}`,
+        ),
       );
     }
-    if (++this.#ticks % this.#parts.roundTicks !== 0) return;
-    this.#tell();
-    this.#bootstrap!.askAgain();
+    if (++this.#ticks % this.#deps.roundTicks !== 0) return;
+    this.#warnIfStalled();
+    this.#bootstrap!.startRound();
     this.#proceed();
   }
 
-  /** Answers another node that founds or joins the cluster. @throws StoppedError by rejection */
-  async respond(fromNodeId: number, request: FoundingReport): Promise<Uint8Array> {
+  /**
+   * Handles a bootstrap request from another node.
+   *
+   * @throws StoppedError if this node has stopped.
+   */
+  async respond(fromNodeId: number, request: BootstrapReport): Promise<Uint8Array> {
     const bootstrap = this.#bootstrap!;
-    bootstrap.asked(fromNodeId, request);
-    // What is being saved must not be denied.
+    bootstrap.handleRequest(fromNodeId, request);
+    // The response must not contradict a record that is being saved.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#stopped) throw new StoppedError(false);
     const response = encodeBootstrapResponse(bootstrap.report);
@@ -149,23 +161,23 @@ export class BootstrapCoordinator {
   }
 
   /**
-   * Resolves when the node takes part.
+   * Resolves when bootstrap completes.
    *
-   * @param what is to happen then, for errors.
-   * @throws TimedOutError, CancelledError, StoppedError, OverloadedError by rejection.
+   * @param operation Name of the waiting operation, for error messages.
+   * @throws TimedOutError, CancelledError, StoppedError or OverloadedError.
    */
-  async wait(what: string, deadline: number, signal: AbortSignal | undefined): Promise<void> {
+  async wait(operation: string, deadline: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#waiters.size >= WAITING_MAX) {
       throw new OverloadedError("requests", WAITING_MAX, this.#waiters.size);
     }
     let cancel = (): void => {};
     try {
       await new Promise<void>((resolve, reject) => {
-        const waiter = { what, deadline, resolve, reject };
+        const waiter = { operation, deadline, resolve, reject };
         this.#waiters.add(waiter);
         cancel = (): void => {
           this.#waiters.delete(waiter);
-          reject(new CancelledError(what, false, { cause: signal!.reason }));
+          reject(new CancelledError(operation, false, { cause: signal!.reason }));
         };
         if (signal?.aborted) cancel();
         else signal?.addEventListener("abort", cancel, { once: true });
@@ -175,70 +187,73 @@ export class BootstrapCoordinator {
     }
   }
 
-  /** The node ends. */
+  /** Stops polling and rejects all queued requests. */
   stop(cause: RaftError | undefined): void {
     this.#stopped = true;
     for (const { reject } of this.#waiters) reject(new StoppedError(false, { cause }));
     this.#waiters.clear();
   }
 
-  /** Does what is to be done, and asks whom there is to ask. */
+  /** Performs the next protocol step and sends any requests that are due. */
   #proceed(): void {
     if (this.#stopped || this.#isComplete || this.#saving !== undefined) return;
     const bootstrap = this.#bootstrap!;
     const step = bootstrap.next();
-    if (step.type === "refuse") return this.#parts.fail(step.error);
+    if (step.type === "reject") return this.#deps.fail(step.error);
     if (step.type === "wait") this.#waitsFor = step.reason;
     if (step.type === "save") {
-      this.#saving = this.#save(step.record).catch((error) => this.#parts.fail(error));
+      this.#saving = this.#save(step.record).catch((error) => this.#deps.fail(error));
       return;
     }
-    const asked = bootstrap.ask();
-    if (asked.length === 0) return;
+    const requests = bootstrap.takeRequests();
+    if (requests.length === 0) return;
     const report = encodeBootstrapRequest(bootstrap.report);
-    for (const { nodeId, request } of asked) void this.#ask(nodeId, request, report);
+    for (const { nodeId, request } of requests) void this.#send(nodeId, request, report);
   }
 
   async #save(record: BootstrapRecord): Promise<void> {
-    await this.#parts.options.storage.saveBootstrap(encodeBootstrapRecord(record));
+    await this.#deps.options.storage.saveBootstrapRecord(encodeBootstrapRecord(record));
     this.#bootstrap!.saved(record);
     this.#saving = undefined;
     if (!record.isBootstrapped) return this.#proceed();
     if (this.#stopped) return;
-    await this.#parts.begin();
+    await this.#deps.begin();
     this.#complete();
   }
 
-  async #ask(nodeId: number, request: number, report: Uint8Array): Promise<void> {
-    const { transport, logger } = this.#parts;
-    let response: FoundingReport | undefined;
+  async #send(nodeId: number, request: number, report: Uint8Array): Promise<void> {
+    const { transport, logger } = this.#deps;
+    let response: BootstrapReport | undefined;
     try {
       const bytes = await transport.request(nodeId, report, REQUEST_MS);
       response = decodeBootstrapResponse(bytes);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      logger.debug(`the bootstrap: ${error.message}`);
+      logger.debug(`bootstrap request failed: ${error.message}`);
     }
-    this.#bootstrap!.answered(nodeId, request, response);
+    this.#bootstrap!.handleResponse(nodeId, request, response);
     if (response !== undefined) this.#proceed();
   }
 
   #complete(): void {
     this.#isComplete = true;
-    const { logger, nodeId } = this.#parts;
-    if (this.#told !== "") logger.info(`node ${nodeId} takes part in its cluster from now on`);
-    this.#parts.transport.identify(this.#bootstrap!.identity);
+    const { logger, nodeId } = this.#deps;
+    if (this.#lastReason !== "") logger.info(`node ${nodeId} completed bootstrap`);
+    this.#deps.transport.identify(this.#bootstrap!.identity);
     for (const { resolve } of this.#waiters) resolve();
     this.#waiters.clear();
   }
 
-  /** Warns of what is waited for at a second round in a row: founders that start together take less. */
-  #tell(): void {
+  /**
+   * Warns if bootstrap waits for the same reason two rounds in a row. Nodes that start together
+   * finish sooner, so they log no warning.
+   */
+  #warnIfStalled(): void {
     const line = this.#waitsFor;
-    this.#rounds = line === this.#told ? this.#rounds + 1 : 0;
-    this.#told = line;
-    if (this.#rounds % ROUNDS_BETWEEN_LINES !== 1) return;
-    const { logger, nodeId } = this.#parts;
-    logger.warn(`node ${nodeId} takes no part in its cluster yet: ${line}`);
+    this.#rounds = line === this.#lastReason ? this.#rounds + 1 : 0;
+    this.#lastReason = line;
+    if (this.#rounds % ROUNDS_BETWEEN_WARNINGS !== 1) return;
+    const { logger, nodeId } = this.#deps;
+    logger.warn(`node ${nodeId} is not bootstrapped yet: ${line}`);
   }
 }

@@ -1,208 +1,218 @@
 /**
- * The bootstrap of a cluster: its first nodes agree on the disks that they found it with, before any of
- * them votes or acknowledges anything. A node whose disk is lost comes back with another one, which is
- * not on that list, and so never votes again as if it had forgotten nothing.
+ * Cluster bootstrap protocol. Each data directory has a random disk ID, and the initial members
+ * agree on the list of their disk IDs before any of them votes or acknowledges an entry. A node
+ * that loses its data returns with an unlisted ID, so it can never vote again having forgotten its
+ * earlier votes.
  *
- * A disk is named by a random number. A founder goes through three states:
+ * An initial member passes through three states:
  *
- * 1. *Nothing is recorded*: its disk is new. It asks all others. One that takes part already ends it: the
- *    disk is new to a cluster that is not. Once all others have answered, and none takes part, it records
- *    the disks of all.
- * 2. *Recorded*: it takes no part yet. When another founder names a new disk, it records that one instead.
- * 3. *Bootstrapped*: all others have recorded the same disks, or one of them takes part already. From here on
- *    the node takes part, and its record never changes.
+ * 1. *Empty*: the node polls all other initial members. If any is already bootstrapped, this disk
+ *   is new to an existing cluster and the node stops. Otherwise, once all have responded, it
+ *   records their disk IDs.
+ * 2. *Recorded*: the node does not run Raft yet. If another member reports a new disk ID, the node
+ *   updates its list.
+ * 3. *Bootstrapped*: all other members have recorded the same list, or one of them is bootstrapped.
+ *   The node runs Raft, and its record never changes again.
  *
- * Two lists can never both be founded. Each of the disks on a list must have said that it has recorded
- * just that one, and whoever takes part never says otherwise again. A node is asked anew only when the
- * request before has its response, or was given up: so nobody goes back to the disk that another node had
- * before.
+ * Two different lists cannot both be bootstrapped: every disk on a list must have reported exactly
+ * that list, and a bootstrapped node never reports another. A node is polled again only after the
+ * previous request has completed or been abandoned, so a stale response cannot bring back an old
+ * disk ID.
  *
- * A node that joins a cluster records the list of the first member that it reaches.
+ * A joining node records the list of the first member it reaches.
  *
- * This is pure: no I/O, clock or randomness. `BootstrapCoordinator` drives it in a `Node`, the simulator in its own
- * nodes.
+ * This module has no I/O, clock or randomness. `BootstrapCoordinator` or the simulator drives it.
  *
  * @module
  */
 
 import { BootstrapError } from "../contract/errors.ts";
 
-/** The disks that found a cluster, by node, in ascending order. */
+/** Disk IDs of the initial members, sorted by node ID. */
 export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
 
-/** What a node knows of the bootstrap for good. */
+/** The durable bootstrap state of a node. */
 export interface BootstrapRecord {
-  /** The disk it is on: 32 hexadecimal digits. */
+  /** This node's disk ID: 32 hexadecimal digits. */
   readonly disk: string;
-  /** What was restored on it beforehand, the same on all founders; "" for nothing. */
+  /** Identifies the restored backup, or "" if none. Must match on all initial members. */
   readonly origin: string;
-  /** Those that found the cluster; none while that is not known. */
+  /** Disk IDs of the initial members. Empty until they are known. */
   readonly disks: BootstrapDisks;
-  /** Whether they have: the node takes part. */
+  /** Whether bootstrap has completed. */
   readonly isBootstrapped: boolean;
 }
 
-/** What a node says of itself, in its requests and its responses. */
-export interface FoundingReport {
-  /** Its disk; one without a record has another name in each process. */
+/** The state that a node sends in bootstrap requests and responses. */
+export interface BootstrapReport {
+  /** The sender's disk ID. Changes on every restart until a record is saved. */
   readonly disk: string;
-  /** What was restored on it beforehand. */
+  /** Identifies the backup that the sender was restored from, or "" if none. */
   readonly origin: string;
-  /** The founders it was started with, in ascending order; none when it joins. */
-  readonly founders: readonly number[];
-  /** What it has recorded; none: nothing. */
+  /** The sender's configured initial node IDs, ascending. Empty if it is joining. */
+  readonly initialNodes: readonly number[];
+  /** Disk IDs that the sender has recorded, if any. */
   readonly disks: BootstrapDisks;
-  /** Whether it takes part. */
+  /** Whether the sender has completed bootstrap. */
   readonly isBootstrapped: boolean;
 }
 
-/** What a bootstrap is started with. */
+/** Options for `Bootstrap`. */
 export interface BootstrapOptions {
-  /** This node. */
+  /** ID of this node. */
   readonly nodeId: number;
-  /** The nodes that found the cluster, this one included; none: it joins one. */
-  readonly founders: readonly number[];
-  /** For a node that joins: members of the cluster. */
+  /** Node IDs of the initial members, including this node. Empty when joining a cluster. */
+  readonly initialNodes: readonly number[];
+  /** Node IDs of existing members to contact when joining. */
   readonly members: readonly number[];
-  /** Names the disk while nothing is recorded on it: 32 random hexadecimal digits. */
+  /** Disk ID to use if no record exists: 32 random hexadecimal digits. */
   readonly disk: string;
-  /** What is on the disk. */
+  /** The stored bootstrap record, if any. */
   readonly record: BootstrapRecord | undefined;
 }
 
-/** What is to be done. */
+/** The next action for the driver of the bootstrap protocol. */
 export type BootstrapStep =
-  /** Make this durable, then say `saved`; requests wait for that. */
+  /** Persist the record, then call `saved`. Delay incoming requests until then. */
   | { readonly type: "save"; readonly record: BootstrapRecord }
   /** The node must not run. */
-  | { readonly type: "refuse"; readonly error: BootstrapError }
-  /** Others are waited for: whom, as a clause. */
+  | { readonly type: "reject"; readonly error: BootstrapError }
+  /** Wait for other nodes. `reason` is for logs and status. */
   | { readonly type: "wait"; readonly reason: string }
-  /** The node takes part. */
+  /** Bootstrap is complete. */
   | { readonly type: "done" };
 
-/** What is known of another node. */
-interface Other {
-  /** What it answered last, to this process. */
-  report: FoundingReport | undefined;
-  /** What it said of itself when it asked last. */
-  heard: FoundingReport | undefined;
-  /** The number of the request under way, or 0. */
+/** Polling state for one remote node. */
+interface RemoteNode {
+  /** The node's latest response since this process started. */
+  report: BootstrapReport | undefined;
+  /** The report in the node's latest request. */
+  lastRequestReport: BootstrapReport | undefined;
+  /** ID of the in-flight request, or 0. */
   request: number;
-  /** Whether it is to be asked. */
+  /** Whether the node should be polled. */
   isDue: boolean;
 }
 
-/** The bootstrap as one node sees it. */
+/** The bootstrap state machine of one node. */
 export class Bootstrap {
   readonly #options: BootstrapOptions;
-  readonly #others = new Map<number, Other>();
+  readonly #others = new Map<number, RemoteNode>();
   #record: BootstrapRecord | undefined;
   #requests = 0;
 
-  /** Goes on from what the disk has recorded. */
+  /** Resumes from the stored record, if any. */
   constructor(options: BootstrapOptions) {
     this.#options = options;
     this.#record = options.record;
-    const { nodeId, founders, members } = options;
-    for (const other of founders.length > 0 ? founders : members) {
+    const { nodeId, initialNodes, members } = options;
+    for (const other of initialNodes.length > 0 ? initialNodes : members) {
       if (other === nodeId) continue;
-      this.#others.set(other, { report: undefined, heard: undefined, request: 0, isDue: true });
+      this.#others.set(other, {
+        report: undefined,
+        lastRequestReport: undefined,
+        request: 0,
+        isDue: true,
+      });
     }
   }
 
-  /** Whether the node takes part. */
+  /** Whether bootstrap has completed on this node. */
   get isBootstrapped(): boolean {
     return this.#record?.isBootstrapped === true;
   }
 
-  /** What names the cluster once it is founded: 32 hexadecimal digits; "" before. */
+  /** Cluster identity (32 hexadecimal digits), or "" until bootstrap completes. */
   get identity(): string {
     return this.isBootstrapped ? identityOf(this.#record!.disks) : "";
   }
 
-  /** What this node says of itself. */
-  get report(): FoundingReport {
-    const { founders, disk } = this.#options;
-    return { disk, origin: "", founders, disks: [], isBootstrapped: false, ...this.#record };
+  /** The state that this node sends to other nodes. */
+  get report(): BootstrapReport {
+    const { initialNodes, disk } = this.#options;
+    return { disk, origin: "", initialNodes, disks: [], isBootstrapped: false, ...this.#record };
   }
 
-  /** Begins requests to those that are to be asked now: whom, and the number to answer with. */
-  ask(): { readonly nodeId: number; readonly request: number }[] {
+  /** Returns the requests to send now. Pass each request ID back to `handleResponse`. */
+  takeRequests(): { readonly nodeId: number; readonly request: number }[] {
     if (this.isBootstrapped) return [];
-    const asked = [];
+    const requests = [];
     for (const [nodeId, other] of this.#others) {
       if (!other.isDue || other.request > 0) continue;
       other.isDue = false;
       other.request = ++this.#requests;
-      asked.push({ nodeId, request: other.request });
+      requests.push({ nodeId, request: other.request });
     }
-    return asked;
+    return requests;
   }
 
-  /** Time has passed: all others are to be asked again. */
-  askAgain(): void {
+  /** Starts a polling round by marking every other node as due. */
+  startRound(): void {
     for (const other of this.#others.values()) other.isDue = true;
   }
 
-  /** A request has its response; undefined when none came. */
-  answered(nodeId: number, request: number, report: FoundingReport | undefined): void {
+  /** Records the response to a request. `report` is undefined if the request failed. */
+  handleResponse(nodeId: number, request: number, report: BootstrapReport | undefined): void {
     const other = this.#others.get(nodeId);
     if (other === undefined || other.request !== request) return;
     other.request = 0;
     other.report = report ?? other.report;
   }
 
-  /** Another node asks, and says this of itself. The response is `report`, unless something is being saved. */
-  asked(nodeId: number, report: FoundingReport): void {
+  /**
+   * Records a request from another node. The driver responds with `this.report` once no save is in
+   * progress.
+   */
+  handleRequest(nodeId: number, report: BootstrapReport): void {
     const other = this.#others.get(nodeId);
-    if (other === undefined || isSame(other.heard, report)) return;
-    other.heard = report;
+    if (other === undefined || isSame(other.lastRequestReport, report)) return;
+    other.lastRequestReport = report;
     if (isSame(other.report, report)) return;
-    // A request may be old news, so that it is no response; but there may be a new one. The request under
-    // way may have been lost, as that node was not there yet.
+    // A request may be stale, so it cannot count as a response, but it suggests that the sender's
+    // state changed. Poll again: the in-flight request may have been lost before the sender
+    // started.
     other.request = 0;
     other.isDue = true;
   }
 
-  /** What a step wanted to be saved is durable. */
+  /** Reports that the record of a `save` step is durable. */
   saved(record: BootstrapRecord): void {
     this.#record = record;
-    this.askAgain();
+    this.startRound();
   }
 
-  /** What is to be done, by all that is known. */
+  /** Returns the next action, based on the responses so far. */
   next(): BootstrapStep {
     if (this.isBootstrapped) return { type: "done" };
-    const { nodeId, founders } = this.#options;
+    const { nodeId, initialNodes } = this.#options;
     for (const [other, { report }] of this.#others) {
       if (report?.isBootstrapped === true) return this.#follow(other, report.disks);
     }
-    if (founders.length === 0) return wait("a member of its cluster", [...this.#others.keys()]);
+    if (initialNodes.length === 0) return wait("a member of the cluster", [...this.#others.keys()]);
     const { disks, origin } = this.report;
     const recorded = disks.map(([id]) => id);
-    if (recorded.length > 0 && !isSame(recorded, founders)) {
-      return rejectOtherFounders(recorded, founders);
+    if (recorded.length > 0 && !isSame(recorded, initialNodes)) {
+      return rejectMemberMismatch(recorded, initialNodes);
     }
     for (const [other, { report }] of this.#others) {
       if (report === undefined) continue;
-      const isAgreed = isSame(report.founders, founders);
+      const isAgreed = isSame(report.initialNodes, initialNodes);
       if (isAgreed && report.origin === origin) continue;
-      const [one, two] = isAgreed
-        ? [beginsWith(nodeId, origin), beginsWith(other, report.origin)]
-        : [startedWith(nodeId, founders), startedWith(other, report.founders)];
-      return { type: "wait", reason: `its founders disagree: ${one}, and ${two}` };
+      const [left, right] = isAgreed
+        ? [describeOrigin(nodeId, origin), describeOrigin(other, report.origin)]
+        : [describeConfig(nodeId, initialNodes), describeConfig(other, report.initialNodes)];
+      return { type: "wait", reason: `the initial members disagree: ${left}, and ${right}` };
     }
-    const silent = this.#silent();
-    if (silent.length > 0) return wait("all founders to run", silent);
+    const unresponsive = this.#unresponsive();
+    if (unresponsive.length > 0) return wait("all initial members to start", unresponsive);
     return this.#agree();
   }
 
-  /** All others have answered, and none takes part. */
+  /** Chooses the next step when all other nodes have responded and none is bootstrapped. */
   #agree(): BootstrapStep {
-    const { nodeId, founders } = this.#options;
+    const { nodeId, initialNodes } = this.#options;
     const { disk, origin } = this.report;
-    const disks = founders.map((id) =>
+    const disks = initialNodes.map((id) =>
       [id, id === nodeId ? disk : this.#others.get(id)!.report!.disk] as const
     );
     const behind = [...this.#others].filter(([, { report }]) => !isSame(report!.disks, disks));
@@ -210,86 +220,87 @@ export class Bootstrap {
     if (isBootstrapped || !isSame(this.#record?.disks, disks)) {
       return { type: "save", record: { disk, origin, disks, isBootstrapped } };
     }
-    return wait("all founders to record the bootstrap", behind.map(([id]) => id));
+    return wait("all initial members to save the bootstrap record", behind.map(([id]) => id));
   }
 
-  /** Another node takes part: this one does too, if the cluster was founded with its disk or it joins. */
+  /**
+   * Adopts the list of a bootstrapped node, if this node is joining or its disk is on that list.
+   */
   #follow(other: number, disks: BootstrapDisks): BootstrapStep {
-    const { nodeId, founders } = this.#options;
+    const { nodeId, initialNodes } = this.#options;
     const { disk, origin } = this.report;
     const own = disks.find(([id]) => id === nodeId)?.[1];
-    if (founders.length === 0 || own === disk) {
+    if (initialNodes.length === 0 || own === disk) {
       return { type: "save", record: { disk, origin, disks, isBootstrapped: true } };
     }
     return own === undefined
-      ? rejectStranger(nodeId, founders, disks.map(([id]) => id))
+      ? rejectNonMember(nodeId, initialNodes, disks.map(([id]) => id))
       : rejectNewDisk(nodeId, other);
   }
 
-  #silent(): number[] {
+  #unresponsive(): number[] {
     return [...this.#others].filter(([, { report }]) => report === undefined).map(([id]) => id);
   }
 }
 
-/** Names the cluster that these disks found: random, as they are. */
+/** Derives the cluster identity from the random disk IDs of the initial members. */
 export function identityOf(disks: BootstrapDisks): string {
   const sum = disks.reduce((sum, [, disk]) => sum ^ BigInt(`0x${disk}`), 0n);
   return sum.toString(16).padStart(32, "0");
 }
 
-function isSame(one: unknown, other: unknown): boolean {
-  return JSON.stringify(one) === JSON.stringify(other);
+function isSame(left: unknown, other: unknown): boolean {
+  return JSON.stringify(left) === JSON.stringify(other);
 }
 
-function wait(what: string, nodes: readonly number[]): BootstrapStep {
-  return { type: "wait", reason: `it waits for ${what}: ${nodeList(nodes)}` };
+function wait(condition: string, nodes: readonly number[]): BootstrapStep {
+  return { type: "wait", reason: `waiting for ${condition}: ${nodeList(nodes)}` };
 }
 
-function rejectOtherFounders(
+function rejectMemberMismatch(
   recorded: readonly number[],
-  founders: readonly number[],
+  initialNodes: readonly number[],
 ): BootstrapStep {
-  const text = `the data was made to found a cluster of ${nodeList(recorded)}, and the node is ` +
-    `started to found one of ${nodeList(founders)}. Nothing was written or voted yet: correct ` +
-    "the members it is started with, or remove the data and start again";
-  return { type: "refuse", error: new BootstrapError("INITIAL_MEMBERS_DIFFER", text) };
+  const text =
+    `the initial members differ: the data directory lists ${nodeList(recorded)}, but the ` +
+    `configuration lists ${
+      nodeList(initialNodes)
+    }. No entries or votes were written yet: correct ` +
+    "the configured members, or delete the data directory and restart";
+  return { type: "reject", error: new BootstrapError("INITIAL_MEMBERS_DIFFER", text) };
 }
 
-function rejectStranger(
+function rejectNonMember(
   nodeId: number,
-  founders: readonly number[],
+  initialNodes: readonly number[],
   found: readonly number[],
 ): BootstrapStep {
   const text =
-    `the cluster runs already: it was founded by ${nodeList(found)}, and node ${nodeId} is ` +
-    `started to found one of ${
-      nodeList(founders)
-    }. Add it as a new member, and start it to join: ` +
-    "with `--join`, or by `open` with `address` and without itself in `members`";
-  return { type: "refuse", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
+    `the cluster was already bootstrapped by ${nodeList(found)}, but node ${nodeId} is ` +
+    `configured to bootstrap ${nodeList(initialNodes)}. Add it as a new member, then start it ` +
+    "with `--join`, or call `open` with `address` and omit the node from `members`";
+  return { type: "reject", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
 }
 
 function rejectNewDisk(nodeId: number, other: number): BootstrapStep {
   const text =
-    `node ${nodeId} has founded the cluster, as node ${other} says, on another disk than ` +
-    "this one, which is empty. If that data is elsewhere, start the node with it. If it is lost, so is " +
-    "what the node voted and acknowledged: replace it by a new member with an id never used";
-  return { type: "refuse", error: new BootstrapError("DISK_LOST", text) };
+    `the data directory is empty, but node ${other} reports that node ${nodeId} was already ` +
+    "bootstrapped. Restart the node with its original data. If the data is lost, so are the " +
+    "node's votes and acknowledged entries: replace it with a new member that has an unused ID";
+  return { type: "reject", error: new BootstrapError("DISK_LOST", text) };
 }
 
-function startedWith(nodeId: number, founders: readonly number[]): string {
-  return `node ${nodeId} is started ` +
-    (founders.length === 0 ? "to join a cluster" : `to found one of ${nodeList(founders)}`);
+function describeConfig(nodeId: number, initialNodes: readonly number[]): string {
+  return `node ${nodeId} is configured ` +
+    (initialNodes.length === 0 ? "to join a cluster" : `to bootstrap ${nodeList(initialNodes)}`);
 }
 
-function beginsWith(nodeId: number, origin: string): string {
-  return origin === ""
-    ? `node ${nodeId} is empty`
-    : `node ${nodeId} begins with restored data (${origin})`;
+function describeOrigin(nodeId: number, origin: string): string {
+  return origin === "" ? `node ${nodeId} is empty` : `node ${nodeId} has restored data (${origin})`;
 }
 
-/** `node 1`, or `nodes 1, 2`. */
+/** Formats node IDs as `node 1` or `nodes 1, 2`. */
 function nodeList(nodes: readonly number[]): string {
-  if (nodes.length === 0) return "no node that is known";
+  if (nodes.length === 0) return "no known node";
   return `node${nodes.length > 1 ? "s" : ""} ${nodes.join(", ")}`;
 }

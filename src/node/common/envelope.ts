@@ -1,26 +1,25 @@
 /**
- * The envelopes that the node room puts in the opaque bytes of the core: the proposal id in an
- * entry's `context`, and the round id in a read's. Both start with a version byte.
+ * Envelopes stored in the Raft core's opaque `context` fields: a proposal ID for a log entry, and a
+ * round ID for a ReadIndex request. Both start with a version byte.
  *
- * An entry's context, version 1 (27 bytes, integers little-endian):
+ * Entry context, version 1 (27 bytes, little-endian):
  *
  * | bytes | field | meaning |
  * |---|---|---|
  * | 0 | version | 1 |
- * | 1-7 | origin | the peer that took the proposal |
- * | 8-13 | epoch | drawn anew at each start of that peer, so that no id is ever used twice |
- * | 14-19 | sequence | counts that peer's proposals since its start, from 1 |
- * | 20-26 | term | the term of the leader the proposal was handed to |
+ * | 1-7 | origin | the peer that accepted the proposal |
+ * | 8-13 | epoch | random for each start of that peer, so IDs are never reused |
+ * | 14-19 | sequence | proposal counter within the epoch, from 1 |
+ * | 20-26 | term | term of the leader that the proposal was sent to |
  *
- * The term makes a proposal valid for one leader only: a leader appends a forwarded proposal only in
- * that very term, and only once (see `../peer/forwarded_proposals.ts`).
+ * The term binds a proposal to one leader, which appends it at most once and only in that term (see
+ * `../peer/forwarded_proposals.ts`).
  *
- * Versions to come: with the top bit clear (2-127) they may be skipped by who does not know them,
- * the entry is applied as if it had no context; with the top bit set (128-255) the entry must not be
- * applied by who does not know them, and the member stops. Version 128 is that of client sessions: it
- * begins like version 1, and goes on as `sessions/operation.ts` says.
+ * A member ignores an unknown version from 2 to 127 and applies the entry as if it had no context.
+ * An unknown version from 128 to 255 stops the member. Version 128 is used by client sessions: the
+ * version 1 fields, followed by the encoding in `sessions/operation.ts`.
  *
- * A read's context (13 bytes): version 1, the epoch (6), the number of the round (6).
+ * Read context (13 bytes): version 1, epoch (6 bytes), round number (6 bytes).
  *
  * @module
  */
@@ -29,32 +28,31 @@ import type { PeerId } from "../../raft/mod.ts";
 import { EnvelopeError } from "../contract/errors.ts";
 import { read48, read56, write48, write56 } from "./integers.ts";
 
-/** Identifies one attempt to have a command appended. */
+/** Identifies one attempt to append a command. */
 export interface ProposalId {
-  /** The peer that took the proposal from its caller. */
+  /** The peer that accepted the proposal from its caller. */
   readonly origin: PeerId;
-  /** That peer's incarnation: an integer from 0 to 2^48-1. */
+  /** Incarnation of the origin peer, from 0 to 2^48-1. */
   readonly epoch: number;
-  /** Counts the proposals of that incarnation: an integer from 1 to 2^48-1. */
+  /** Proposal counter within the epoch, from 1 to 2^48-1. */
   readonly sequence: number;
-  /** The term of the leader it was handed to. */
+  /** Term of the leader that the proposal was sent to. */
   readonly term: number;
 }
 
 const VERSION = 1;
 const MUST_UNDERSTAND = 0x80;
 
-/** The version of the envelopes of client sessions. */
 const SESSION_VERSION = 128;
 
-/** Bytes of an entry's context of version 1, and of the part that version 128 begins with. */
+/** Size of a version 1 entry context, which is also the prefix of version 128. */
 const PROPOSAL_BYTES = 27;
 const READ_BYTES = 13;
 
 /**
- * Encodes a proposal id as an entry's context.
+ * Encodes a proposal ID as an entry context.
  *
- * @param session what the entry does to client sessions, if anything; see `sessions/operation.ts`.
+ * @param session Encoded client session operation, if any. See `sessions/operation.ts`.
  */
 export function encodeProposalId(
   origin: PeerId,
@@ -73,7 +71,9 @@ export function encodeProposalId(
   return bytes;
 }
 
-/** The proposal id in an entry's context, or undefined when it holds none that this version reads. */
+/**
+ * Decodes the proposal ID of an entry context. Returns undefined if absent or of unknown version.
+ */
 export function decodeProposalId(context: Uint8Array | undefined): ProposalId | undefined {
   if (context === undefined || context.length < PROPOSAL_BYTES) return undefined;
   const isPlain = context[0] === VERSION && context.length === PROPOSAL_BYTES;
@@ -87,9 +87,9 @@ export function decodeProposalId(context: Uint8Array | undefined): ProposalId | 
 }
 
 /**
- * What an entry does to client sessions; undefined when it concerns none.
+ * Returns the encoded client session operation of an entry, if any.
  *
- * @throws EnvelopeError when the context is of a version that must be understood, and is not.
+ * @throws EnvelopeError if the context has an unknown version that must not be ignored.
  */
 export function sessionPartOf(
   index: number,
@@ -100,12 +100,12 @@ export function sessionPartOf(
   }
   if (context[0] === SESSION_VERSION) return context.subarray(PROPOSAL_BYTES);
   throw new EnvelopeError(
-    `entry ${index} has an envelope of version ${context[0]}, which this version cannot apply: ` +
+    `entry ${index} has unsupported envelope version ${context[0]}: ` +
       "upgrade this node",
   );
 }
 
-/** Encodes the id of a read round as a read's context. */
+/** Encodes the ID of a ReadIndex round as a read context. */
 export function encodeReadRound(epoch: number, round: number): Uint8Array {
   const bytes = new Uint8Array(READ_BYTES);
   bytes[0] = VERSION;
@@ -114,7 +114,7 @@ export function encodeReadRound(epoch: number, round: number): Uint8Array {
   return bytes;
 }
 
-/** The round in a read's context, or 0 when it is not of this incarnation. */
+/** Returns the round number in a read context, or 0 if the context is from another epoch. */
 export function decodeReadRound(context: Uint8Array, epoch: number): number {
   if (context.length !== READ_BYTES || context[0] !== VERSION) return 0;
   return read48(context, 1) === epoch ? read48(context, 7) : 0;

@@ -1,13 +1,13 @@
 /**
- * Integers of 6 and 7 bytes, little-endian: what envelopes and records of the node room are made of.
- * Six bytes hold 2^48 values, seven bytes any safe integer.
+ * Little-endian 6-byte and 7-byte integers for envelopes and session records. Seven bytes hold any
+ * safe integer.
  *
  * @module
  */
 
 const TWO_TO_24 = 0x100_0000;
 
-/** One more than the largest integer of six bytes, and so than the largest epoch and sequence number: 2^48. */
+/** Exclusive upper bound of 6-byte integers, such as epochs and sequence numbers. */
 export const EPOCH_BOUND: number = 2 ** 48;
 
 function write24(bytes: Uint8Array, offset: number, value: number): void {
@@ -32,12 +32,12 @@ function read24(bytes: Uint8Array, offset: number): number {
   return bytes[offset] | (bytes[offset + 1] << 8) | (bytes[offset + 2] << 16);
 }
 
-/** Reads 6 bytes. */
+/** Reads a 6-byte unsigned integer. */
 export function read48(bytes: Uint8Array, offset: number): number {
   return read24(bytes, offset) + read24(bytes, offset + 3) * TWO_TO_24;
 }
 
-/** Reads 7 bytes. */
+/** Reads a 7-byte unsigned integer. */
 export function read56(bytes: Uint8Array, offset: number): number {
   return read48(bytes, offset) + bytes[offset + 6] * EPOCH_BOUND;
 }

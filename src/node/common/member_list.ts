@@ -1,7 +1,7 @@
 /**
- * The members of a region as its log has made them: where each lives, and which ids are used up. The
- * storage keeps the list beside the configuration and snapshots carry it, so every member has the same
- * one at the same index. Configuration changes carry member addresses in a `ConfChangeContext`.
+ * The replicated member list of a region: member addresses and the IDs of removed members. It is
+ * stored with the `ConfState` and included in snapshots, so all members have the same list at the
+ * same index. Configuration changes carry addresses in a `ConfChangeContext`.
  *
  * @module
  */
@@ -18,17 +18,17 @@ import {
 import { isAddress } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
 
-/** What the context of a configuration change says. */
+/** The decoded context of a configuration change. */
 export interface ChangeContext {
-  /** Identifies the request: the peer that proposed it, its incarnation, a number. */
+  /** Request ID: the proposing peer, its incarnation and a sequence number. */
   readonly id: readonly [origin: PeerId, epoch: number, sequence: number];
-  /** Members whose whereabouts are recorded with the change. */
+  /** Members whose addresses are recorded with the change. */
   readonly members: readonly MemberRecord[];
 }
 
 /**
- * The list once a change has taken effect. Who is removed in two steps votes until the second, so that
- * the others must know until then where it lives.
+ * Returns the member list after a configuration change. A member removed through joint consensus
+ * votes until the joint configuration ends, so its address is kept until then.
  */
 export function afterChange(list: MemberList, change: ConfChangeV2): MemberList {
   const removed = new Set(list.removed);
@@ -50,7 +50,7 @@ export function afterChange(list: MemberList, change: ConfChangeV2): MemberList 
   };
 }
 
-/** The id of a removed member that a change would use again; undefined when there is none. */
+/** Returns the ID of a removed member that the change would reuse, if any. */
 export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId | undefined {
   return change.changes.find(({ type, peerId }) =>
     (type === "add-node" || type === "add-learner") && removed.includes(peerId)

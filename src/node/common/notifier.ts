@@ -1,6 +1,6 @@
 /**
- * Tells the logger and the observer of a node what happens. What an observer throws is logged and
- * goes no further; what can happen for every message is logged for the first of its kind.
+ * Reports node events to the logger and the observer. Observer exceptions are logged and ignored.
+ * Warnings that could repeat for every message are logged once per kind.
  *
  * @module
  */
@@ -12,18 +12,18 @@ import type { ApplyBatch } from "../contract/state_machine.ts";
 
 const ONCE_MAX = 1_024;
 
-/** A `Peer`, as far as it is told about. */
+/** The fields of a `Peer` that identify it in notifications. */
 interface KnownPeer extends Omit<ObservedPeer, "peerId"> {
   readonly id: PeerId;
 }
 
-/** The logger and the observer of a node. */
+/** Reports node events to the logger and the observer. */
 export class Notifier {
   readonly #nodeId: number;
   readonly #logger: Logger;
   readonly #observer: Observer;
   readonly #once = new Set<string>();
-  /** By region: what the observer was told last. */
+  /** Role and leader last reported to the observer, by region ID. */
   readonly #roles = new Map<number, Role>();
   readonly #leaders = new Map<number, string>();
 
@@ -33,7 +33,7 @@ export class Notifier {
     this.#observer = observer;
   }
 
-  /** Logs a warning, the first time `key` is used; at most 1,024 different ones. */
+  /** Logs a warning once per `key`, for up to 1,024 distinct keys. */
   warnOnce(key: string, text: string): void {
     if (this.#once.has(key) || this.#once.size >= ONCE_MAX) return;
     this.#once.add(key);
@@ -42,20 +42,20 @@ export class Notifier {
 
   messageRejected(peer: KnownPeer, error: RaftError): void {
     this.warnOnce(
-      `refused ${peer.regionId}/${error.code}`,
-      `region ${peer.regionId} peer ${peer.id} refused a message: ${error.message}`,
+      `rejected ${peer.regionId}/${error.code}`,
+      `region ${peer.regionId} peer ${peer.id} rejected a message: ${error.message}`,
     );
-    this.#tell(() => this.#observer.messageRejected?.(observed(peer), error));
+    this.#notify(() => this.#observer.messageRejected?.(observed(peer), error));
   }
 
   committed(peer: KnownPeer, { commands }: ApplyBatch): void {
     if (commands.length === 0) return;
-    this.#tell(() => this.#observer.committed?.(observed(peer), commands));
+    this.#notify(() => this.#observer.committed?.(observed(peer), commands));
   }
 
   applied(peer: KnownPeer, batch: ApplyBatch): void {
     const { commands, lastApplied } = batch;
-    this.#tell(() =>
+    this.#notify(() =>
       this.#observer.applied?.(observed(peer), { commands: commands.length, lastApplied })
     );
   }
@@ -64,7 +64,7 @@ export class Notifier {
     const { leaderPeerId, role, term } = state;
     if (this.#roles.get(peer.regionId) !== role) {
       this.#roles.set(peer.regionId, role);
-      this.#tell(() => this.#observer.roleChanged?.(observed(peer), role, term));
+      this.#notify(() => this.#observer.roleChanged?.(observed(peer), role, term));
     }
     const leader = `${leaderPeerId}/${leaderPeerId === 0 ? 0 : term}`;
     if (this.#leaders.get(peer.regionId) === leader) return;
@@ -72,34 +72,34 @@ export class Notifier {
     this.#logger.info(
       leaderPeerId === 0
         ? `region ${peer.regionId} peer ${peer.id}: no leader is known in term ${term}`
-        : `region ${peer.regionId} peer ${peer.id}: peer ${leaderPeerId} leads in term ${term}`,
+        : `region ${peer.regionId} peer ${peer.id}: peer ${leaderPeerId} is leader in term ${term}`,
     );
-    this.#tell(() =>
+    this.#notify(() =>
       this.#observer.leaderChanged?.(observed(peer), { leaderPeerId, leaderNodeId, term })
     );
   }
 
   removed(peer: KnownPeer): void {
     this.#logger.warn(
-      `region ${peer.regionId} peer ${peer.id}: was removed from its region, and takes no part any more`,
+      `region ${peer.regionId} peer ${peer.id}: was removed from its region and is now inactive`,
     );
-    this.#tell(() => this.#observer.removed?.(observed(peer)));
+    this.#notify(() => this.#observer.removed?.(observed(peer)));
   }
 
   failed(error: RaftError): void {
-    const text = `node ${this.#nodeId} stops: ${error.code}: ${error.message}`;
-    // Whoever removed it wanted that.
+    const text = `node ${this.#nodeId} is stopping: ${error.code}: ${error.message}`;
+    // Removal is a deliberate operator action, so it is only a warning.
     if (error.code === "REMOVED") this.#logger.warn(text);
     else this.#logger.error(text);
   }
 
   stopped(error: RaftError | undefined): void {
-    this.#tell(() => this.#observer.stopped?.(this.#nodeId, error));
+    this.#notify(() => this.#observer.stopped?.(this.#nodeId, error));
   }
 
-  #tell(tell: () => void): void {
+  #notify(notify: () => void): void {
     try {
-      tell();
+      notify();
     } catch (error) {
       this.#logger.error(`node ${this.#nodeId}: an observer threw: ${error}`);
     }

@@ -1,7 +1,6 @@
 /**
- * A small, fast, seedable generator of integers for everything in a node that must vary but not be
- * secret (election timeouts). The state is four 32-bit words, stepped as in Chris Doty-Humphrey's
- * sfc32; all arithmetic is on 32-bit integers, so every engine gives the same numbers.
+ * A seedable, non-cryptographic PRNG for election timeouts (Chris Doty-Humphrey's sfc32). It uses
+ * only 32-bit integer arithmetic, so every JavaScript engine produces the same sequence.
  *
  * @module
  */
@@ -11,7 +10,7 @@ import { checkInteger } from "../../raft/mod.ts";
 const TWO_TO_32 = 0x1_0000_0000;
 const WARM_UP_STEPS = 16;
 
-/** A deterministic generator of integers. */
+/** A deterministic pseudorandom integer generator. */
 export class Random {
   #a: number;
   #b: number;
@@ -19,10 +18,10 @@ export class Random {
   #counter = 1;
 
   /**
-   * Equal seeds give equal sequences.
+   * Creates a generator. Equal seeds produce equal sequences.
    *
-   * @param seed an integer from 0 to 2^53-1.
-   * @throws ConfigError when it is not.
+   * @param seed An integer from 0 to 2^53-1.
+   * @throws ConfigError if the seed is out of range.
    */
   constructor(seed: number) {
     checkInteger("seed", seed, 0);
@@ -32,7 +31,7 @@ export class Random {
     for (let step = 0; step < WARM_UP_STEPS; step++) this.next();
   }
 
-  /** The next 32 bits: an integer from 0 to 2^32-1. */
+  /** Returns the next integer from 0 to 2^32-1. */
   next(): number {
     const sum = (((this.#a + this.#b) | 0) + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -43,10 +42,10 @@ export class Random {
   }
 
   /**
-   * An integer from 0 to `bound - 1`, all equally likely.
+   * Returns a uniformly distributed integer from 0 to `bound - 1`.
    *
-   * @param bound an integer from 1 to 2^32.
-   * @throws ConfigError when it is not.
+   * @param bound An integer from 1 to 2^32.
+   * @throws ConfigError if the bound is out of range.
    */
   below(bound: number): number {
     checkInteger("bound", bound, 1, TWO_TO_32);
@@ -57,7 +56,7 @@ export class Random {
   }
 }
 
-/** A seed nobody can foresee: an integer from 0 to 2^48-1, from the platform's secure source. */
+/** Returns a cryptographically random seed from 0 to 2^48-1. */
 export function unpredictableSeed(): number {
   const words = crypto.getRandomValues(new Uint32Array(2));
   return (words[1] & 0xffff) * TWO_TO_32 + words[0];

@@ -1,30 +1,28 @@
 /**
- * Time as a node needs it, behind one narrow interface, so that tests and simulations bring their own:
- * a monotonic clock for deadlines, a regular tick for the core, and single waits.
+ * The clock and timers of a node, which tests and simulations can replace.
  *
  * @module
  */
 
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 
-/** A monotonic clock. It never goes back, and is not the time of day. */
+/** A monotonic clock with timers. Unrelated to wall-clock time. */
 export interface Clock {
-  /** Milliseconds since some fixed moment; may have a fraction. */
+  /** Returns milliseconds since an arbitrary fixed point, possibly fractional. */
   now(): number;
   /**
-   * Calls `run` about every `intervalMs` until the returned function is called. A call that could
-   * not be made in time is skipped, not made up for: a paused process must not see a burst of ticks
-   * and take its leader for dead.
+   * Calls `run` about every `intervalMs` and returns a cancel function. Missed calls are skipped: a
+   * burst of ticks after a process pause would trigger a spurious election.
    */
   every(intervalMs: number, run: () => void): () => void;
   /**
-   * Calls `run` once, after `delayMs`, unless the returned function is called before. With 0 it does so
-   * after the event that is being handled, and whatever else that event has brought.
+   * Calls `run` once after `delayMs` and returns a cancel function. A delay of 0 behaves like
+   * `setImmediate`.
    */
   after(delayMs: number, run: () => void): () => void;
 }
 
-/** The clock of the machine: `performance.now`, `setInterval`, `setTimeout` and `setImmediate`. */
+/** The system clock: `performance.now`, `setInterval`, `setTimeout` and `setImmediate`. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => performance.now(),
   every(intervalMs, run) {

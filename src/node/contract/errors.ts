@@ -1,21 +1,21 @@
 /**
- * The errors of the node room. Those that end a proposal or a read say whether what was asked may
- * still take effect, which is what a caller must know before it asks again.
+ * Node errors. Request errors state whether the request may still take effect, so that the caller
+ * knows whether a retry is safe.
  *
  * @module
  */
 
 import { type PeerId, RaftError } from "../../raft/mod.ts";
 
-/** What every rejection of a proposal or a read shares. */
+/** Base class of errors that fail a proposal, read or membership change. */
 export class RequestError<Code extends string = string> extends RaftError {
   /**
-   * Whether the command may have been applied, or may still be. When false it never was and never
-   * will be: to propose it again is safe. Always false for reads.
+   * Whether the command may have been applied or may still be. If false, retrying is safe. Always
+   * false for reads.
    */
   readonly mayHaveTakenEffect: boolean;
 
-  /** Says what happened, and whether the request may still take effect. */
+  /** Creates a request error with a machine-readable code. */
   constructor(
     code: Code,
     message: string,
@@ -28,41 +28,41 @@ export class RequestError<Code extends string = string> extends RaftError {
 }
 
 /**
- * The member that was asked to change the members does not lead. A `Node` asks the leader itself; whoever
- * drives a `Peer` has to.
+ * A membership change was sent to a member that is not the leader. `Node` forwards changes to the
+ * leader automatically; code that drives a `Peer` directly must do so itself.
  */
 export class NotLeaderError extends RequestError {
-  /** The peer that leads as far as this one knows, or 0. */
+  /** Peer ID of the leader, or 0 if unknown. */
   readonly leaderPeerId: PeerId;
-  /** The node that peer lives on, or 0. */
+  /** Node ID of the leader, or 0 if unknown. */
   readonly leaderNodeId: number;
 
-  /** Names the leader as far as it is known; 0 when it is not. */
+  /** Creates the error with a leader hint. Both IDs are 0 if the leader is unknown. */
   constructor(leaderPeerId: PeerId, leaderNodeId: number) {
     const hint = leaderPeerId === 0
       ? "no leader is known"
-      : `peer ${leaderPeerId} on node ${leaderNodeId} leads`;
+      : `the leader is peer ${leaderPeerId} on node ${leaderNodeId}`;
     super("NOT_LEADER", `this member is not the leader: ${hint}`, false);
     this.leaderPeerId = leaderPeerId;
     this.leaderNodeId = leaderNodeId;
   }
 }
 
-/** Too much is pending on this member; nothing was taken. Try again later, or elsewhere. */
+/** The member has too many pending requests. Retry later or on another member. */
 export class OverloadedError extends RequestError {
-  /** Names the limit and what is pending. */
-  constructor(what: string, limit: number, current: number) {
+  /** Creates the error from the exhausted resource, its limit and its current usage. */
+  constructor(resource: string, limit: number, current: number) {
     super(
       "OVERLOADED",
-      `too many ${what} are pending: the limit is ${limit}, there are ${current}`,
+      `too many ${resource} are pending: the limit is ${limit}, there are ${current}`,
       false,
     );
   }
 }
 
-/** The command is larger than `commandBytesMax`; it was not taken. */
+/** The command exceeds `commandBytesMax` and was not proposed. */
 export class CommandTooLargeError extends RequestError {
-  /** Names the limit and the command's size, in bytes. */
+  /** Creates the error from the limit and the command size, in bytes. */
   constructor(limit: number, bytes: number) {
     super(
       "COMMAND_TOO_LARGE",
@@ -73,15 +73,15 @@ export class CommandTooLargeError extends RequestError {
 }
 
 /**
- * The deadline passed. The outcome of a command is unknown, unless it was still waiting for a
- * leader: then `mayHaveTakenEffect` is false.
+ * The request deadline passed. A command's outcome is unknown unless it was still waiting for a
+ * leader, in which case `mayHaveTakenEffect` is false.
  */
 export class TimedOutError extends RequestError {
-  /** Names what ran out of time, and what it waited for where that is known. */
-  constructor(what: string, mayHaveTakenEffect: boolean, reason?: string) {
+  /** Creates the error for an operation, with the reason for the delay if known. */
+  constructor(operation: string, mayHaveTakenEffect: boolean, reason?: string) {
     super(
       "TIMED_OUT",
-      `the ${what} did not complete within its deadline` +
+      `the ${operation} did not complete within its deadline` +
         (mayHaveTakenEffect ? ": its outcome is unknown" : " and has no effect") +
         (reason === undefined ? "" : `: ${reason}`),
       mayHaveTakenEffect,
@@ -91,11 +91,11 @@ export class TimedOutError extends RequestError {
 
 /** The caller's signal was aborted. */
 export class CancelledError extends RequestError {
-  /** Names what was given up. */
-  constructor(what: string, mayHaveTakenEffect: boolean, options?: { cause?: unknown }) {
+  /** Creates the error for the named operation. */
+  constructor(operation: string, mayHaveTakenEffect: boolean, options?: { cause?: unknown }) {
     super(
       "CANCELLED",
-      `the ${what} was cancelled by its caller` +
+      `the ${operation} was cancelled by its caller` +
         (mayHaveTakenEffect ? ": its outcome is unknown" : " and has no effect"),
       mayHaveTakenEffect,
       options,
@@ -103,9 +103,9 @@ export class CancelledError extends RequestError {
   }
 }
 
-/** The node stopped, or had stopped before it was asked; `cause` says why when it failed. */
+/** The node stopped before or during the request. If the node failed, `cause` is the failure. */
 export class StoppedError extends RequestError {
-  /** `cause` is what stopped the node, if it failed. */
+  /** Creates the error. `options.cause` is the failure that stopped the node, if any. */
   constructor(mayHaveTakenEffect: boolean, options?: { cause?: unknown }) {
     const cause = options?.cause instanceof Error ? `: ${options.cause.message}` : "";
     super("STOPPED", `the node has stopped${cause}`, mayHaveTakenEffect, options);
@@ -113,32 +113,33 @@ export class StoppedError extends RequestError {
 }
 
 /**
- * The state machine's `apply` threw for the command, on all members alike; `cause` is what it threw, where
- * this member applied it. What it had changed before stays.
+ * The state machine's `apply` threw for this command, as it does on every member. Changes made
+ * before the exception are not rolled back. `cause` is the exception, if this member applied the
+ * command.
  */
 export class ApplyError extends RequestError {
-  /** Says what was thrown. */
+  /** Creates an error with code `APPLY`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("APPLY", message, true, options);
   }
 }
 
 /**
- * Why the members were not changed:
+ * Reasons why a membership change failed:
  *
- * - `CHANGE_UNDER_WAY`: another change is not applied yet; try again.
- * - `NOT_TAKEN`: the leader takes no proposals now, as it hands leadership over, for one.
- * - `DROPPED`: the leader changed and the change was lost with it.
- * - `ALREADY_MEMBER`, `UNKNOWN_PEER`, `NOT_A_LEARNER`: the peer is not what the change needs it to be.
- * - `PEER_ID_USED`: the id belonged to a member that was removed.
- * - `NOT_CAUGHT_UP`: the learner is too far behind to vote; wait.
- * - `OUTCOME_UNKNOWN`: the leader was asked, and its response was lost; look at the members before you
- *   ask again.
- * - `LAST_VOTER`: nobody would be left. `QUORUM_AT_RISK`: too few of those left are alive.
+ * - `CHANGE_IN_PROGRESS`: another change has not been applied yet. Retry.
+ * - `NOT_ACCEPTED`: the leader is not accepting proposals, for example during a leadership transfer.
+ * - `DROPPED`: the change was lost in a leader change.
+ * - `ALREADY_MEMBER`, `UNKNOWN_PEER`, `NOT_A_LEARNER`: the change is invalid for this peer.
+ * - `PEER_ID_USED`: the ID belonged to a removed member.
+ * - `NOT_CAUGHT_UP`: the learner is too far behind to be promoted. Retry later.
+ * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.
+ * - `LAST_VOTER`: no voter would remain.
+ * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum.
  */
 export type MembershipErrorCode =
-  | "CHANGE_UNDER_WAY"
-  | "NOT_TAKEN"
+  | "CHANGE_IN_PROGRESS"
+  | "NOT_ACCEPTED"
   | "DROPPED"
   | "ALREADY_MEMBER"
   | "UNKNOWN_PEER"
@@ -149,26 +150,27 @@ export type MembershipErrorCode =
   | "LAST_VOTER"
   | "QUORUM_AT_RISK";
 
-/** The members were not changed; `code` says why. */
+/** A membership change failed. `code` gives the reason. */
 export class MembershipError extends RequestError<MembershipErrorCode> {}
 
-/** What another node asked or answered is nothing that this version understands. */
+/** A request or response from another node is malformed or cannot be handled. */
 export class NodeRequestError extends RaftError {
-  /** Says what was found. */
+  /** Creates an error with code `NODE_REQUEST`. */
   constructor(message: string) {
     super("NODE_REQUEST", message);
   }
 }
 
 /**
- * Why a session did not serve:
+ * Reasons why a client session request failed:
  *
- * - `SESSION_EXPIRED`: there is no such session: it was not used for too long, gave way to others, was
- *   closed, or never was. Whether an earlier attempt took effect is not known any more. Open another.
- * - `SEQUENCE_PASSED`: the client had acknowledged this number or a higher one: an attempt that came late.
- * - `SEQUENCE_AHEAD`: the number is too far above what the client has acknowledged; the command is not
- *   applied.
- * - `RESULT_FORGOTTEN`: the command took effect once, and its result was too large to be kept, or cannot be read.
+ * - `SESSION_EXPIRED`: the session expired, was evicted or closed, or never existed. The outcome of
+ *   earlier attempts is unknown. Open a new session.
+ * - `SEQUENCE_PASSED`: a late attempt; the client already acknowledged this sequence number.
+ * - `SEQUENCE_AHEAD`: the sequence number is too far above the acknowledged one. The command was
+ *   not applied.
+ * - `RESULT_FORGOTTEN`: the command was applied once, but its result was too large to cache or
+ *   cannot be decoded.
  * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`, or another member has not
  *   confirmed session support.
  */
@@ -180,14 +182,14 @@ export type SessionErrorCode =
   | "SESSIONS_UNSUPPORTED";
 
 /**
- * A request through a client session was refused: this attempt of it had no effect. `mayHaveTakenEffect` is
- * about earlier attempts of the same number.
+ * A client session request was rejected, and this attempt had no effect. `mayHaveTakenEffect`
+ * refers to earlier attempts with the same sequence number.
  */
 export class SessionError extends RequestError<SessionErrorCode> {}
 
-/** A region was named that this node does not host. */
+/** The requested region is not hosted by this node. */
 export class UnknownRegionError extends RequestError {
-  /** Names the region. */
+  /** Creates an error with code `UNKNOWN_REGION`. */
   constructor(regionId: number) {
     super("UNKNOWN_REGION", `region ${regionId} is not hosted by this node`, false);
   }
@@ -195,50 +197,50 @@ export class UnknownRegionError extends RequestError {
 
 /** The state machine threw, or broke its contract; the node has stopped. See `cause`. */
 export class StateMachineError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with code `STATE_MACHINE`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("STATE_MACHINE", message, options);
   }
 }
 
-/** Says that a state machine returned another number of results than it was given commands. */
+/** Creates the error for a state machine that returned the wrong number of results. */
 export function resultCountError(expected: number, found: number): StateMachineError {
   return new StateMachineError(
-    `the state machine must return one result a command: expected ${expected}, found ${found}`,
+    `the state machine must return one result per command: expected ${expected}, found ${found}`,
   );
 }
 
-/** The storage failed with an error that is not of this project; the node has stopped. See `cause`. */
+/** The storage threw something other than a `RaftError`, and the node stopped. See `cause`. */
 export class StorageFailedError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with code `STORAGE_FAILED`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("STORAGE_FAILED", message, options);
   }
 }
 
-/** Something threw that should not; a bug. The node has stopped. See `cause`. */
+/** An unexpected exception stopped the node. This indicates a bug. See `cause`. */
 export class InternalError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with code `INTERNAL`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("INTERNAL", message, options);
   }
 }
 
-/** What is on disk does not fit together, or does not fit the options; the node does not start. */
+/** The node cannot start because its stored data is inconsistent or conflicts with its options. */
 export class RecoveryError extends RaftError {
-  /** Says what was found. */
+  /** Creates an error with code `RECOVERY`. */
   constructor(message: string) {
     super("RECOVERY", message);
   }
 }
 
 /**
- * Why a node must not take part in its cluster:
+ * Reasons why a node must not participate in its cluster:
  *
- * - `DISK_LOST`: the cluster knows another disk of this node, which had voted and acknowledged.
- * - `REMOVED`: it was removed from all its regions.
- * - `NOT_AN_INITIAL_MEMBER`: the cluster runs already, and this node was not among its founders.
- * - `INITIAL_MEMBERS_DIFFER`: its data was made to found a cluster with other nodes.
+ * - `DISK_LOST`: the node lost the data that held its votes and acknowledged entries.
+ * - `REMOVED`: the node was removed from all its regions.
+ * - `NOT_AN_INITIAL_MEMBER`: the cluster was already bootstrapped without this node.
+ * - `INITIAL_MEMBERS_DIFFER`: the stored initial members differ from the configured ones.
  */
 export type BootstrapErrorCode =
   | "DISK_LOST"
@@ -246,58 +248,54 @@ export type BootstrapErrorCode =
   | "NOT_AN_INITIAL_MEMBER"
   | "INITIAL_MEMBERS_DIFFER";
 
-/** The node must not take part in its cluster; `code` says why. */
+/** The node must not participate in its cluster. `code` gives the reason. */
 export class BootstrapError extends RaftError {
-  /** Says what was found, and what to do. */
+  /** Creates the error. The message should state the problem and the fix. */
   constructor(code: BootstrapErrorCode, message: string) {
     super(code, message);
   }
 }
 
-/**
- * The state of a snapshot that arrives cannot be kept or read again, or is not wanted any more; see
- * `cause`.
- */
+/** Snapshot data could not be stored or read back, or is no longer needed. See `cause`. */
 export class SnapshotStoreError extends RaftError {
-  /** Says what happened. */
+  /** Creates an error with code `SNAPSHOT_STORE`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("SNAPSHOT_STORE", message, options);
   }
 }
 
-/** A log entry carries an envelope that this version must understand to apply it, and does not. */
+/** A log entry cannot be applied because this version does not support its envelope format. */
 export class EnvelopeError extends RaftError {
-  /** Says what was found. */
+  /** Creates an error with code `ENVELOPE`. */
   constructor(message: string) {
     super("ENVELOPE", message);
   }
 }
 
 /**
- * Why a message did not reach the core:
+ * Reasons why a message was rejected before reaching the Raft core:
  *
- * - `TERM_MISSING`: it is of a kind that belongs to a term, and names none.
- * - `OWN_NAME`: it is a response in the name of the receiver, whose only such responses are its own.
- * - `NOT_LEADING`: a forwarded proposal came to a member that does not lead.
- * - `STALE_PROPOSAL`: a forwarded proposal was repeated, or meant for another term.
- * - `PEER_ID_USED`: a forwarded change would give the id of a removed member to another one.
- * - `SNAPSHOT_UNSUPPORTED`: a snapshot came as a message; it comes by a call of its own, with its state.
- * - `VOTER_WITHOUT_LOG`: this replica is a voter to the others and has no log. New members begin as
- *   learners, so it has lost its data, with what it voted and acknowledged: it takes no part. Remove
- *   it and add a new one.
+ * - `TERM_MISSING`: the message type requires a term, but none is set.
+ * - `SENDER_IS_RECEIVER`: a response from the network names the receiver as its sender.
+ * - `NOT_LEADING`: a proposal was forwarded to a member that is not the leader.
+ * - `STALE_PROPOSAL`: a forwarded proposal is a duplicate or belongs to another term.
+ * - `PEER_ID_USED`: a forwarded change would reuse the ID of a removed member.
+ * - `SNAPSHOT_UNSUPPORTED`: a snapshot arrived as a plain message instead of on a snapshot stream.
+ * - `VOTER_WITHOUT_LOG`: other members treat this replica as a voter, but it has no log. New
+ *   members start as learners, so it must have lost its data. Remove it and add a new member.
  */
 export type MessageRejectionCode =
   | "TERM_MISSING"
-  | "OWN_NAME"
+  | "SENDER_IS_RECEIVER"
   | "NOT_LEADING"
   | "STALE_PROPOSAL"
   | "PEER_ID_USED"
   | "SNAPSHOT_UNSUPPORTED"
   | "VOTER_WITHOUT_LOG";
 
-/** A message was refused by the node before it reached the core; it changed nothing. */
+/** The node rejected a message before it reached the Raft core. No state changed. */
 export class MessageRejectedError extends RaftError {
-  /** Says why, and names the message. */
+  /** Creates the error with the rejection reason as its code. */
   constructor(code: MessageRejectionCode, message: string) {
     super(code, message);
   }

@@ -1,6 +1,6 @@
 /**
- * What goes into a `Peer` and what comes out of it. Both are plain data: whoever drives the peer
- * (a `Node`, or a simulator) brings the events in and carries the effects out.
+ * Inputs (events) and outputs (effects) of a `Peer`. Both are plain data: the driver, a `Node` or
+ * the simulator, delivers the events and executes the effects.
  *
  * @module
  */
@@ -20,66 +20,66 @@ import { type RequestError, StoppedError } from "./errors.ts";
 import type { ApplyBatch } from "./state_machine.ts";
 
 /**
- * What a change of the members resolves with: the members it made, or later ones when a snapshot brought
- * those to the replica that was asked before it could answer.
+ * The configuration produced by a membership change. It may be a later configuration if the replica
+ * installed a snapshot before it could respond.
  */
 export interface MemberChangeResult {
-  /** Where in the log the change is. */
+  /** Log index of the change. */
   readonly index: number;
-  /** Those with a vote, in ascending order. */
+  /** Voter IDs, ascending. */
   readonly voters: readonly PeerId[];
-  /** Those that receive the log without a vote, in ascending order. */
+  /** Learner IDs, ascending. */
   readonly learners: readonly PeerId[];
 }
 
-/** What a proposal resolves with. */
+/** The result of an applied proposal. */
 export interface ProposalResult<Result = unknown> {
-  /** Where in the log the command is. */
+  /** Log index of the command. */
   readonly index: number;
-  /** The term it was appended in. */
+  /** Term of the command's log entry. */
   readonly term: number;
-  /** What the state machine returned for it. */
+  /** The value that the state machine returned for the command. */
   readonly result: Result;
 }
 
-/** What a read resolves with. */
+/** The result of a linearizable read barrier. */
 export interface ReadResult {
   /**
-   * The read index. The local state machine has applied at least this much, which includes
-   * everything that was acknowledged anywhere before the read was asked for.
+   * The read index. The local state machine has applied at least this index, which covers every
+   * write acknowledged by any member before the read began.
    */
   readonly index: number;
 }
 
-/** A caller's promise, and how it stops watching the caller's signal. */
+/** Callbacks that settle a caller's promise. */
 export interface WaitingCaller<Value> {
-  /** Tells what the request came to. */
+  /** Completes the request. */
   readonly resolve: (value: Value) => void;
-  /** Tells why it ended without success. */
+  /** Fails the request. */
   readonly reject: (error: RequestError) => void;
-  /** Called before either. */
+  /** Removes the abort listener. Called before `resolve` or `reject`. */
   unwatch?: () => void;
 }
 
-/** Nobody waits for what becomes of a request. */
+/** Placeholder for requests whose outcome is ignored. */
 const NO_CALLER: WaitingCaller<unknown> = { resolve() {}, reject() {} };
 
-/** A command that a caller wants replicated. */
+/** A request to replicate a command. */
 export class ProposalRequest {
-  /** The bytes for the state machine. Must not change any more. */
+  /** The encoded command. Must not be modified. */
   readonly command: Uint8Array;
-  /** When to give up, on the monotonic clock, in milliseconds. */
+  /** Deadline on the monotonic clock, in milliseconds. */
   readonly deadline: number;
-  /** What it does to client sessions, if anything; see `encodeSessionOperation`. */
+  /** Encoded client session operation, if any. See `encodeSessionOperation`. */
   readonly session: Uint8Array | undefined;
-  /** Who is told what becomes of it, by whoever drives the peer. */
+  /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<ProposalResult>;
-  /** Its number in the peer's incarnation; set by the peer, 0 until it has taken it. */
+  /** Sequence number within the peer's epoch. 0 until the peer accepts the proposal. */
   sequence = 0;
-  /** The term of the leader it was last handed to; set by the peer, 0 while it waits for one. */
+  /** Term of the leader that the proposal was last sent to. 0 while waiting for a leader. */
   term = 0;
 
-  /** A command, to be given up at `deadline`. Operations on sessions other than `command` have no bytes. */
+  /** Creates a proposal. `command` is empty for operations that only manage a session. */
   constructor(
     command: Uint8Array,
     deadline: number,
@@ -93,44 +93,44 @@ export class ProposalRequest {
   }
 }
 
-/** A caller that wants to read linearizably. */
+/** A request for a linearizable read. */
 export class ReadRequest {
-  /** When to give up, on the monotonic clock, in milliseconds. */
+  /** Deadline on the monotonic clock, in milliseconds. */
   readonly deadline: number;
-  /** Who is told, as for a proposal. */
+  /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<ReadResult>;
-  /** Whether it has been answered or given up; set by the peer. */
+  /** Whether the read has completed or failed. Set by the peer. */
   settled = false;
 
-  /** A read, to be given up at `deadline`. */
+  /** Creates a read that times out at `deadline`. */
   constructor(deadline: number, caller: WaitingCaller<ReadResult> = NO_CALLER) {
     this.deadline = deadline;
     this.caller = caller;
   }
 }
 
-/** What is to become of a member. */
+/** A membership change. */
 export type MemberChange =
   | { readonly kind: "add-learner"; readonly member: MemberRecord }
-  /** A member lives elsewhere from now on; its voice stays what it is. */
+  /** Updates a member's addresses without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }
   | { readonly kind: "promote"; readonly peerId: PeerId }
   | { readonly kind: "remove"; readonly peerId: PeerId; readonly force: boolean }
-  /** A learner takes the place of a voter, in one step. */
+  /** Atomically replaces a voter with a learner. */
   | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId };
 
-/** A change that a caller wants. */
+/** A request to change the membership. */
 export class MemberChangeRequest {
-  /** What is asked for. */
+  /** The requested change. */
   readonly change: MemberChange;
-  /** Where the members live, as far as the caller knows: recorded with the change. */
+  /** Member addresses known to the caller, to be recorded with the change. */
   readonly members: readonly MemberRecord[];
-  /** When to give up, on the monotonic clock, in milliseconds. */
+  /** Deadline on the monotonic clock, in milliseconds. */
   readonly deadline: number;
-  /** Who is told, as for a proposal. */
+  /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<MemberChangeResult>;
 
-  /** A change, to be given up at `deadline`. */
+  /** Creates a request that times out at `deadline`. */
   constructor(
     change: MemberChange,
     members: readonly MemberRecord[],
@@ -144,63 +144,66 @@ export class MemberChangeRequest {
   }
 }
 
-/** Something that happened around a peer. */
+/** An input to a `Peer`. */
 export type PeerEvent =
-  /** Time went on by one tick. */
+  /** Advances the logical clock by one tick. */
   | { readonly type: "tick" }
-  /** Messages of other peers arrived. */
+  /** Messages arrived from other peers. */
   | { readonly type: "messages"; readonly messages: readonly Message[] }
-  /** Callers want commands replicated. */
+  /** Local callers proposed commands. */
   | { readonly type: "proposals"; readonly proposals: readonly ProposalRequest[] }
-  /** Callers want to read. */
+  /** Local callers requested linearizable reads. */
   | { readonly type: "reads"; readonly reads: readonly ReadRequest[] }
-  /** A caller no longer waits. */
+  /** A caller cancelled its request. */
   | {
     readonly type: "cancel";
     readonly request: ProposalRequest | ReadRequest;
     readonly reason?: unknown;
   }
-  /** A write is durable. Writes complete in the order in which they were handed out. */
+  /** A log write is durable. Writes complete in the order they were issued. */
   | { readonly type: "appended"; readonly id: number }
-  /** The state of a snapshot has arrived whole: its message is handled like any other from now on. */
+  /** A snapshot's data has fully arrived, so its Raft message can be processed. */
   | { readonly type: "snapshot-received"; readonly message: Message }
-  /** The state machine applied the batch that was handed out. */
+  /** The state machine applied the outstanding batch. */
   | {
     readonly type: "applied";
     readonly results: readonly unknown[];
-    /** For how many milliseconds nothing else could go on meanwhile. Default 0. */
-    readonly heldMs?: number;
+    /**
+     * Milliseconds for which applying blocked the event loop.
+     * @default 0
+     */
+    readonly blockedMs?: number;
   }
-  /** The configuration that was handed out is durable. */
+  /** The outstanding configuration is durable. */
   | { readonly type: "configuration-saved" }
   /** Messages to a peer were lost, or its node cannot be reached. */
   | { readonly type: "unreachable"; readonly peerId: PeerId }
-  /** Proposals for the leader never left this node. */
+  /** Forwarded proposals are known not to have been sent to the leader. */
   | { readonly type: "proposals-unsent"; readonly entries: readonly RaftLogEntry[] }
   /** The transfer of a snapshot to a peer ended. */
   | { readonly type: "snapshot-sent"; readonly peerId: PeerId; readonly ok: boolean }
-  /** Leadership shall pass to a peer. */
+  /** Requests a leadership transfer. */
   | { readonly type: "transfer-leader"; readonly to: PeerId }
-  /** A caller wants the members changed. */
+  /** A caller requested a membership change. */
   | { readonly type: "change-members"; readonly request: MemberChangeRequest }
-  /** Time has passed for client sessions: the leader of `term` appends what `SessionMachine.tick` said. */
+  /** Proposes the session clock advance from `SessionMachine.tick`, if still leader in `term`. */
   | { readonly type: "session-clock"; readonly term: number; readonly session: Uint8Array }
-  /** An election shall start now. */
+  /** Starts an election immediately. */
   | { readonly type: "campaign" }
-  /** The peer shall end: every request is rejected, later events do nothing. */
+  /** Stops the peer. Pending requests are rejected and later events are ignored. */
   | { readonly type: "stop"; readonly cause?: RaftError };
 
-/** A write for the storage; answered by an `appended` event with its id once it is durable. */
+/** A log write. The driver sends an `appended` event with its ID once it is durable. */
 export interface AppendWork {
-  /** Names the write until it is done. */
+  /** Identifies the write in the `appended` event. */
   readonly id: number;
-  /** What to write, in one transaction. */
+  /** Data to write in one transaction. */
   readonly write: LogWrite;
 }
 
 /**
- * Work for the state machine, one piece at a time. A batch is answered by `applied`; a configuration
- * is stored with `saveConfState` and then answered by `configuration-saved`.
+ * Apply work, issued one item at a time. The driver applies a batch and sends `applied`, or stores
+ * a configuration with `saveConfState` and sends `configuration-saved`.
  */
 export type ApplyWork =
   | { readonly type: "batch"; readonly batch: ApplyBatch }
@@ -213,59 +216,59 @@ export type ApplyWork =
 
 /** A proposal that took effect. */
 export interface AppliedProposal {
-  /** What was proposed. */
+  /** The original proposal. */
   readonly proposal: ProposalRequest;
-  /** Where in the log it is. */
+  /** Index of the proposal's log entry. */
   readonly index: number;
-  /** The term concerned. */
+  /** Term of the proposal's log entry. */
   readonly term: number;
-  /** What the state machine returned; a `RequestError` rejects the caller. */
+  /** The state machine's result. A `RequestError` rejects the caller's promise. */
   readonly result: unknown;
 }
 
-/** A read that may be answered from the local state machine. */
+/** A read that can now be served from the local state machine. */
 export interface ConfirmedRead {
-  /** What was asked for. */
+  /** The original read request. */
   readonly read: ReadRequest;
-  /** The read index: all that was committed when the read was asked for is at or below it. */
+  /** The read index: at least the commit index at the time of the request. */
   readonly index: number;
 }
 
-/** A request that ended without success. */
+/** A failed request. */
 export interface RejectedRequest {
-  /** What has failed. */
+  /** The original request. */
   readonly request: ProposalRequest | ReadRequest | MemberChangeRequest;
-  /** Why, and whether it may still take effect. */
+  /** The failure, including whether the request may still take effect. */
   readonly error: RequestError;
 }
 
-/** A change of the members that took effect. */
+/** An applied membership change. */
 export interface AppliedMemberChange {
-  /** The change that was asked for. */
+  /** The original request. */
   readonly request: MemberChangeRequest;
-  /** Where in the log it is. */
+  /** Log index of the change. */
   readonly index: number;
-  /** The configuration it made; a later one when a snapshot brought that to the peer before. */
+  /** The resulting configuration, or a later one if a snapshot superseded it. */
   readonly confState: ConfState;
 }
 
-/** Who leads and what this peer is. */
+/** A peer's current leader, role and term. */
 export interface LeaderState {
-  /** Who leads, as far as it is known; 0 when it is not. */
+  /** Peer ID of the leader, or 0 if unknown. */
   readonly leaderPeerId: PeerId;
   /** This replica's role. */
   readonly role: Role;
-  /** The term concerned. */
+  /** The current term. */
   readonly term: number;
 }
 
-/** What a peer wants done, in this order: send, append, apply, answer. */
+/** The output of a peer. The driver executes it in this order: send, append, apply, respond. */
 export interface PeerEffects {
-  /** Messages to other peers, in order. They may leave at once. */
+  /** Messages to other peers, in order. Safe to send immediately. */
   readonly messages: Message[];
-  /** Snapshots to stream to other peers; each is answered by `snapshot-sent`. */
+  /** Snapshots to stream to other peers. The driver reports each with `snapshot-sent`. */
   readonly snapshots: Message[];
-  /** Writes, in order. */
+  /** Log writes, in order. */
   readonly appends: AppendWork[];
   /** The next work for the state machine. */
   apply: ApplyWork | undefined;
@@ -273,24 +276,24 @@ export interface PeerEffects {
   appliedBatch: ApplyBatch | undefined;
   /** Proposals that took effect. */
   readonly applied: AppliedProposal[];
-  /** Reads that may be answered. */
+  /** Reads that can now be served. */
   readonly readable: ConfirmedRead[];
-  /** Changes of the members that took effect. */
+  /** Applied membership changes. */
   readonly changed: AppliedMemberChange[];
-  /** Requests of all kinds that ended without success. */
+  /** Failed proposals, reads and membership changes. */
   readonly rejected: RejectedRequest[];
   /** Leader, role or term, when one of them changed. */
   leaderState: LeaderState | undefined;
   /**
-   * Why the peer has ended by itself: RaftInvariantError (a bug), StateMachineError (a result is
-   * missing), EnvelopeError, StorageError (a read failed). It then does nothing any more.
+   * The fatal error that stopped the peer: `RaftInvariantError` (a bug), `StateMachineError` (a
+   * missing result), `EnvelopeError`, or `StorageError` (a failed read).
    */
   failure: RaftError | undefined;
-  /** Messages that were refused. */
-  readonly refused: RaftError[];
+  /** One error for each rejected incoming message. */
+  readonly messageErrors: RaftError[];
 }
 
-/** Effects with nothing to do. */
+/** Creates an empty set of effects. */
 export function createPeerEffects(): PeerEffects {
   return {
     messages: [],
@@ -304,11 +307,14 @@ export function createPeerEffects(): PeerEffects {
     rejected: [],
     leaderState: undefined,
     failure: undefined,
-    refused: [],
+    messageErrors: [],
   };
 }
 
-/** Takes everything back but rejections: nothing leaves a failed peer, and successes become doubts. */
+/**
+ * Discards the outgoing work of a failed peer and turns its successful results into
+ * `StoppedError`s. Existing rejections are kept.
+ */
 export function turnIntoFailure(effects: PeerEffects, failure: RaftError): void {
   effects.failure = failure;
   effects.messages.length = 0;

@@ -1,41 +1,70 @@
 /**
- * The limits of a replica: how much may wait, and how much goes into one message.
+ * Per-replica limits on queue and message sizes.
  *
  * @module
  */
 
 import { checkInteger } from "../../raft/mod.ts";
 
-/** How much a replica lets wait, and how it cuts its batches. All have defaults. */
+/** Backpressure and batching limits of a replica. */
 export interface PeerLimits {
-  /** Most proposals of callers that are not settled. Default 16,384; at most 32,768. */
+  /**
+   * Maximum number of pending proposals, up to 32,768.
+   * @default 16384
+   */
   readonly pendingProposalsMax?: number;
-  /** Most bytes of their commands. Default 64 MiB. */
+  /**
+   * Maximum total size of pending proposals, in bytes.
+   * @default 64 MiB
+   */
   readonly pendingProposalBytesMax?: number;
-  /** Most reads of callers that are not settled. Default 65,536. */
+  /**
+   * Maximum number of pending reads.
+   * @default 65536
+   */
   readonly pendingReadsMax?: number;
-  /** Most bytes of one command. Default 1.5 MiB; with `open` at most 16 MiB. */
+  /**
+   * Maximum size of one command, in bytes. `open` allows up to 16 MiB.
+   * @default 1.5 MiB
+   */
   readonly commandBytesMax?: number;
-  /** Most entries in one proposal message. Default 1,024. */
+  /**
+   * Maximum entries per proposal message.
+   * @default 1024
+   */
   readonly proposalEntriesMax?: number;
-  /** Most bytes of commands in one proposal message; a single larger one goes alone. Default 1 MiB. */
+  /**
+   * Maximum command bytes per proposal message. A larger command is sent alone.
+   * @default 1 MiB
+   */
   readonly proposalBytesMax?: number;
-  /** Most bytes of entries in one append message. Default 1 MiB. */
+  /**
+   * Maximum entry bytes per append message.
+   * @default 1 MiB
+   */
   readonly appendBytesMax?: number;
-  /** Most append messages under way to one follower. Default 256. */
+  /**
+   * Maximum in-flight append messages per follower.
+   * @default 256
+   */
   readonly inflightMessagesMax?: number;
   /**
-   * Most bytes of commands under way to one follower. It is also the most that one event-loop tick reads from the
-   * disk for a follower that lags: about 10 ms a MiB of small entries, which nothing else should wait
-   * for longer. More helps only where a round trip takes as long as sending so much. Default 8 MiB.
+   * Maximum in-flight command bytes per follower. Also bounds the blocking disk read for a lagging
+   * follower in one event-loop tick (about 10 ms per MiB of small entries). Raise it only if the
+   * link's bandwidth-delay product is larger.
+   * @default 8 MiB
    */
   readonly inflightBytesMax?: number;
   /**
-   * Most bytes of commands in a leader's uncommitted tail. Beyond it the leader's own proposals wait,
-   * and forwarded ones are dropped, which ends them at their deadline. Default 128 MiB.
+   * Maximum uncommitted command bytes in the leader's log. Above it, local proposals wait, and
+   * forwarded proposals are dropped and time out.
+   * @default 128 MiB
    */
   readonly uncommittedBytesMax?: number;
-  /** Most bytes of committed entries handed to the state machine and not yet applied. Default 4 MiB. */
+  /**
+   * Maximum bytes of committed entries queued for the state machine.
+   * @default 4 MiB
+   */
   readonly applyBytesMax?: number;
 }
 
@@ -58,13 +87,16 @@ const DEFAULTS: CheckedLimits = {
   applyBytesMax: 4 * MIB,
 };
 
-/** The largest `pendingProposalsMax`: more could not be told apart by a leader (see `../peer/forwarded_proposals.ts`). */
+/**
+ * Upper bound on `pendingProposalsMax`, set by the leader's deduplication window (see
+ * `../peer/forwarded_proposals.ts`).
+ */
 export const PENDING_PROPOSALS_BOUND = 32_768;
 
 /**
- * Checks limits and fills in the defaults.
+ * Validates limits and fills in defaults.
  *
- * @throws ConfigError naming the limit, what it must be and what it is.
+ * @throws ConfigError if a limit is invalid.
  */
 export function checkLimits(limits: PeerLimits = {}): CheckedLimits {
   const checked = checkIntegers("", limits, DEFAULTS, () => 1);
@@ -73,22 +105,22 @@ export function checkLimits(limits: PeerLimits = {}): CheckedLimits {
 }
 
 /**
- * Checks options that are integers, and fills in the defaults.
+ * Validates integer options and fills in defaults.
  *
- * @param prefix what the names of the options begin with in errors.
- * @param leastOf the least value of an option.
- * @throws ConfigError naming the option, what it must be and what it is.
+ * @param prefix Prefix for option names in error messages.
+ * @param minimumOf Returns the minimum value of an option.
+ * @throws ConfigError if an option is invalid.
  */
 export function checkIntegers<Name extends string>(
   prefix: string,
   given: Readonly<Partial<Record<Name, number>>>,
   defaults: Readonly<Record<Name, number>>,
-  leastOf: (name: Name) => number,
+  minimumOf: (name: Name) => number,
 ): Record<Name, number> {
   const checked: Record<Name, number> = { ...defaults };
   for (const name of Object.keys(defaults) as Name[]) {
     const value = given[name] ?? defaults[name];
-    checkInteger(`${prefix}${name}`, value, leastOf(name));
+    checkInteger(`${prefix}${name}`, value, minimumOf(name));
     checked[name] = value;
   }
   return checked;

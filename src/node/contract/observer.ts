@@ -1,5 +1,5 @@
 /**
- * The one interface that logs, metrics and traces of a node are fed from.
+ * Node event hooks for logging, metrics and tracing.
  *
  * @module
  */
@@ -7,22 +7,22 @@
 import type { PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LogCommand } from "./state_machine.ts";
 
-/** Which replica an observation is about. */
+/** Identifies the replica that an event refers to. */
 export interface ObservedPeer {
-  /** Its node. */
+  /** ID of the node that hosts the replica. */
   readonly nodeId: number;
-  /** Its region. */
+  /** ID of the replica's region. */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of the replica within its region. */
   readonly peerId: PeerId;
 }
 
 /**
- * Told what happens in a node, synchronously and in order. All methods are optional; what they throw
- * is logged and otherwise ignored. They must return quickly.
+ * Receives node events synchronously and in order. Methods must return quickly. Exceptions are
+ * logged and ignored.
  */
 export interface Observer {
-  /** Another leader is known, or none (0). */
+  /** The leader changed. Its IDs are 0 if no leader is known. */
   leaderChanged?(
     peer: ObservedPeer,
     leader: {
@@ -33,20 +33,20 @@ export interface Observer {
   ): void;
   /** The replica's role changed. */
   roleChanged?(peer: ObservedPeer, role: Role, term: number): void;
-  /** Commands are committed, and are applied next. At least one. */
+  /** One or more commands were committed and are about to be applied. */
   committed?(peer: ObservedPeer, commands: readonly LogCommand[]): void;
   /** A batch has been applied to the state machine. */
   applied?(
     peer: ObservedPeer,
     batch: { readonly commands: number; readonly lastApplied: number },
   ): void;
-  /** A message was refused, by the core or before it. Called for every one. */
+  /** Called for every incoming message that the node or the Raft core rejects. */
   messageRejected?(peer: ObservedPeer, error: RaftError): void;
   /**
-   * The replica was removed from its region: its log or the other members say so. It takes no part any
-   * more, and its data is of no use. Told once.
+   * Called once when the replica learns, from its log or from other members, that it was removed
+   * from its region. Its data is no longer usable.
    */
   removed?(peer: ObservedPeer): void;
-  /** The node stopped: by `stop()` (undefined), or because of an error. */
+  /** The node stopped. `error` is undefined after a normal `stop()`. */
   stopped?(nodeId: number, error: RaftError | undefined): void;
 }

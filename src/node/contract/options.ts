@@ -1,5 +1,5 @@
 /**
- * The options of a node, and of a call on it.
+ * Options for a node and its requests.
  *
  * @module
  */
@@ -13,144 +13,189 @@ import type { PeerLimits } from "./limits.ts";
 import type { Observer } from "./observer.ts";
 import type { Codec, DurableStateMachine, StateMachine } from "./state_machine.ts";
 
-/** A first member of a region, and where it lives. */
+/** The IDs and addresses of a region member. */
 export interface Member {
-  /** The replica's id in the region: an integer from 1, never used twice. */
+  /** ID of the replica within its region: a positive integer that is never reused. */
   readonly peerId: PeerId;
-  /** The node it lives on. Default: the same number as `peerId`. */
+  /**
+   * ID of the node that hosts the replica.
+   * @default `peerId`
+   */
   readonly nodeId?: number;
   /**
-   * Where that node listens (`host:port`). Not needed for the node itself, except to tell members that
-   * are added later.
+   * Peer address (`host:port`). For the local node, needed only to advertise it to members added
+   * later.
    */
   readonly address?: string;
-  /** Where that node listens for clients (`host:port`); only told to those who ask for the members. */
+  /** Client address (`host:port`). Only reported in member lists. */
   readonly clientAddress?: string;
 }
 
-/** A member that is added to a region that runs. */
+/** A member to add to a running region. */
 export interface NewMember extends Member {
-  /** The leader makes it a voter as soon as it has caught up. Default false: when it is promoted. */
+  /**
+   * Whether the leader promotes the learner automatically once it catches up.
+   * @default false
+   */
   readonly becomesVoter?: boolean;
-  /** A voter whose place it takes as soon as it has caught up, in one step. Default: none. */
+  /** A voter that the learner atomically replaces once it catches up. */
   readonly replaces?: PeerId;
 }
 
 /** A member of a region as one node sees it. */
 export interface MemberStatus {
-  /** The replica. */
+  /** ID of the replica within its region. */
   readonly peerId: PeerId;
-  /** The node it lives on, or 0 when that is not known. */
+  /** ID of the node that hosts the replica, or 0 if unknown. */
   readonly nodeId: number;
-  /** Where its node listens for peers, when that is known. */
+  /** Peer address, if known. */
   readonly address: string | undefined;
-  /** Where its node listens for clients, when that is known. */
+  /** Client address, if known. */
   readonly clientAddress: string | undefined;
-  /** Whether it votes; a learner otherwise. */
+  /** True for a voter, false for a learner. */
   readonly voter: boolean;
-  /** Whether it leads, as far as this node knows. */
+  /** Whether this node believes the member is the leader. */
   readonly leader: boolean;
 }
 
-/** A region of which a node hosts one replica. */
+/** Options for a node's replica of one region (Raft group). */
 export interface RegionOptions {
-  /** The region: an integer from 1. Default 1. */
+  /**
+   * Region ID, a positive integer.
+   * @default 1
+   */
   readonly regionId?: number;
-  /** The id of the replica on this node. Default: the member whose node is this one. */
+  /**
+   * ID of the local replica.
+   * @default the peer ID of this node's entry in `members`
+   */
   readonly peerId?: PeerId;
-  /** What the region's commands are applied to. The node owns it: it closes it when it stops. */
-  // deno-lint-ignore no-explicit-any -- whatever the codecs below make of commands and results
+  /** The state machine to replicate. The node closes it on shutdown. */
+  // deno-lint-ignore no-explicit-any -- the codecs determine the command and result types
   readonly stateMachine: StateMachine<any, any> | DurableStateMachine;
-  /** How commands become bytes, for a `StateMachine`. Default: they are proposed as bytes. */
+  /** Command codec for a `StateMachine`. If omitted, commands are raw bytes. */
   // deno-lint-ignore no-explicit-any -- as above
   readonly commands?: Codec<any>;
-  /** How results are kept for client sessions, for a `StateMachine`. Default: sessions are refused. */
+  /** Result codec for a `StateMachine`. If omitted, client sessions are disabled. */
   // deno-lint-ignore no-explicit-any -- as above
   readonly results?: Codec<any>;
   /**
-   * The region's first members, this one included; the same on all of them. They start from a
-   * common snapshot of the empty state, at index 1 and term 1, so all state machines must be empty
-   * then. Once the region is on disk it only says where they live.
+   * Initial members, including this node. Must be the same on all of them. They start from an empty
+   * snapshot at index 1 and term 1, so their state machines must be empty. After the first start,
+   * only the addresses are used.
    */
   readonly members: readonly Member[];
   /**
-   * This replica joins a region that runs already: it starts without a configuration and waits to
-   * be added by its leader (`Node.addLearner`). `members` then says where the others live; `peerId`
-   * must be one that was never used. Default false.
+   * Joins a running region. The replica starts without a configuration and waits to be added with
+   * `Node.addLearner`. `members` supplies the addresses of existing members, and `peerId` must be
+   * unused.
+   * @default false
    */
   readonly join?: boolean;
 }
 
 /** The options of `Node.open`. */
 export interface NodeOptions {
-  /** This node: an integer from 1. Must be what the storage says. */
+  /** Node ID, a positive integer. Must match the ID in the storage. */
   readonly nodeId: number;
-  /** The cluster, when it shall be checked against what the storage says. */
+  /** Cluster ID. If set, it must match the ID in the storage. */
   readonly clusterId?: string;
-  /** The node's database. The node owns it: it closes it when it stops. */
+  /** Log storage. The node closes it on shutdown. */
   readonly storage: NodeStorage;
-  /** The node's network. The node owns it: it starts it, and closes it when it stops. */
+  /** Peer transport. The node starts it, and closes it on shutdown. */
   readonly transport: Transport;
-  /** Reject members beyond this machine, as where nodes talk without TLS. Default false. */
+  /**
+   * Rejects members with non-loopback addresses. Intended for transports without TLS.
+   * @default false
+   */
   readonly localOnly?: boolean;
-  /** Most snapshots that are streamed to other nodes at a time; others wait. Default 2. */
+  /**
+   * Maximum concurrent outgoing snapshots. Further snapshots are queued.
+   * @default 2
+   */
   readonly snapshotSendsMax?: number;
   /**
-   * The nodes that found the cluster together: the same on all of them, which all must run at the first
-   * start. Default: those of the first members of `regions`. To be given where not every node is in one
-   * region with every other; `Node.addNode` says where those are that no region names.
+   * IDs of the nodes that bootstrap the cluster. The list must be the same on all of them, and all
+   * must be running at the first start. Required if some nodes share no region; supply their
+   * addresses with `Node.addNode`.
+   * @default the nodes of the initial members of `regions`
    */
-  readonly founders?: readonly number[];
-  /** The regions it hosts, at least one. */
+  readonly initialNodes?: readonly number[];
+  /** Regions to host. At least one is required. */
   readonly regions: readonly RegionOptions[];
-  /** Length of a tick in milliseconds. Default 100. */
+  /**
+   * Tick interval in milliseconds.
+   * @default 100
+   */
   readonly tickMs?: number;
-  /** Ticks without a word from the leader after which a follower campaigns; up to twice as many. Default 10. */
+  /**
+   * Election timeout in ticks. The actual timeout is randomized up to twice this value.
+   * @default 10
+   */
   readonly electionTick?: number;
-  /** Ticks between heartbeats. Default 1. */
+  /**
+   * Ticks between heartbeats.
+   * @default 1
+   */
   readonly heartbeatTick?: number;
-  /** How long a proposal or a read may take unless the call says otherwise, in milliseconds. Default 5,000. */
+  /**
+   * Default timeout of proposals and reads, in milliseconds.
+   * @default 5000
+   */
   readonly requestTimeoutMs?: number;
   /**
-   * How often a leader lets the clock go on by which client sessions expire, in milliseconds, while there
-   * are any: each time costs an entry. Default 10,000.
+   * Interval in milliseconds at which the leader advances the session expiry clock while sessions
+   * exist. Each advance appends a log entry.
+   * @default 10000
    */
   readonly sessionClockMs?: number;
-  /** When the logs are compacted, and what is kept. */
+  /** Log compaction thresholds and retention. */
   readonly compaction?: CompactionOptions;
-  /** How much may wait, and how batches are cut. */
+  /** Backpressure and batching limits. */
   readonly limits?: PeerLimits;
-  /** Where to log. Default: nowhere. */
+  /** Log destination. If omitted, nothing is logged. */
   readonly logger?: Logger | undefined;
-  /** Told what happens. Default: nobody. */
+  /** Receives node events, such as leader changes. */
   readonly observer?: Observer | undefined;
-  /** Seed of the election timeouts: an integer from 0. Default: unpredictable. */
+  /**
+   * Seed for randomized election timeouts, a non-negative integer.
+   * @default a random seed
+   */
   readonly seed?: number;
-  /** The clock. Default: the machine's. */
+  /**
+   * Source of time and timers.
+   * @default the system clock
+   */
   readonly clock?: Clock;
 }
 
-/** The options of a call on a node. */
+/** Options common to all requests. */
 export interface RequestOptions {
-  /** The region. Default: the first of the node. */
+  /**
+   * Target region.
+   * @default the node's first region
+   */
   readonly regionId?: number;
-  /** Gives up when aborted, with `CancelledError`. */
+  /** Fails the request with `CancelledError` when aborted. */
   readonly signal?: AbortSignal | undefined;
-  /** Gives up after this many milliseconds, with `TimedOutError`. Checked at each tick. */
+  /**
+   * Milliseconds until the request fails with `TimedOutError`. Checked once per tick.
+   * @default `NodeOptions.requestTimeoutMs`
+   */
   readonly deadlineMs?: number | undefined;
 }
 
-/** A command's place in a client session, for services that carry the sessions of remote clients. */
+/** A command's position in a client session, for services that proxy remote clients. */
 export interface SessionPosition {
-  /** The session, as `ClientSession.id` or `Node.openSessionId` said. */
+  /** Session ID, from `ClientSession.id` or `Node.openSessionId`. */
   readonly id: string;
-  /** Who the client is, as when the session was opened: it is served to nobody else. Default: to all. */
+  /** Client identity. If set, it must match the owner that opened the session. */
   readonly owner?: number;
-  /** Numbers the command in its session: an integer from 1, above `acknowledged`. */
+  /** Sequence number of the command: a positive integer greater than `acknowledged`. */
   readonly sequence: number;
   /**
-   * The client waits for no result of a number up to this one: an integer from 0. At most 4,096 below
-   * `sequence`.
+   * Sequence number up to which the client no longer needs results. Non-negative, and at most 4,096
+   * below `sequence`.
    */
   readonly acknowledged: number;
 }
@@ -158,56 +203,68 @@ export interface SessionPosition {
 /** The options of a proposal. */
 export interface ProposalOptions extends RequestOptions {
   /**
-   * The command takes effect once, however often it is proposed with this session and sequence number, by
-   * whichever member; each time with the result of that once.
+   * Deduplicates the command: it is applied once per session and sequence number. Retries through
+   * any member return the first result.
    */
   readonly session?: SessionPosition | undefined;
 }
 
-/** The options of a session that is opened. */
+/** Options for opening a client session. */
 export interface SessionOptions extends RequestOptions {
   /**
-   * How long it lives unused, in milliseconds, on a clock that stands still while nobody leads and has a
-   * resolution of 10 seconds: at most 30 days. Default 300,000.
+   * Idle timeout in milliseconds, up to 30 days. The session clock advances every `sessionClockMs`
+   * and pauses while there is no leader.
+   * @default 300000
    */
   readonly timeoutMs?: number;
   /**
-   * How long one attempt of a command may take before it is made again, in milliseconds. Default: two
-   * election timeouts.
+   * Milliseconds to wait for one attempt of a command before retrying.
+   * @default two election timeouts
    */
   readonly attemptMs?: number;
-  /** Keep it alive while it is not used, until it is closed. Default true. */
+  /**
+   * Sends keep-alives while the session is idle, until it is closed.
+   * @default true
+   */
   readonly keepsAlive?: boolean;
 }
 
-/** The options of a session that is opened for a remote client. */
+/** Options for opening a session on behalf of a remote client. */
 export interface SessionIdOptions extends RequestOptions {
-  /** See `SessionOptions`. */
+  /**
+   * Idle timeout in milliseconds. See `SessionOptions.timeoutMs`.
+   * @default 300000
+   */
   readonly timeoutMs?: number;
   /**
-   * Who the client is, as an integer from 0 to 2^48-1: where there are too many sessions, one of whoever
-   * has most gives way. Default 0.
+   * Client identity, from 0 to 2^48-1. When the session table is full, the owner with the most
+   * sessions has one evicted.
+   * @default 0
    */
   readonly owner?: number;
 }
 
-/** The options of the end of such a session. */
+/** Options for closing a remote client's session. */
 export interface SessionEndOptions extends RequestOptions {
-  /** See `SessionPosition`. */
+  /** Client identity. If set, it must match the owner that opened the session. */
   readonly owner?: number;
 }
 
-/** The options of the removal of a member. */
+/** Options for removing a member. */
 export interface RemovalOptions extends RequestOptions {
-  /** Remove it even when too few of the others seem alive to make a quorum. Default false. */
+  /**
+   * Removes the member even if too few remaining voters are active to form a quorum.
+   * @default false
+   */
   readonly force?: boolean;
 }
 
 /** The options of `Node.stop`. */
 export interface StopOptions {
   /**
-   * How long a leader may take to hand leadership over before it stops, in milliseconds; 0: it does not.
-   * Default: an election timeout.
+   * Milliseconds that a leader may spend transferring leadership before it stops. 0 disables the
+   * transfer.
+   * @default one election timeout
    */
   readonly handoverMs?: number;
 }

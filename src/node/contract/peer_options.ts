@@ -7,47 +7,63 @@
 import type { Logger, LogStorage, MemberList, PeerId } from "../../raft/mod.ts";
 import type { PeerLimits } from "./limits.ts";
 
-/** What a peer reads of its storage; a `RaftStorage` is one. */
+/** The read-only subset of `RaftStorage` that a peer uses. */
 export interface PeerStorage extends LogStorage {
-  /** The index whose application made the stored configuration. */
+  /** Returns the log index at which the stored configuration was applied. */
   confStateIndex(): number;
-  /** The members as of that index. */
+  /** Returns the member list as of `confStateIndex()`. */
   members(): MemberList;
-  /** The latest term whose leader counted on entries that this log had lost; 0 for none. */
+  /** Returns the latest term whose leader relied on entries that this log lost, or 0. */
   lostTerm(): number;
 }
 
 /** The options of a `Peer`. */
 export interface PeerOptions {
-  /** This replica in its region. */
+  /** ID of the replica within its region. */
   readonly id: PeerId;
-  /** The node it lives in. */
+  /** ID of the node that hosts the replica. */
   readonly nodeId: number;
-  /** The region it is a replica of. */
+  /** ID of the replica's region. */
   readonly regionId: number;
-  /** The log and state of the replica, for reading; writes leave as effects. */
+  /** Read access to the log and Raft state. Writes are returned as effects. */
   readonly storage: PeerStorage;
   /**
-   * The last index the state machine has applied, as `recoverLastApplied` tells it; 0 when the state is
-   * gone that the log goes on from: see `Peer.lacksState`.
+   * Last applied index, from `recoverLastApplied`. 0 if the state machine lost the state that
+   * precedes the log; see `Peer.lacksState`.
    */
   readonly lastApplied: number;
-  /** Drawn anew at each start: an integer from 0 to 2^48-1 that this peer never used before. */
+  /** Incarnation ID, from 0 to 2^48-1. Must be different on every start of this peer. */
   readonly epoch: number;
-  /** An integer from 0 to `bound - 1`: the source of election timeouts. */
+  /** Returns a random integer from 0 to `bound - 1`, for election timeouts. */
   readonly random: (bound: number) => number;
-  /** Default 10. */
+  /**
+   * Election timeout in ticks.
+   * @default 10
+   */
   readonly electionTick?: number;
-  /** Default 1. */
+  /**
+   * Ticks between heartbeats.
+   * @default 1
+   */
   readonly heartbeatTick?: number;
-  /** Whether a `SessionMachine` applies the batches. Default false: an entry of client sessions ends the peer. */
+  /**
+   * Whether a `SessionMachine` applies the batches. If false, a client session entry stops the
+   * peer.
+   * @default false
+   */
   readonly servesSessions?: boolean;
-  /** Whether somebody waits for what the state machine applies next. Default: nobody does. */
+  /**
+   * Returns whether local watchers are waiting for newly applied commands.
+   * @default () => false
+   */
   readonly isWatched?: () => boolean;
-  /** How much may wait, and how batches are cut. */
+  /** Backpressure and batching limits. */
   readonly limits?: PeerLimits;
-  /** The node a peer lives on, or 0: only for hints and status. Default: nobody is known. */
+  /**
+   * Returns the node that hosts a peer, or 0. Used only for leader hints and status.
+   * @default () => 0
+   */
   readonly nodeOf?: (peerId: PeerId) => number;
-  /** Where to log. Default: nowhere. */
+  /** Log destination. If omitted, nothing is logged. */
   readonly logger?: Logger;
 }

@@ -1,7 +1,6 @@
 /**
- * The contract of a replicated state machine: what an application brings to be replicated.
- * `StateMachine` has three methods, and the node keeps its snapshots. `DurableStateMachine` is for one
- * with a disk of its own.
+ * Interfaces that an application implements to be replicated. A `StateMachine` is in memory, and
+ * the node stores its snapshots. A `DurableStateMachine` persists its own state.
  *
  * @module
  */
@@ -10,45 +9,44 @@ import type { SnapshotChunks } from "../../transport/contract.ts";
 
 export type { SnapshotChunks } from "../../transport/contract.ts";
 
-/** One committed command, to be applied exactly once, in the order of its index. */
+/** A committed command. Commands are applied exactly once, in log order. */
 export interface LogCommand {
-  /** The index of its log entry. Gaps are entries that carry no command. */
+  /** Log index of the command. Entries without a command leave gaps. */
   readonly index: number;
-  /** The term of its log entry. */
+  /** Term of the command's log entry. */
   readonly term: number;
   /** The bytes that were proposed. */
   readonly bytes: Uint8Array;
-  /** For the node: what the entry does to client sessions. */
+  /** Encoded client session operation. For use by the node only. */
   readonly session?: Uint8Array;
 }
 
 /**
- * A change of what the node keeps of client sessions: keys and values that the state machine stores
- * without reading them; `undefined` deletes the key.
+ * Updates to the client session table, as opaque key-value rows for the state machine to store. An
+ * `undefined` value deletes the key.
  */
 export type SessionRowChanges = readonly (readonly [key: string, value: Uint8Array | undefined])[];
 
-/** What is applied at once: the machine commits all of it in one transaction, or none of it. */
+/** Commands that the state machine must apply in a single transaction. */
 export interface ApplyBatch {
-  /** The commands, in the order of the log; there may be none. */
+  /** Commands in log order. May be empty. */
   readonly commands: readonly LogCommand[];
   /** The new value of `lastApplied`; at least the index of the last command. */
   readonly lastApplied: number;
   /**
-   * Present when client sessions change with the batch, for machines with a `resultCodec`: takes the
-   * results of all commands and returns the rows to commit in the same transaction, the results that are
-   * kept among them. To be called once.
+   * Set when the batch changes client sessions, which requires a `resultCodec`. Call it once with
+   * the results of all commands, and commit the returned rows in the same transaction.
    */
   readonly sessionChanges?: (results: readonly unknown[]) => SessionRowChanges;
 }
 
-/** How values become bytes and back. */
+/** Converts values to and from bytes. */
 export interface Codec<Value = unknown> {
   /** Encodes a value; equal values must give equal bytes. The bytes must not change afterwards. */
   encode(value: Value): Uint8Array;
   /**
-   * Decodes what `encode` made, in this version or an earlier one. When it throws for a command, as that is
-   * of a later version, the member stops: it must not go on without what the others apply.
+   * Decodes bytes encoded by this or an earlier application version. If decoding a command throws,
+   * the member stops instead of skipping a command that newer members apply.
    */
   decode(bytes: Uint8Array): Value;
 }
@@ -56,7 +54,7 @@ export interface Codec<Value = unknown> {
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
 
-/** A codec for what JSON can say; `undefined` is kept too. */
+/** Returns a JSON codec that also round-trips a top-level `undefined`. */
 export function json<Value>(): Codec<Value> {
   return {
     encode: (value) => ENCODER.encode(JSON.stringify(value) ?? ""),
@@ -66,91 +64,97 @@ export function json<Value>(): Codec<Value> {
   };
 }
 
-/** How results of commands are kept for whoever asks for them again. */
+/** Codec for the command results that client sessions cache for retries. */
 export type ResultCodec<Result = unknown> = Codec<Result>;
 
 /**
- * A deterministic state machine in memory (Raft §2). The same commands in the same order must give the
- * same state and results on every member, so `apply` reads no clock, no randomness, nothing but its state.
+ * A deterministic in-memory state machine (Raft §2). The same commands in the same order must
+ * produce the same state and results on every member, so `apply` must not depend on clocks,
+ * randomness or other external input.
  *
- * The node keeps the newest snapshot, made when the log has outgrown the last one, and restores from it
- * and the log at a start. Nothing is applied while a snapshot is read.
+ * The node takes a snapshot when the log outgrows the previous one. On startup it restores the
+ * newest snapshot and replays the log. No commands are applied while a snapshot is being taken.
  *
- * @typeParam Command what is applied: the bytes that were proposed, or what the `commands` codec makes of
- *   them.
- * @typeParam Result what applying one command yields; returned to whoever proposed it.
+ * @typeParam Command Command type: bytes, or the value type of the `commands` codec.
+ * @typeParam Result Result of a command, returned to the proposer.
  */
 export interface StateMachine<Command = Uint8Array, Result = unknown> {
   /**
-   * Applies one command and returns its result, at once. What it throws fails the command for its caller,
-   * with `ApplyError`, on all members alike, and what it had changed by then stays. Errors of disk, memory
-   * or stack stop the member instead, as the others may not have them.
+   * Applies one command synchronously and returns its result. An exception fails the command with
+   * `ApplyError` on every member and rolls nothing back. Disk, memory and stack errors stop the
+   * member instead, because they are not deterministic.
    */
   apply(command: Command, entry: LogCommand): Result;
   /**
-   * The whole state, as bytes or as chunks of any size. It may be written as a generator, and be a view of
-   * what `apply` changes, as nothing is applied until it is read.
+   * Serializes the whole state as bytes or as chunks of any size. May be a generator over live
+   * state, because no commands are applied until it has been consumed.
    */
   snapshot(): Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-  /** Replaces the whole state by what `snapshot` of this or another member gave, its chunks joined. A promise is awaited. */
+  /**
+   * Replaces the whole state with the concatenated output of any member's `snapshot`. A returned
+   * promise is awaited.
+   */
   restore(state: Uint8Array): unknown;
   /**
-   * Takes the chunks one by one instead, for a state that is too large for one array. Others may read the
-   * state meanwhile: replace it once all of the new one is there.
+   * Streaming alternative to `restore`, for state too large for one array. Reads may run
+   * concurrently, so swap in the new state only after the last chunk.
    */
   restoreChunks?(chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Releases what it holds. */
+  /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
 }
 
 /**
- * A deterministic state machine that keeps its state on a disk of its own, and is applied exactly once
- * across crashes. It takes commands in batches, and makes its snapshots only when a member needs one.
+ * A deterministic state machine that persists its own state and applies each command exactly once
+ * across crashes. It receives commands in batches and takes a snapshot only when a member needs
+ * one.
  *
- * @typeParam Result what applying one command yields; returned to whoever proposed it.
+ * @typeParam Result Result of a command, returned to the proposer.
  */
 export interface DurableStateMachine<Result = unknown> {
   /**
-   * Applies a batch and records `lastApplied` with it, atomically. It need not be durable when it returns:
-   * what is lost in a crash is applied again from the log, from `lastApplied()` on. Returns one result a
-   * command, in order. A command that the application refuses is a result, not an exception (an
-   * `ApplyError` rejects its caller): an exception, another number of results, or a `lastApplied()` other
-   * than the batch's afterwards stops the node.
+   * Applies a batch and records its `lastApplied` atomically. The write need not be durable on
+   * return: after a crash, the log is replayed from `lastApplied()`.
+   *
+   * Returns one result per command, in order. To fail a command, return an `ApplyError` as its
+   * result. The node stops if this method throws, returns the wrong number of results, or leaves
+   * `lastApplied()` different from the batch's.
    */
   apply(batch: ApplyBatch): Result[] | Promise<Result[]>;
-  /** The index of the last applied entry; 0 at first. */
+  /** Returns the index of the last applied entry, initially 0. */
   lastApplied(): number;
-  /** The index up to which the state would survive a crash now; log compaction never passes it. */
+  /** Returns the last applied index that would survive a crash. Log compaction never passes it. */
   durableIndex(): number;
   /**
-   * Makes what is applied durable, as far as it can at once, so that the log can be compacted; called
-   * at most every few seconds, when `durableIndex()` is far behind.
+   * Makes as much applied state durable as it can immediately, so that the log can be compacted.
+   * Called at most every few seconds, when `durableIndex()` is far behind.
    */
   flush?(): void;
   /**
-   * Whether somebody waits here for what is applied next, as watchers do. This member then learns at once
-   * of what is committed; else, unless it has calls under way, with the next command or a heartbeat.
-   * Default: nobody does.
+   * Returns whether local watchers are waiting for newly applied commands. If so, or if it has
+   * requests in flight, this member learns of commits immediately. Otherwise it learns of them with
+   * the next append or heartbeat.
+   * @default () => false
    */
   isWatched?(): boolean;
-  /** The rows that the applied batches left of `sessionChanges`, with `resultCodec`. */
+  /** Returns the rows stored from `ApplyBatch.sessionChanges`. Required with `resultCodec`. */
   sessionRows?(): ReadonlyMap<string, Uint8Array>;
   /**
-   * The whole state as of `lastApplied()` at the call, `sessionRows()` included, as a stream of chunks
-   * of any size, which must not change afterwards. It is read while batches are applied, and closed
-   * (`return`) when it is not wanted any more.
+   * Streams the whole state, including `sessionRows()`, as of `lastApplied()` at the time of the
+   * call. Chunks may have any size and must not be modified afterwards. Batches are applied while
+   * the stream is read. The node calls `return` to cancel it.
    */
   snapshot(): SnapshotChunks;
   /**
-   * Replaces the whole state by what `snapshot()` of another member produced, durable when it
-   * resolves; on failure or a crash the old state remains.
+   * Replaces the whole state with another member's snapshot. The new state must be durable when the
+   * promise resolves. After a failure or crash, the old state must remain.
    */
   restore(chunks: SnapshotChunks, lastApplied: number): Promise<void>;
   /**
-   * How its results are kept for client sessions. With it the machine supports sessions: it commits
-   * what `sessionChanges` of a batch returns. Without it sessions are refused.
+   * Codec for cached results. Setting it enables client sessions, and obliges `apply` to commit the
+   * rows returned by `ApplyBatch.sessionChanges`.
    */
   readonly resultCodec?: ResultCodec<Result> | undefined;
-  /** Releases what it holds. */
+  /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
 }

@@ -1,6 +1,5 @@
 /**
- * What a node tells about itself: the state of each region's replica, and counters that show where
- * the work goes.
+ * Status and counters of a node and its replicas.
  *
  * @module
  */
@@ -13,115 +12,119 @@ import {
   type Status,
 } from "../../raft/mod.ts";
 
-/** Counts what happens to sessions. */
+/** Client session counters. */
 export class SessionCounters {
   /** Sessions that were opened. */
   sessionsOpened = 0;
-  /** Sessions that ended because they were not used. */
+  /** Sessions that expired after their idle timeout. */
   sessionsExpired = 0;
-  /** Sessions that ended because there were too many. */
+  /** Sessions evicted because the session table was full. */
   sessionsEvicted = 0;
-  /** Commands that were not applied, as they had been before. */
+  /** Retried commands that were skipped because they were already applied. */
   sessionDuplicates = 0;
-  /** Commands that were not applied, as their session or number was of the past, or too far ahead. */
+  /** Commands rejected for an expired session or an out-of-range sequence number. */
   sessionRejections = 0;
-  /** Results that were too large to be kept. */
+  /** Results too large to cache. */
   sessionResultsForgotten = 0;
 }
 
 /** The client sessions of a region. */
 export interface SessionStatus {
-  /** How many there are. */
+  /** Number of open sessions. */
   readonly sessions: number;
-  /** Bytes of results that are kept for them. */
+  /** Total size of cached results, in bytes. */
   readonly sessionResultBytes: number;
-  /** What happened to them on this replica. */
+  /** Session counters of this replica. */
   readonly counters: Readonly<SessionCounters>;
 }
 
-/** Counters of one replica since its start. Ratios of them show how well work is batched. */
+/** Counters of one replica since startup. Their ratios show how well work is batched. */
 export class PeerCounters {
-  /** Proposals taken from callers on this member. */
+  /** Proposals accepted from local callers. */
   proposals = 0;
-  /** Proposals that were lost with their leader and proposed again. */
-  proposalsRepeated = 0;
-  /** Proposal messages handed to the core; `proposals / proposalMessages` is the batching. */
+  /** Proposals retried after being lost in a leader change. */
+  proposalsRetried = 0;
+  /** Proposal messages passed to the Raft core. Each carries a batch of proposals. */
   proposalMessages = 0;
-  /** Entries in those messages. */
+  /** Total entries in proposal messages. */
   proposalEntries = 0;
-  /** Writes handed to the storage. */
+  /** Log writes issued to the storage. */
   appends = 0;
-  /** Entries in those writes. */
+  /** Total entries in log writes. */
   appendEntries = 0;
   /** Batches handed to the state machine. */
   applyBatches = 0;
-  /** Commands in those batches. */
+  /** Total commands passed to the state machine. */
   applyCommands = 0;
-  /** Reads taken from callers on this member. */
+  /** Reads accepted from local callers. */
   reads = 0;
-  /** ReadIndex rounds begun for them. */
+  /** ReadIndex rounds started. */
   readRounds = 0;
-  /** Rounds begun again because no response came, or the leader changed. */
-  readRoundsRepeated = 0;
+  /** ReadIndex rounds retried after a timeout or leader change. */
+  readRoundsRetried = 0;
   /** Messages received from other peers. */
   messagesReceived = 0;
   /** Messages to other peers. */
   messagesSent = 0;
-  /** Received messages that were refused; see the log for the first of each kind. */
+  /** Incoming messages rejected. The first of each kind is logged. */
   messagesRejected = 0;
-  /** How often leadership was given up because the disk hung. */
-  diskHangs = 0;
+  /** Times the leader stepped down because of a disk stall. */
+  diskStalls = 0;
 }
 
 /** The state of one replica at one moment. */
 export interface PeerStatus {
-  /** The region. */
+  /** ID of the replica's region. */
   readonly regionId: number;
-  /** The replica. */
+  /** ID of the replica within its region. */
   readonly peerId: PeerId;
-  /** The node it lives on. */
+  /** ID of the node that hosts the replica. */
   readonly nodeId: number;
-  /** Its role. The data model of FlareDB calls it `state`; the two are the same. */
+  /** Raft role. Called `state` in the FlareDB data model. */
   readonly role: Role;
-  /** The peer that leads as far as this one knows, or 0. */
+  /** Peer ID of the leader, or 0 if unknown. */
   readonly leaderPeerId: PeerId;
-  /** The node that peer lives on, or 0. */
+  /** Node ID of the leader, or 0 if unknown. */
   readonly leaderNodeId: number;
-  /** Its term. */
+  /** The current term. */
   readonly term: number;
-  /** The highest index it knows to be committed. */
+  /** The highest index known to be committed. */
   readonly commitIndex: number;
   /** The last index the state machine has applied. */
   readonly lastApplied: number;
   /** The first index in the log. */
   readonly firstIndex: number;
-  /** The last index in the log, what is still being written included. */
+  /** The last index in the log, including entries that are not durable yet. */
   readonly lastIndex: number;
-  /** Those with a vote, in ascending order. */
+  /** Voter IDs, ascending. */
   readonly voters: readonly PeerId[];
-  /** Those that receive the log without a vote, in ascending order. */
+  /** Learner IDs, ascending. */
   readonly learners: readonly PeerId[];
-  /** Those that vote as well until a change in two steps is done; empty at all other times. */
+  /** Voters of the outgoing configuration during joint consensus. Otherwise empty. */
   readonly votersOutgoing: readonly PeerId[];
-  /** How far each peer is, on the leader only. */
+  /** Replication progress of each peer. Set only on the leader. */
   readonly progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined;
-  /** Proposals of callers on this member that are not settled. */
+  /** Number of pending local proposals. */
   readonly pendingProposals: number;
-  /** Bytes of their commands. */
+  /** Total size of pending local proposals, in bytes. */
   readonly pendingProposalBytes: number;
-  /** Reads of callers on this member that are not settled. */
+  /** Number of pending local reads. */
   readonly pendingReads: number;
-  /** Writes handed to the storage that have not returned. */
+  /** Number of in-flight log writes. */
   readonly pendingAppends: number;
-  /** Whether the oldest of them has been under way for an election timeout or longer. */
-  readonly diskHangs: boolean;
-  /** Why the replica can never catch up with its leader, and what to do; undefined when it can. */
+  /** Whether a log write has been in flight for at least an election timeout. */
+  readonly isDiskStalled: boolean;
+  /** If the replica can never catch up with its leader, the reason and the fix. */
   readonly problem: string | undefined;
-  /** What the replica has counted since it was opened. */
+  /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;
 }
 
-/** What a peer's status says of its core. @param nodeOf the node a peer lives on, or 0. */
+/**
+ * Converts the Raft core's status to `PeerStatus` fields.
+ *
+ * @param nodeOf Returns the node that hosts a peer, or 0.
+ */
 export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number) {
   const { softState, hardState, confState, firstIndex, lastIndex, progress } = status;
   const { leader, role } = softState;
@@ -144,61 +147,61 @@ export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number)
 export class NodeCounters {
   /** Ticks of the event loop in which something was handled. */
   eventLoopTicks = 0;
-  /** Batches handed to the transport; `messagesSent / transportBatches` is the batching. */
+  /** Message batches passed to the transport. */
   transportBatches = 0;
-  /** Messages in those batches, over all regions. */
+  /** Messages passed to the transport, across all regions. */
   messagesSent = 0;
   /** Messages for a region or a peer that this node does not host. */
   messagesMisrouted = 0;
-  /** Messages in the name of a peer that lives elsewhere, was removed, or is not known to be a member. */
+  /** Messages whose claimed sender is hosted by another node, was removed, or is unknown. */
   messagesUnauthorized = 0;
-  /** Messages dropped because a region had too many waiting. */
+  /** Messages dropped because a region's inbox was full. */
   messagesOverflowed = 0;
   /** Messages to peers whose node is not known. */
   messagesUndeliverable = 0;
 }
 
-/** A snapshot on its way to another node. */
+/** Progress of a snapshot being sent to another node. */
 export interface OutgoingSnapshotStatus {
-  /** Who it is for, and the node that peer lives on. */
+  /** Peer ID of the recipient. */
   readonly peerId: PeerId;
-  /** The node it lives on. */
+  /** Node ID of the recipient. */
   readonly nodeId: number;
-  /** What it stands for. */
+  /** Last log index included in the snapshot. */
   readonly index: number;
-  /** Whether it waits for others to end. */
+  /** Whether the transfer is queued behind other snapshots. */
   readonly waiting: boolean;
-  /** Bytes of its state that are known to have arrived. */
+  /** Bytes acknowledged by the recipient. */
   readonly storedBytes: number;
-  /** How often its connection broke and it went on over another. */
+  /** Times the transfer resumed after a broken connection. */
   readonly resumptions: number;
 }
 
-/** A snapshot on its way to this node. */
+/** Progress of a snapshot being received. */
 export interface IncomingSnapshotStatus {
-  /** The node it comes from. */
+  /** Node ID of the sender. */
   readonly fromNodeId: number;
-  /** What it stands for. */
+  /** Last log index included in the snapshot. */
   readonly index: number;
-  /** Bytes of its state that have arrived. */
+  /** Bytes received so far. */
   readonly receivedBytes: number;
 }
 
 /** The state of a node's replica of one region, with the counters of the node. */
 export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> {
-  /** What the replica has counted since it was opened. */
+  /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters & SessionCounters>;
-  /** Snapshots on their way to other nodes. */
+  /** Snapshots being sent to other nodes. */
   readonly outgoingSnapshots: readonly OutgoingSnapshotStatus[];
-  /** The snapshot on its way to this node. */
+  /** The snapshot being received, if any. */
   readonly incomingSnapshot: IncomingSnapshotStatus | undefined;
   /** The index of the snapshot that is being installed, or 0. */
   readonly installingSnapshot: number;
   /**
-   * Whom the node waits for before it takes part, as a clause: the other founders of a new cluster, or a
-   * member of the one it joins. Undefined once it takes part.
+   * Human-readable reason why bootstrap is waiting, such as an initial member that has not started.
+   * Undefined once bootstrap completes.
    */
   readonly waitsFor: string | undefined;
-  /** What the node has counted since it was opened. */
+  /** Node counters since startup. */
   readonly nodeCounters: Readonly<NodeCounters>;
 }

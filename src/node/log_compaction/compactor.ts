@@ -1,5 +1,5 @@
 /**
- * Says at ticks when the log of one replica is to be compacted, and how far; one compaction at a time.
+ * Schedules log compaction for one replica. At most one compaction runs at a time.
  *
  * @module
  */
@@ -16,49 +16,49 @@ import {
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { PeerStatus } from "../contract/status.ts";
 
-/** Bytes of entries at the beginning of a log that are weighed when a node starts. */
+/** Log bytes sampled at startup to estimate the average entry size. */
 const SAMPLE_BYTES = 256 * 1024;
 
-/** A compaction must discard this share of what begins one: many small ones cost more. */
-const SHARE_MIN = 16;
+/** A compaction must discard at least 1/16 of its trigger threshold, to avoid many small ones. */
+const MIN_DISCARD_DIVISOR = 16;
 
 /**
- * For how many election timeouts a silent follower counts as alive: one that restarts, or whose state
- * machine is busy with a large snapshot, comes back and must not find its entries gone.
+ * Election timeouts for which the log is retained for an unresponsive follower. The follower may be
+ * restarting or installing a large snapshot, and will need those entries afterwards.
  */
 const ALIVE_TIMEOUTS = 120;
 
-/** After how many ticks a state machine is asked again to make its state durable. */
+/** Minimum ticks between flush requests to the state machine. */
 const FLUSH_TICKS = 20;
 
-/** A `Peer`, as far as its log depends on it. */
+/** The subset of `Peer` that log compaction needs. */
 export interface LogOwner {
-  /** The replica. */
+  /** ID of the replica within its region. */
   readonly id: PeerId;
-  /** The region it belongs to. */
+  /** ID of the replica's region. */
   readonly regionId: number;
   /** The last index the state machine has applied. */
   readonly lastApplied: number;
-  /** Whether this leader has heard from a follower within so many election timeouts. */
+  /** Returns whether a follower was active within the last `timeouts` election timeouts. */
   isAlive(peerId: PeerId, timeouts: number): boolean;
-  /** How far the followers of a leader are. */
+  /** Replication progress of the followers. Set only on the leader. */
   readonly progress: PeerStatus["progress"];
 }
 
-/** What is durable of a state: a state machine with a disk, or the snapshots of one in memory. */
+/** Persisted application state: a durable state machine, or an in-memory one's snapshots. */
 export interface DurableState extends Pick<DurableStateMachine, "durableIndex"> {
   /**
-   * Asks for the state to be made durable soon.
+   * Requests that the applied state be made durable soon.
    *
-   * @param logBytes of the entries that were applied since.
+   * @param logBytes Size of the entries applied after `durableIndex()`.
    */
   flush?(logBytes: number): void;
 }
 
-/** The log, for reading. */
+/** Read access to the log being compacted. */
 export type CompactedLog = Pick<LogStorage, "firstIndex" | "lastIndex" | "entries">;
 
-/** Decides about the compactions of one log. */
+/** Decides when to compact one log, and up to which index. */
 export class Compactor {
   readonly #peer: LogOwner;
   readonly #storage: CompactedLog;
@@ -69,7 +69,7 @@ export class Compactor {
   #busy = false;
   #flushTicks = 0;
 
-  /** Weighs a sample of the log as it is at the start. */
+  /** Samples the existing log to estimate its size. */
   constructor(
     peer: LogOwner,
     storage: CompactedLog,
@@ -86,17 +86,17 @@ export class Compactor {
     this.#meter = new LogMeter(first, last, averageBytes(storage, first, last));
   }
 
-  /** A write was handed to the storage. */
+  /** Updates the log size estimate for a write issued to the storage. */
   written({ snapshot, entries }: LogWrite): void {
     if (snapshot !== undefined) this.#meter.reset(snapshot.metadata.index);
     if (entries !== undefined) this.#meter.append(entries);
   }
 
   /**
-   * A tick has passed.
+   * Checks once per tick whether to compact the log.
    *
-   * @param outgoingIndex the lowest index a snapshot on its way to a follower stands for.
-   * @returns up to where to compact the log now, if it is time; `compacted` must follow.
+   * @param outgoingIndex Lowest index of any snapshot being sent, or `Infinity`.
+   * @returns The index to compact up to, if due. The caller must then call `compacted`.
    */
   tick(outgoingIndex: number): number | undefined {
     if (this.#flushTicks > 0) this.#flushTicks--;
@@ -117,25 +117,27 @@ export class Compactor {
     }
     const index = Math.min(target, this.#state.durableIndex());
     const discarded = index - firstIndex + 1;
-    if (discarded < Math.max(1, Math.min(this.#options.entriesMax, lastApplied) / SHARE_MIN)) {
-      // Few entries may have many bytes.
+    if (
+      discarded < Math.max(1, Math.min(this.#options.entriesMax, lastApplied) / MIN_DISCARD_DIVISOR)
+    ) {
+      // A few large entries can still be worth discarding.
       const bytes = discarded < 1 ? 0 : this.#meter.bytes(firstIndex - 1, index);
-      if (bytes < this.#options.bytesMax / SHARE_MIN) return undefined;
+      if (bytes < this.#options.bytesMax / MIN_DISCARD_DIVISOR) return undefined;
     }
     this.#busy = true;
     this.#meter.discard(index);
     this.#logger.debug(
-      `region ${this.#peer.regionId}: the log is compacted up to ${index}, ${discarded} entries`,
+      `region ${this.#peer.regionId}: compacting the log up to ${index} (${discarded} entries)`,
     );
     return index;
   }
 
-  /** The entries are discarded. */
+  /** Reports that the compaction requested by `tick` has finished. */
   compacted(): void {
     this.#busy = false;
   }
 
-  /** What is not durable must stay in the log; a machine that can be told is told. */
+  /** Requests a state machine flush, because entries are kept until their effects are durable. */
   #flush(lastApplied: number): void {
     if (this.#flushTicks > 0 || this.#state.flush === undefined) return;
     this.#flushTicks = FLUSH_TICKS;

@@ -1,7 +1,7 @@
 /**
- * Log compaction: when the log of a replica is shortened, and how far. It is kept short, but for what
- * followers that are alive still need, up to a hard limit; who is further behind gets a snapshot. It
- * never passes what the state machine has made durable.
+ * Log compaction policy. The log retains entries that active followers still need, up to a hard
+ * limit; followers further behind get a snapshot. Compaction never passes the state machine's
+ * durable index.
  *
  * @module
  */
@@ -14,22 +14,38 @@ import {
 } from "../../raft/mod.ts";
 import { checkIntegers } from "../contract/limits.ts";
 
-/** When the log is compacted, and what is kept. All have defaults. Bytes are those of entries. */
+/** Log compaction thresholds and retention. */
 export interface CompactionOptions {
-  /** The log is compacted when it holds more applied entries than this. Default 50,000. */
+  /**
+   * Number of applied entries above which the log is compacted.
+   * @default 50000
+   */
   readonly entriesMax?: number;
-  /** Or when those have more bytes than this. Default 64 MiB. */
+  /**
+   * Size of applied entries, in bytes, above which the log is compacted.
+   * @default 64 MiB
+   */
   readonly bytesMax?: number;
-  /** Applied entries that are kept, at most, for members that are a little behind. Default 10,000. */
+  /**
+   * Maximum applied entries retained after compaction, for followers that lag slightly.
+   * @default 10000
+   */
   readonly keepEntries?: number;
-  /** Bytes of them, at most. Default 16 MiB. */
+  /**
+   * Maximum bytes of applied entries retained after compaction.
+   * @default 16 MiB
+   */
   readonly keepBytes?: number;
   /**
-   * A leader keeps up to this many applied entries for followers that lack them, unless they have been
-   * silent for 120 election timeouts; those that lack more get a snapshot. Default 1,000,000.
+   * Maximum applied entries that a leader retains for a lagging follower that was active in the
+   * last 120 election timeouts. Followers further behind get a snapshot.
+   * @default 1000000
    */
   readonly laggingEntriesMax?: number;
-  /** And up to this many bytes. Default 512 MiB. */
+  /**
+   * Maximum bytes of applied entries that a leader retains for a lagging follower.
+   * @default 512 MiB
+   */
   readonly laggingBytesMax?: number;
 }
 
@@ -48,9 +64,9 @@ const DEFAULTS: CheckedCompaction = {
 };
 
 /**
- * Checks the options and fills in the defaults.
+ * Validates compaction options and fills in defaults.
  *
- * @throws ConfigError naming the option, what it must be and what it is.
+ * @throws ConfigError if an option is invalid.
  */
 export function checkCompaction(options: CompactionOptions = {}): CheckedCompaction {
   const checked = checkIntegers(
@@ -59,7 +75,7 @@ export function checkCompaction(options: CompactionOptions = {}): CheckedCompact
     DEFAULTS,
     (name) => name.startsWith("keep") ? 0 : 1,
   );
-  // What is kept must be less than what begins a compaction, or each would find nothing to do.
+  // Retention must stay below the trigger threshold, or compaction would discard nothing.
   checked.keepEntries = Math.min(checked.keepEntries, Math.floor(checked.entriesMax / 2));
   checked.keepBytes = Math.min(checked.keepBytes, Math.floor(checked.bytesMax / 2));
   return checked;
@@ -67,7 +83,7 @@ export function checkCompaction(options: CompactionOptions = {}): CheckedCompact
 
 interface Mark {
   readonly index: number;
-  /** Bytes of all entries up to and including `index`, since some fixed one. */
+  /** Cumulative entry bytes up to and including `index`, from an arbitrary origin. */
   readonly total: number;
 }
 
@@ -75,21 +91,21 @@ const MARK_BYTES = 64 * 1024;
 const MARK_ENTRIES = 512;
 
 /**
- * How many bytes the entries of a log have, within the distance of two marks. Entries that were there
- * before it count with the average of a sample.
+ * Estimates the size of log ranges by interpolating between periodic marks. Entries written before
+ * startup are assumed to have a sampled average size.
  */
 export class LogMeter {
   #marks: Mark[];
   #last: Mark;
 
-  /** @param averageBytes of the entries from `firstIndex` to `lastIndex`. */
+  /** Assumes `averageBytes` for each existing entry from `firstIndex` to `lastIndex`. */
   constructor(firstIndex: number, lastIndex: number, averageBytes: number) {
     const start = { index: firstIndex - 1, total: 0 };
     this.#last = { index: lastIndex, total: (lastIndex - firstIndex + 1) * averageBytes };
     this.#marks = [start, this.#last];
   }
 
-  /** Entries were appended, perhaps in place of others. */
+  /** Records appended entries, which may overwrite the end of the log. */
   append(entries: readonly RaftLogEntry[]): void {
     if (entries.length === 0) return;
     const before = entries[0].index - 1;
@@ -105,25 +121,25 @@ export class LogMeter {
     }
   }
 
-  /** A snapshot has replaced the log. */
+  /** Records that a snapshot at `index` replaced the log. */
   reset(index: number): void {
     this.#last = { index, total: this.#last.total };
     this.#marks = [this.#last];
   }
 
-  /** Entries up to `index` were discarded. */
+  /** Records that the entries up to `index` were compacted. */
   discard(index: number): void {
     let first = 0;
     while (first + 1 < this.#marks.length && this.#marks[first + 1].index <= index) first++;
     this.#marks.splice(0, first);
   }
 
-  /** Bytes of the entries after `low` up to and including `high`. */
+  /** Returns the estimated size of the entries in `(low, high]`. */
   bytes(low: number, high: number): number {
     return Math.max(0, this.#totalAt(high) - this.#totalAt(low));
   }
 
-  /** The lowest index after which the entries up to `high` have at most `bytesMax` bytes. */
+  /** Returns the lowest `low` for which the entries in `(low, high]` fit in `bytesMax`. */
   lowestWithin(bytesMax: number, high: number): number {
     let low = this.#marks[0].index;
     let up = high;
@@ -162,29 +178,28 @@ export class LogMeter {
   }
 }
 
-/** What a compaction depends on. */
-export interface CompactionFacts {
+/** Inputs to the compaction policy. */
+export interface CompactionInput {
   readonly firstIndex: number;
-  /** What the state machine has applied, as the peer knows. */
   readonly lastApplied: number;
   readonly meter: LogMeter;
-  /** The lowest index that followers, and snapshots on their way to them, build on. */
+  /** The lowest index still needed by a follower or an outgoing snapshot. */
   readonly neededIndex: number;
 }
 
 /** Whether the log is long enough to be compacted. */
 export function isCompactionDue(
-  facts: Pick<CompactionFacts, "firstIndex" | "lastApplied" | "meter">,
+  input: Pick<CompactionInput, "firstIndex" | "lastApplied" | "meter">,
   options: CheckedCompaction,
 ): boolean {
-  const { firstIndex, lastApplied, meter } = facts;
+  const { firstIndex, lastApplied, meter } = input;
   return lastApplied - firstIndex + 1 > options.entriesMax ||
     meter.bytes(firstIndex - 1, lastApplied) > options.bytesMax;
 }
 
-/** Up to which index a log may be compacted that is due, the state machine's durability apart. */
-export function compactionTarget(facts: CompactionFacts, options: CheckedCompaction): number {
-  const { lastApplied, meter, neededIndex } = facts;
+/** Returns the index to compact up to. The caller must cap it at the durable index. */
+export function compactionTarget(input: CompactionInput, options: CheckedCompaction): number {
+  const { lastApplied, meter, neededIndex } = input;
   const behind = (entries: number, bytes: number): number =>
     Math.max(lastApplied - entries, meter.lowestWithin(bytes, lastApplied));
   const wanted = behind(options.keepEntries, options.keepBytes);
@@ -192,7 +207,7 @@ export function compactionTarget(facts: CompactionFacts, options: CheckedCompact
   return Math.min(wanted, Math.max(neededIndex, hard));
 }
 
-/** The lowest index that the followers that are alive build on; infinite when there are none. */
+/** Returns the lowest index that an active follower needs, or `Infinity` if there is none. */
 export function neededByFollowers(
   isAlive: (id: PeerId) => boolean,
   self: PeerId,

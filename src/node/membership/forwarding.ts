@@ -1,6 +1,6 @@
 /**
- * Changes of members on any member: one that does not lead asks the leader, apart from Raft's messages,
- * and the leader answers once it has applied the change.
+ * Forwards membership changes to the leader by RPC, outside the Raft message stream. The leader
+ * responds once it has applied the change.
  *
  * @module
  */
@@ -24,64 +24,63 @@ import {
   decodeMemberRequest,
   encodeChangeOutcome,
   encodeMemberRequest,
-  encodeStanding,
-  type Standing,
+  encodeMemberRole,
+  type MemberRole,
 } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "../region/node_members.ts";
-import type { SharedParts } from "../region/node_context.ts";
+import type { NodeContext } from "../region/node_context.ts";
 
-/** What forwarding is made of. */
-export interface MemberForwardingParts extends SharedParts {
+/** Dependencies of `MemberForwarding`. */
+export interface MemberForwardingDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
 }
 
-/** Takes changes of members to whoever leads. */
+/** Routes membership changes to the leader, and serves those of other nodes. */
 export class MemberForwarding {
-  readonly #parts: MemberForwardingParts;
-  /** Those who wait for the next tick. */
+  readonly #deps: MemberForwardingDeps;
+  /** Retries waiting for the next tick. */
   #waiting: (() => void)[] = [];
   #stopped = false;
 
-  constructor(parts: MemberForwardingParts) {
-    this.#parts = parts;
+  constructor(deps: MemberForwardingDeps) {
+    this.#deps = deps;
   }
 
-  /** Nothing is tried again from here on. */
+  /** Fails waiting retries and prevents new ones. */
   stop(): void {
     this.#stopped = true;
     this.tick();
   }
 
-  /** A tick has passed: what waits is tried again. */
+  /** Resumes waiting retries. */
   tick(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
   /**
-   * Changes the members of a region, wherever its leader is.
+   * Submits a membership change to the region's leader. See `Node.addLearner` for errors.
    *
-   * @param isPatient whether it waits for a learner to catch up, and for another change to end.
-   * @throws by rejection, as `Node.addLearner`.
+   * @param retryTransient Also retry while a learner is catching up or another change is in progress.
    */
   async change(
     region: Region,
     change: MemberChange,
     deadline: number,
-    isPatient = false,
+    retryTransient = false,
   ): Promise<MemberChangeResult> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     for (;;) {
       try {
         return await this.#changeAtLeader(region, change, deadline);
       } catch (error) {
-        // Whoever leads next may take it.
-        const leads = !(error instanceof NotLeaderError);
-        if (leads && !(isPatient && passes(error))) throw error;
+        // Retry on `NotLeaderError`: the next leader may accept the change.
+        const reachedLeader = !(error instanceof NotLeaderError);
+        if (reachedLeader && !(retryTransient && isTransient(error))) throw error;
         if (this.#stopped) throw new StoppedError(false);
         if (clock.now() >= deadline) {
-          throw leads ? error : new TimedOutError("change of members", false);
+          throw reachedLeader ? error : new TimedOutError("membership change", false);
         }
       }
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -89,35 +88,35 @@ export class MemberForwarding {
   }
 
   /**
-   * Answers what another node asks. Only a member may change the members, and ask of others than
-   * itself.
+   * Handles a membership request from another node. Only members may change the membership or query
+   * the role of another node's peer.
    *
-   * @throws NodeRequestError by rejection.
+   * @throws NodeRequestError if the request is malformed or not permitted.
    */
   async respond(fromNodeId: number, bytes: Uint8Array): Promise<Uint8Array> {
     const request = decodeMemberRequest(bytes);
-    const region = this.#parts.regions.get(request.regionId);
+    const region = this.#deps.regions.get(request.regionId);
     if (region === undefined || this.#stopped) {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
     }
-    const { members, clock } = this.#parts;
+    const { members, clock } = this.#deps;
     const isMember = members.list(region.peer).some(({ nodeId }) => nodeId === fromNodeId);
-    if (request.ask === "standing") {
+    if (request.kind === "role") {
       const nodeId = members.nodeOf(region.peer, request.peerId);
       if (!isMember && nodeId !== 0 && nodeId !== fromNodeId) {
-        throw new NodeRequestError(`node ${fromNodeId} may not ask of peer ${request.peerId}`);
+        throw new NodeRequestError(`node ${fromNodeId} may not query peer ${request.peerId}`);
       }
       if (nodeId === fromNodeId) members.moved(region.peer, request.peerId, request.address);
-      const role = standingOf(region, request.peerId);
-      return encodeStanding({ role, members: members.records(region.peer) });
+      const role = roleOf(region, request.peerId);
+      return encodeMemberRole({ role, members: members.records(region.peer) });
     }
     if (!isMember) {
-      const text = `node ${fromNodeId} is no member of region ${region.regionId}`;
-      return encodeChangeOutcome(new MembershipError("NOT_TAKEN", text, false));
+      const text = `node ${fromNodeId} is not a member of region ${region.regionId}`;
+      return encodeChangeOutcome(new MembershipError("NOT_ACCEPTED", text, false));
     }
     try {
       const deadline = clock.now() + request.deadlineMs;
-      return encodeChangeOutcome(await this.#changeHere(region, request.change, deadline));
+      return encodeChangeOutcome(await this.#changeLocally(region, request.change, deadline));
     } catch (error) {
       if (error instanceof RequestError) return encodeChangeOutcome(error);
       throw error;
@@ -130,54 +129,54 @@ export class MemberForwarding {
     deadline: number,
   ): Promise<MemberChangeResult> {
     const { leader, state } = region.peer;
-    if (state === "leader") return await this.#changeHere(region, change, deadline);
-    const nodeId = this.#parts.members.nodeOf(region.peer, leader);
+    if (state === "leader") return await this.#changeLocally(region, change, deadline);
+    const nodeId = this.#deps.members.nodeOf(region.peer, leader);
     if (nodeId === 0) throw new NotLeaderError(leader, 0);
-    return await this.#ask(nodeId, region, change, deadline);
+    return await this.#forward(nodeId, region, change, deadline);
   }
 
-  #changeHere(
+  #changeLocally(
     region: Region,
     change: MemberChange,
     deadline: number,
   ): Promise<MemberChangeResult> {
-    const members = this.#parts.members.prepare(region.peer, change);
+    const members = this.#deps.members.prepare(region.peer, change);
     return new Promise((resolve, reject) => {
       const request = new MemberChangeRequest(change, members, deadline, { resolve, reject });
       region.inbox.push({ type: "change-members", request });
     });
   }
 
-  async #ask(
+  async #forward(
     nodeId: number,
     region: Region,
     change: MemberChange,
     deadline: number,
   ): Promise<MemberChangeResult> {
-    const { transport, clock } = this.#parts;
+    const { transport, clock } = this.#deps;
     const { regionId } = region;
     const deadlineMs = Math.max(1, Math.ceil(deadline - clock.now()));
-    const request = encodeMemberRequest({ ask: "change", regionId, change, deadlineMs });
+    const request = encodeMemberRequest({ kind: "change", regionId, change, deadlineMs });
     try {
       return decodeChangeOutcome(await transport.request(nodeId, request, deadlineMs));
     } catch (error) {
       if (!(error instanceof NoResponseError || error instanceof NodeRequestError)) throw error;
       if (error instanceof NoResponseError && !error.mayHaveArrived) throw new NotLeaderError(0, 0);
       const text =
-        `the leader on node ${nodeId} was asked to change the members, and its response ` +
-        `did not come: ${error.message}`;
+        `the membership change was sent to the leader on node ${nodeId}, but no response ` +
+        `arrived: ${error.message}`;
       throw new MembershipError("OUTCOME_UNKNOWN", text, true, { cause: error });
     }
   }
 }
 
-/** Whether a change fails for a reason that passes. */
-function passes(error: unknown): boolean {
+/** Returns whether a rejected membership change may succeed if retried. */
+function isTransient(error: unknown): boolean {
   const { code } = error as { code?: unknown };
-  return code === "NOT_CAUGHT_UP" || code === "CHANGE_UNDER_WAY";
+  return code === "NOT_CAUGHT_UP" || code === "CHANGE_IN_PROGRESS";
 }
 
-function standingOf({ peer }: Region, peerId: number): Standing["role"] {
+function roleOf({ peer }: Region, peerId: number): MemberRole["role"] {
   const { voters, learners } = peer.status();
   if (peer.hasLeft(peerId)) return "removed";
   if (voters.includes(peerId) || peer.isRemoved(peerId)) return "voter";

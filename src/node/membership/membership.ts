@@ -1,5 +1,5 @@
 /**
- * `Membership`: what a program asks of a node about the members of its regions, and about who leads them.
+ * The membership and leadership API of `Node`.
  *
  * @module
  */
@@ -17,28 +17,28 @@ import type {
   RequestOptions,
 } from "../contract/options.ts";
 
-/** What the members of a node are reached by. */
-interface MembershipParts {
+/** Dependencies of `Membership`. */
+interface MembershipDeps {
   readonly calls: Calls;
   readonly members: NodeMembers;
   readonly options: { readonly localOnly?: boolean };
 }
 
 /**
- * The members of a node's regions, and who leads them: a part of `Node`. Every member takes every call, and asks
- * the leader where it must. A call that fails rejects with an error whose `mayHaveTakenEffect` says whether
- * the change may still come.
+ * Base class of `Node` with its membership and leadership methods. They can be called on any member
+ * and are forwarded to the leader as needed. On failure, the error's `mayHaveTakenEffect` states
+ * whether the change may still be applied.
  */
 export abstract class Membership {
-  readonly #parts: MembershipParts;
+  readonly #deps: MembershipDeps;
 
-  /** For `Node`. */
-  constructor(parts: MembershipParts) {
-    this.#parts = parts;
+  /** Called only by `Node`. */
+  constructor(deps: MembershipDeps) {
+    this.#deps = deps;
   }
 
   /**
-   * The members of a region, as this node sees them.
+   * Returns the members of a region, from this node's local state.
    *
    * @example
    * ```ts
@@ -52,12 +52,12 @@ export abstract class Membership {
    * ```
    */
   members(regionId?: number): MemberStatus[] {
-    const { calls, members } = this.#parts;
+    const { calls, members } = this.#deps;
     return members.list(calls.region(regionId).peer);
   }
 
   /**
-   * An id for `addLearner` that no member of a region ever had, as far as this node has applied.
+   * Returns an unused peer ID for `addLearner`, based on the changes this node has applied.
    *
    * @example
    * ```ts
@@ -70,19 +70,19 @@ export abstract class Membership {
    * ```
    */
   nextPeerId(regionId?: number): PeerId {
-    const { calls, members } = this.#parts;
+    const { calls, members } = this.#deps;
     return members.nextPeerId(calls.region(regionId).peer);
   }
 
   /**
-   * Adds a member that receives the log and does not vote yet, unless `becomesVoter` is given. Its node is
-   * started with `join: true`, or by `open` with an id that is not among the first members.
+   * Adds a non-voting member. With `becomesVoter`, the leader promotes it once it catches up. Start
+   * the new node with `join: true`, or with `open` and an ID that is not in `members`.
    *
-   * @returns the configuration, once the leader has applied it.
-   * @throws MembershipError, TimedOutError, StoppedError or UnknownRegionError by rejection; ConfigError when
-   *   an id or address is malformed.
+   * @returns The new configuration, once the leader has applied it.
+   * @throws MembershipError, TimedOutError, StoppedError or UnknownRegionError.
+   * @throws ConfigError if an ID or address is malformed.
    *
-   * @example A second member, which votes once it has caught up
+   * @example Add a member that is promoted once it catches up
    * ```ts
    * import { open } from "@flaredb/raft";
    *
@@ -99,19 +99,20 @@ export abstract class Membership {
     const { peerId, nodeId = peerId, address, clientAddress, becomesVoter, replaces } = member;
     checkInteger("peerId", peerId, 1);
     checkInteger("nodeId", nodeId, 1);
-    checkMemberAddresses("", member, this.#parts.options.localOnly);
+    checkMemberAddresses("", member, this.#deps.options.localOnly);
     if (replaces !== undefined) checkInteger("replaces", replaces, 1);
     const goal = becomesVoter || replaces !== undefined ? { becomesVoter: true, replaces } : {};
     const record = { peerId, nodeId, address, clientAddress, ...goal };
-    return await this.#parts.calls.changeMembers({ kind: "add-learner", member: record }, options);
+    return await this.#deps.calls.changeMembers({ kind: "add-learner", member: record }, options);
   }
 
   /**
-   * Makes a learner a voter, once it is at most 1,024 entries behind.
+   * Promotes a learner to a voter.
    *
-   * @throws as `addLearner`; MembershipError `NOT_CAUGHT_UP` while it is further behind.
+   * @throws MembershipError `NOT_CAUGHT_UP` if the learner is more than 1,024 entries behind. See
+   * `addLearner` for other errors.
    *
-   * @example What is said of a learner whose node does not run yet
+   * @example Promotion fails until the learner is running
    * ```ts
    * import { open } from "@flaredb/raft";
    *
@@ -124,14 +125,12 @@ export abstract class Membership {
    * ```
    */
   promote(peerId: PeerId, options: RequestOptions = {}): Promise<MemberChangeResult> {
-    return this.#parts.calls.changeMembers({ kind: "promote", peerId }, options);
+    return this.#deps.calls.changeMembers({ kind: "promote", peerId }, options);
   }
 
   /**
-   * Records where a member listens from now on; what is left out stays as it is. The other members
-   * use it at once, whatever their options said of it.
-   *
-   * @throws as `addLearner`.
+   * Updates a member's addresses. Omitted addresses are unchanged. The new addresses immediately
+   * override those in the other members' options. See `addLearner` for errors.
    *
    * @example
    * ```ts
@@ -149,19 +148,20 @@ export abstract class Membership {
     member: Pick<Member, "peerId" | "address" | "clientAddress">,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    const { calls, members } = this.#parts;
+    const { calls, members } = this.#deps;
     const { peerId, address, clientAddress } = member;
     checkInteger("peerId", peerId, 1);
-    checkMemberAddresses("", member, this.#parts.options.localOnly);
+    checkMemberAddresses("", member, this.#deps.options.localOnly);
     const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
     const record = { peerId, nodeId, address, clientAddress };
     return await calls.changeMembers({ kind: "update", member: record }, options);
   }
 
   /**
-   * Removes a member. Its id is never used again. A leader that is removed steps down.
+   * Removes a member. Its ID can never be reused. A removed leader steps down.
    *
-   * @throws as `addLearner`; MembershipError `QUORUM_AT_RISK` when too few of the others seem alive.
+   * @throws MembershipError `QUORUM_AT_RISK` if too few remaining voters are active. See
+   * `addLearner` for other errors.
    *
    * @example
    * ```ts
@@ -177,17 +177,15 @@ export abstract class Membership {
    */
   remove(peerId: PeerId, options: RemovalOptions = {}): Promise<MemberChangeResult> {
     const { force = false } = options;
-    return this.#parts.calls.changeMembers({ kind: "remove", peerId, force }, options);
+    return this.#deps.calls.changeMembers({ kind: "remove", peerId, force }, options);
   }
 
   /**
-   * Puts a new member in the place of a voter: adds it as a learner unless it is one, waits until it
-   * has caught up, and exchanges the two in one step (joint consensus, thesis §4.3), so that there are
-   * never fewer voters. To call it again after a failure goes on where it was.
+   * Replaces a voter with a new member without reducing the number of voters. Adds the member as a
+   * learner if needed, waits for it to catch up, then swaps the two through joint consensus (thesis
+   * §4.3). Calling it again after a failure resumes the replacement. See `addLearner` for errors.
    *
-   * @throws as `addLearner`.
-   *
-   * @example The only member moves to another node
+   * @example Move a single-member cluster to another node
    * ```ts
    * import { open } from "@flaredb/raft";
    *
@@ -205,7 +203,7 @@ export abstract class Membership {
     by: NewMember,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    const { calls } = this.#parts;
+    const { calls } = this.#deps;
     const deadline = calls.deadline(options);
     const { learners } = calls.region(options.regionId).peer.status();
     if (!learners.includes(by.peerId)) await this.addLearner(by, options);
@@ -215,11 +213,11 @@ export abstract class Membership {
   }
 
   /**
-   * Asks the leader to hand leadership over. Resolves once this member sees the new leader.
+   * Transfers leadership to a peer. Resolves once this member sees that peer as the leader.
    *
-   * @throws TimedOutError by rejection, when that did not happen in time: leadership may still pass.
+   * @throws TimedOutError if the deadline passes. The transfer may still complete.
    *
-   * @example To whoever leads already
+   * @example A transfer to the current leader succeeds
    * ```ts
    * import { open } from "@flaredb/raft";
    *
@@ -227,16 +225,16 @@ export abstract class Membership {
    * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * await node.transferLeader(1);
-   * if (node.status().role !== "leader") throw new Error("somebody else leads");
+   * if (node.status().role !== "leader") throw new Error("not the leader");
    * ```
    */
   transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
-    return this.#parts.calls.transferLeader(to, options);
+    return this.#deps.calls.transferLeader(to, options);
   }
 
   /**
-   * Starts an election at this member now. Nothing happens while another member leads, or when this one
-   * leads or may not be elected.
+   * Starts an election on this member. Has no effect if there is an active leader or this member is
+   * not eligible.
    *
    * @example
    * ```ts
@@ -247,10 +245,10 @@ export abstract class Membership {
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * node.campaign();
    * await node.read();
-   * if (node.status().role !== "leader") throw new Error("nobody leads");
+   * if (node.status().role !== "leader") throw new Error("not the leader");
    * ```
    */
   campaign(regionId?: number): void {
-    this.#parts.calls.campaign(regionId);
+    this.#deps.calls.campaign(regionId);
   }
 }

@@ -1,7 +1,6 @@
 /**
- * What a node does about members by itself, tick by tick: the leader makes learners voters that were
- * added to become that, a node tells where it lives when that is not what is recorded, and one that was
- * removed, or was not added yet, finds that out.
+ * Background membership tasks: promotes learners marked `becomesVoter`, publishes this node's
+ * address when it changes, and detects that this node was removed or has not been added yet.
  *
  * @module
  */
@@ -10,178 +9,187 @@ import type { PeerId } from "../../raft/mod.ts";
 import { lostVoterError } from "../peer/core_input.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
-import { requestStanding } from "./request_codec.ts";
+import { requestMemberRole } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "../region/node_members.ts";
-import type { SharedParts } from "../region/node_context.ts";
+import type { NodeContext } from "../region/node_context.ts";
 
-/** Election timeouts that a replica without a leader waits before it asks another node. */
-const LOST_TIMEOUTS = 2;
+/** Election timeouts without a leader before a replica queries another node for its own role. */
+const LEADERLESS_TIMEOUTS = 2;
 
 /**
- * Election timeouts that a replica goes on at least after its removal: one that was away may ask it who the
- * members are now.
+ * Minimum election timeouts that a replica keeps running after its removal, so that a member that
+ * was offline can still get the member list from it.
  */
 const REMOVED_TIMEOUTS = 2;
 
-/** Ticks between two requests that strangers give cause for. */
-const INQUIRY_TICKS = 3;
+/** Minimum ticks between member list queries triggered by unknown senders. */
+const REFRESH_TICKS = 3;
 
-/** How long a response may take, in milliseconds. */
+/** Timeout of a member role query. */
 const REQUEST_MS = 2_000;
 
-/** How long a change that a node makes by itself may take, in milliseconds. */
+/** Timeout of an automatic membership change. */
 const CHANGE_MS = 5_000;
 
-/** What a watch is made of. */
-export interface MemberWatchParts extends SharedParts {
+/** Dependencies of a `MemberMonitor`. */
+export interface MemberMonitorDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
-  /** Changes the members of a region, wherever its leader is. */
+  /** Submits a membership change to the region's leader. */
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
   /** An election timeout, in ticks. */
   readonly electionTick: number;
 }
 
-interface Watched {
+interface MonitorState {
   ticks: number;
-  /** Ticks without a leader, or without anything from it. */
-  lostTicks: number;
+  /** Consecutive ticks with no known leader or no applied entries. */
+  leaderlessTicks: number;
   /** Ticks since the removal of this replica. */
   removedTicks: number;
-  removalTold: boolean;
-  waitTold: boolean;
-  /** Whether a change or a request of its own is under way. */
+  removalReported: boolean;
+  waitLogged: boolean;
+  /** Whether a background change or query is in flight. */
   busy: boolean;
-  /** Counts the nodes that were asked. */
-  asked: number;
-  /** The tick from which on a stranger gives cause for a request again. */
-  inquiryTick: number;
+  /** Number of queries sent, for choosing nodes round-robin. */
+  queryCount: number;
+  /** Earliest tick at which an unknown sender may trigger another query. */
+  nextRefreshTick: number;
 }
 
-/** Watches the regions of a node. */
-export class MemberWatch {
-  readonly #parts: MemberWatchParts;
-  readonly #watched = new Map<number, Watched>();
+/** Runs the background membership tasks of all regions of a node. */
+export class MemberMonitor {
+  readonly #deps: MemberMonitorDeps;
+  readonly #monitored = new Map<number, MonitorState>();
 
-  constructor(parts: MemberWatchParts) {
-    this.#parts = parts;
+  constructor(deps: MemberMonitorDeps) {
+    this.#deps = deps;
   }
 
-  /** A tick has passed for a region. */
+  /** Runs the tasks that are due for a region. */
   tick(region: Region): void {
-    const watched = this.#of(region);
-    const { electionTick } = this.#parts;
-    watched.ticks++;
+    const monitored = this.#of(region);
+    const { electionTick } = this.#deps;
+    monitored.ticks++;
     if (region.peer.hasLeft(region.peerId)) {
-      const isTime = ++watched.removedTicks > REMOVED_TIMEOUTS * electionTick;
-      // The others may need its vote to learn of that: it ends when one of them knows it.
-      if (isTime && !watched.busy && !watched.removalTold) this.#ask(region, watched);
+      const isDue = ++monitored.removedTicks > REMOVED_TIMEOUTS * electionTick;
+      // Other members may need this replica's vote to learn of its removal, so keep running until
+      // one of them confirms it.
+      if (isDue && !monitored.busy && !monitored.removalReported) {
+        this.#queryRole(region, monitored);
+      }
       return;
     }
     const { leader, state, lastApplied } = region.peer;
-    watched.lostTicks = leader === 0 || lastApplied === 0 ? watched.lostTicks + 1 : 0;
-    if (watched.busy) return;
-    if (watched.lostTicks > 0) {
-      // Whoever joins may not know where its leader lives, and asks at once.
+    monitored.leaderlessTicks = leader === 0 || lastApplied === 0
+      ? monitored.leaderlessTicks + 1
+      : 0;
+    if (monitored.busy) return;
+    if (monitored.leaderlessTicks > 0) {
+      // A joining replica may not know the leader's address, so it queries immediately.
       const due = lastApplied === 0 ? 1 : 0;
-      if (watched.lostTicks % (LOST_TIMEOUTS * electionTick) === due) this.#ask(region, watched);
+      if (monitored.leaderlessTicks % (LEADERLESS_TIMEOUTS * electionTick) === due) {
+        this.#queryRole(region, monitored);
+      }
       return;
     }
-    if (watched.ticks % electionTick !== 0) return;
-    const round = watched.ticks / electionTick;
+    if (monitored.ticks % electionTick !== 0) return;
+    const round = monitored.ticks / electionTick;
     const change = (state === "leader" ? promotionOf(region, round) : undefined) ??
-      this.#parts.members.ownUpdate(region.peer);
-    if (change !== undefined) this.#change(region, watched, change);
+      this.#deps.members.ownUpdate(region.peer);
+    if (change !== undefined) this.#change(region, monitored, change);
   }
 
   /**
-   * Asks a known member who the others are, because a node speaks for a peer that is not known here: it
-   * may have been added while this node was away.
+   * Fetches the member list from a known member after a message from an unknown peer, which may
+   * have been added while this node was offline.
    */
-  inquire(region: Region, strangerNodeId: number): void {
-    const watched = this.#of(region);
-    if (watched.busy || watched.ticks < watched.inquiryTick) return;
-    watched.inquiryTick = watched.ticks + INQUIRY_TICKS;
-    this.#ask(region, watched, strangerNodeId);
+  refreshMembers(region: Region, unknownNodeId: number): void {
+    const monitored = this.#of(region);
+    if (monitored.busy || monitored.ticks < monitored.nextRefreshTick) return;
+    monitored.nextRefreshTick = monitored.ticks + REFRESH_TICKS;
+    this.#queryRole(region, monitored, unknownNodeId);
   }
 
-  #of(region: Region): Watched {
-    let watched = this.#watched.get(region.regionId);
-    if (watched === undefined) {
-      watched = {
+  #of(region: Region): MonitorState {
+    let monitored = this.#monitored.get(region.regionId);
+    if (monitored === undefined) {
+      monitored = {
         ticks: 0,
-        lostTicks: 0,
+        leaderlessTicks: 0,
         removedTicks: 0,
-        removalTold: false,
-        waitTold: false,
+        removalReported: false,
+        waitLogged: false,
         busy: false,
-        asked: 0,
-        inquiryTick: 0,
+        queryCount: 0,
+        nextRefreshTick: 0,
       };
-      this.#watched.set(region.regionId, watched);
+      this.#monitored.set(region.regionId, monitored);
     }
-    return watched;
+    return monitored;
   }
 
-  #tellRemoval(region: Region, watched: Watched): void {
-    if (watched.removalTold) return;
-    watched.removalTold = true;
-    const { regions, notifier, nodeId, fail } = this.#parts;
+  #reportRemoval(region: Region, monitored: MonitorState): void {
+    if (monitored.removalReported) return;
+    monitored.removalReported = true;
+    const { regions, notifier, nodeId, fail } = this.#deps;
     notifier.removed(region.peer);
-    if (![...regions.values()].every((one) => this.#of(one).removalTold)) return;
-    const text = `node ${nodeId} was removed from its cluster, and its id is never used again: ` +
-      "its data is of no use any more";
+    if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
+    const text = `node ${nodeId} was removed from its cluster: ` +
+      "its ID and data cannot be used again";
     fail(new BootstrapError("REMOVED", text));
   }
 
-  #change(region: Region, watched: Watched, change: MemberChange): void {
-    const { clock, logger } = this.#parts;
-    watched.busy = true;
-    this.#parts.change(region, change, clock.now() + CHANGE_MS).then(
+  #change(region: Region, monitored: MonitorState, change: MemberChange): void {
+    const { clock, logger } = this.#deps;
+    monitored.busy = true;
+    this.#deps.change(region, change, clock.now() + CHANGE_MS).then(
       () => logger.info(`region ${region.regionId} peer ${region.peerId}: ${describe(change)}`),
       (error) => logger.debug(`region ${region.regionId}: ${error.message}`),
-    ).finally(() => watched.busy = false);
+    ).finally(() => monitored.busy = false);
   }
 
   /**
-   * Asks another node, but not `exceptNodeId`, what became of this replica, and who the members are. It also
-   * says where this node lives: a leader that has an old address could never reach it.
+   * Queries a node other than `exceptNodeId` for this replica's role and the member list. The query
+   * carries this node's address, because a leader with a stale address could never reach it.
    */
-  #ask(region: Region, watched: Watched, exceptNodeId = 0): void {
-    const { members, transport, logger } = this.#parts;
+  #queryRole(region: Region, monitored: MonitorState, exceptNodeId = 0): void {
+    const { members, transport, logger } = this.#deps;
     const nodes = members.otherNodes(region.peer).filter((nodeId) => nodeId !== exceptNodeId);
     if (nodes.length === 0) return;
-    const nodeId = nodes[watched.asked++ % nodes.length];
+    const nodeId = nodes[monitored.queryCount++ % nodes.length];
     const { regionId, peerId } = region;
-    watched.busy = true;
+    monitored.busy = true;
     const address = members.addressOf(region.peer, peerId);
-    const standing = requestStanding(transport, nodeId, regionId, peerId, REQUEST_MS, address);
-    standing.then(({ role, members: known }) => {
+    const response = requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS, address);
+    response.then(({ role, members: known }) => {
       members.learn(region.peer, known);
-      if (role === "removed") this.#tellRemoval(region, watched);
+      if (role === "removed") this.#reportRemoval(region, monitored);
       if (role === "voter" && region.peer.status().lastIndex === 0) {
-        const { message } = lostVoterError(peerId, `node ${nodeId} has it as a voter`);
-        this.#parts.fail(new BootstrapError("DISK_LOST", message));
+        const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
+        this.#deps.fail(new BootstrapError("DISK_LOST", message));
       }
-      if (role === "none" && region.peer.lastApplied === 0) this.#tellWait(region, watched, nodeId);
+      if (role === "none" && region.peer.lastApplied === 0) {
+        this.#logWaiting(region, monitored, nodeId);
+      }
     }).catch((error) => logger.debug(`region ${regionId}: ${error.message}`))
-      .finally(() => watched.busy = false);
+      .finally(() => monitored.busy = false);
   }
 
-  #tellWait(region: Region, watched: Watched, nodeId: number): void {
-    if (watched.waitTold) return;
-    watched.waitTold = true;
-    this.#parts.logger.info(
-      `region ${region.regionId} peer ${region.peerId}: node ${nodeId} knows no such member yet: ` +
-        "waits to be added",
+  #logWaiting(region: Region, monitored: MonitorState, nodeId: number): void {
+    if (monitored.waitLogged) return;
+    monitored.waitLogged = true;
+    this.#deps.logger.info(
+      `region ${region.regionId} peer ${region.peerId}: not yet a member according to node ${nodeId}: ` +
+        "waiting to be added",
     );
   }
 }
 
 /**
- * The promotion of a learner that was added to become a voter; of several one after another, as some
- * may be far behind. Whether it has caught up is checked when it is proposed.
+ * Picks a learner marked `becomesVoter` to promote, round-robin so that a slow learner does not
+ * block the others. Its lag is checked when the change is proposed.
  */
 function promotionOf({ peer }: Region, round: number): MemberChange | undefined {
   const { voters, learners } = peer.status();
@@ -198,11 +206,11 @@ function describe(change: MemberChange): string {
   const id = (peerId: PeerId): string => `peer ${peerId}`;
   switch (change.kind) {
     case "promote":
-      return `${id(change.peerId)} has caught up and votes from now on`;
+      return `${id(change.peerId)} has caught up and was promoted to voter`;
     case "swap":
-      return `${id(change.promoted)} has caught up and has taken the place of ` +
+      return `${id(change.promoted)} has caught up and replaced ` +
         `${id(change.removed)}`;
     default:
-      return "has told the others where it lives";
+      return "published its addresses to the cluster";
   }
 }

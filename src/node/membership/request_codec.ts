@@ -25,54 +25,54 @@ import { fromMember, hasIds } from "../common/member_list.ts";
 /** Indexed by `MemberRoleResponse.Role`. */
 const ROLES = [undefined, "voter", "learner", "none", "removed"] as const;
 
-/** What a replica is to its region, as another member sees it. */
-export interface Standing {
-  /** Its role in the configuration; `removed` when its id is used up, `none` when it is not known. */
+/** A replica's membership status according to another member. */
+export interface MemberRole {
+  /** The replica's role in the configuration. `none` means the responder does not know it. */
   readonly role: "voter" | "learner" | "none" | "removed";
-  /** Where the members live, as the one that was asked has it. */
+  /** Member addresses known to the responder. */
   readonly members: readonly MemberRecord[];
 }
 
 /**
- * Asks a node what a replica is to its region.
+ * Queries a node for a replica's role in its region.
  *
- * @param deadlineMs how long the response may take, in milliseconds.
- * @param address where the replica lives, for a member that may have moved.
- * @throws NoResponseError by rejection, when there is no response; NodeRequestError when it cannot
- *   be read.
+ * @param deadlineMs Timeout in milliseconds.
+ * @param address The replica's current address, in case it has changed.
+ * @throws NoResponseError if no response arrives.
+ * @throws NodeRequestError if the response is malformed.
  */
-export async function requestStanding(
+export async function requestMemberRole(
   transport: Pick<Transport, "request">,
   nodeId: number,
   regionId: number,
   peerId: PeerId,
   deadlineMs: number,
   address?: string,
-): Promise<Standing> {
-  const request = encodeMemberRequest({ ask: "standing", regionId, peerId, address });
-  return decodeStanding(await transport.request(nodeId, request, deadlineMs));
+): Promise<MemberRole> {
+  const request = encodeMemberRequest({ kind: "role", regionId, peerId, address });
+  return decodeMemberRole(await transport.request(nodeId, request, deadlineMs));
 }
 
-/** What is asked. */
+/** A forwarded membership change, or a query for a replica's role. */
 export type MemberRequest =
   | {
-    readonly ask: "change";
+    readonly kind: "change";
     readonly regionId: number;
     readonly change: MemberChange;
-    /** How long the change may take, in milliseconds. */
+    /** Timeout of the change, in milliseconds. */
     readonly deadlineMs: number;
   }
   | {
-    readonly ask: "standing";
+    readonly kind: "role";
     readonly regionId: number;
     readonly peerId: PeerId;
-    /** Where the replica says that it lives. */
+    /** The address that the replica advertises. */
     readonly address?: string;
   };
 
 /** Encodes a `PeerRequest`. */
 export function encodeMemberRequest(request: MemberRequest): Uint8Array {
-  if (request.ask === "standing") return pb.PeerRequest.encode({ memberRole: request });
+  if (request.kind === "role") return pb.PeerRequest.encode({ memberRole: request });
   const { regionId, deadlineMs, change } = request;
   const timeoutMs = Math.min(deadlineMs, Number.MAX_SAFE_INTEGER);
   return pb.PeerRequest.encode({ memberChange: { regionId, timeoutMs, ...changeField(change) } });
@@ -88,7 +88,7 @@ export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
   if (request === "memberRole") {
     const { regionId, peerId, address } = memberRole!;
     return {
-      ask: "standing",
+      kind: "role",
       ...positive({ regionId, peerId }),
       ...(isAddress(address) && { address }),
     };
@@ -96,7 +96,7 @@ export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
   if (request === "memberChange") {
     const { regionId, timeoutMs } = memberChange!;
     positive({ regionId, timeoutMs });
-    return { ask: "change", regionId, deadlineMs: timeoutMs, change: readChange(memberChange!) };
+    return { kind: "change", regionId, deadlineMs: timeoutMs, change: readChange(memberChange!) };
   }
   throw new NodeRequestError(`unsupported kind of PeerRequest: ${request ?? "unknown"}`);
 }
@@ -130,7 +130,7 @@ export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
 }
 
 /** Encodes a `MemberRoleResponse`. */
-export function encodeStanding({ role, members }: Standing): Uint8Array {
+export function encodeMemberRole({ role, members }: MemberRole): Uint8Array {
   return pb.MemberRoleResponse.encode({
     role: ROLES.indexOf(role),
     members,
@@ -142,7 +142,7 @@ export function encodeStanding({ role, members }: Standing): Uint8Array {
  *
  * @throws NodeRequestError if it is malformed.
  */
-export function decodeStanding(bytes: Uint8Array): Standing {
+export function decodeMemberRole(bytes: Uint8Array): MemberRole {
   const response = decodePayload(pb.MemberRoleResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
@@ -196,7 +196,7 @@ function readChangedMember(member: pb.Member): MemberRecord {
 function readError(error: pb.MemberChangeError): RaftError {
   const { code, message, noEffect } = error;
   if (code === "NOT_LEADER") return new NotLeaderError(error.leaderPeerId, error.leaderNodeId);
-  if (code === "TIMED_OUT") return new TimedOutError("change of members", !noEffect);
+  if (code === "TIMED_OUT") return new TimedOutError("membership change", !noEffect);
   return new MembershipError(code as MembershipErrorCode, message, !noEffect);
 }
 

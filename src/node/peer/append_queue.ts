@@ -1,11 +1,11 @@
 /**
- * The writes of a replica on their way to the disk, in order. It turns `storage-append` messages of
- * the core into writes, keeps the responses until their write is durable, and knows how long the
- * oldest write has been under way.
+ * Ordered queue of a replica's in-flight log writes. Converts the core's `storage-append` messages
+ * to writes, withholds their responses until the write is durable, and tracks the age of the oldest
+ * write.
  *
- * A change of the commit index alone needs no write of its own: it can be learned again, and a lost
- * one costs nothing but time. It rides with the next write, or leaves at a tick when the disk is idle.
- * A message that writes nothing waits for the writes before it.
+ * A change to the commit index alone is not written immediately, because it can be relearned after
+ * a crash. It is merged into the next write, or written on a tick when the disk is idle. A message
+ * with nothing to write still waits for earlier writes.
  *
  * @module
  */
@@ -23,37 +23,37 @@ import type { PeerCounters } from "../contract/status.ts";
 interface PendingAppend {
   readonly id: number;
   readonly startTick: number;
-  /** Whether it installs a snapshot, which may take long. */
+  /** Whether the write installs a snapshot, which can be slow. */
   readonly installs: boolean;
   responses: readonly Message[];
 }
 
 const NO_RESPONSES: readonly Message[] = Object.freeze([]);
 
-/** The writes under way. */
+/** The in-flight log writes of a replica. */
 export class AppendQueue {
   readonly #counters: PeerCounters;
   #pending: PendingAppend[] = [];
   #nextId = 1;
   #ticks = 0;
-  /** The newest hard state that was handed to the disk. */
-  #handedOut: HardState;
-  /** A newer one that differs in its commit index only, and was not. */
+  /** The latest `HardState` issued to the storage. */
+  #issued: HardState;
+  /** An unwritten `HardState` that changes only the commit index. */
   #deferred: HardState | undefined;
 
   constructor(hardState: HardState, counters: PeerCounters) {
-    this.#handedOut = hardState;
+    this.#issued = hardState;
     this.#counters = counters;
   }
 
-  /** How many writes are under way. */
+  /** Number of in-flight writes. */
   get count(): number {
     return this.#pending.length;
   }
 
   /**
-   * How many ticks the oldest of them has been under way; 0 when there is none, or when a snapshot is
-   * being installed, which says nothing about the disk.
+   * Age in ticks of the oldest in-flight write. 0 if there is none or it installs a snapshot, since
+   * a slow install does not indicate a disk stall.
    */
   get oldestTicks(): number {
     const oldest = this.#pending[0];
@@ -68,9 +68,9 @@ export class AppendQueue {
   }
 
   /**
-   * Takes a `storage-append` message: pushes its write to `appends`, if it has one.
+   * Handles a `storage-append` message, adding its write, if any, to `appends`.
    *
-   * @returns responses to deliver at once, as everything they depend on is durable.
+   * @returns Responses that depend on no pending write and can be delivered immediately.
    */
   push(message: Message, appends: AppendWork[]): readonly Message[] {
     const responses = message.responses ?? NO_RESPONSES;
@@ -90,10 +90,9 @@ export class AppendQueue {
   }
 
   /**
-   * A write is durable.
+   * Marks a write as durable and returns the responses that were waiting for it.
    *
-   * @returns the responses that waited for it.
-   * @throws RaftInvariantError when it is not the oldest one.
+   * @throws RaftInvariantError if it is not the oldest write.
    */
   complete(id: number): readonly Message[] {
     const oldest = this.#pending.shift();
@@ -102,14 +101,14 @@ export class AppendQueue {
         `writes must complete in order: expected ${oldest?.id ?? "none"}, found ${id}`,
       );
     }
-    // What waited behind an installation has only now had the disk's attention.
+    // Time spent queued behind a snapshot install does not count toward a disk stall.
     if (oldest.installs) {
       this.#pending = this.#pending.map((write) => ({ ...write, startTick: this.#ticks }));
     }
     return oldest.responses;
   }
 
-  /** Saves that a leader of `term` has counted on entries which this log had lost. */
+  /** Issues a write recording that the leader of `lostTerm` relied on entries this log lost. */
   saveLostTerm(lostTerm: number): AppendWork {
     return this.#start({ lostTerm }, NO_RESPONSES);
   }
@@ -124,14 +123,14 @@ export class AppendQueue {
   }
 
   #onlyCommitChanged(hardState: HardState): boolean {
-    return hardState.currentTerm === this.#handedOut.currentTerm &&
-      hardState.votedFor === this.#handedOut.votedFor;
+    return hardState.currentTerm === this.#issued.currentTerm &&
+      hardState.votedFor === this.#issued.votedFor;
   }
 
   #takeHardState(newest: HardState | undefined): HardState | undefined {
     const hardState = newest ?? this.#deferred;
     this.#deferred = undefined;
-    if (hardState !== undefined) this.#handedOut = hardState;
+    if (hardState !== undefined) this.#issued = hardState;
     return hardState;
   }
 

@@ -1,8 +1,9 @@
 /**
- * The committed entries of a replica on their way to the state machine, in order, one piece of work
- * at a time. What waits becomes one batch, up to the next configuration change, or less where that would
- * take long. A change goes to the core first, then its result is made durable, and only then does a batch
- * carry the state machine past its index; so no state machine is ever ahead of the stored configuration.
+ * Feeds committed entries to the state machine in order, one batch at a time. A batch ends at the
+ * next configuration change, or earlier if it would take too long to apply.
+ *
+ * A configuration change is applied to the core and persisted before any batch includes its index,
+ * so the state machine is never ahead of the stored configuration.
  *
  * @module
  */
@@ -27,37 +28,36 @@ import type { ApplyBatch, LogCommand } from "../contract/state_machine.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
 /**
- * For how long a batch should keep everything else from the event loop, in milliseconds. Commands may take
- * long: many of them at once must not keep a leader from its heartbeats.
+ * Target time for which one batch blocks the event loop, so that slow commands do not delay
+ * heartbeats.
  */
 const BATCH_MS = 10;
 
-/** Entries of the first batch, when nothing is known of how long they take. */
-const ENTRIES_FIRST = 64;
+/** Initial batch size limit, before any apply time has been measured. */
+const INITIAL_BATCH_ENTRIES = 64;
 
 /** Entries that have been applied, with the result of each command. */
 export interface AppliedEntries {
-  /** The batch they were. */
   readonly batch: ApplyBatch;
   readonly entries: readonly RaftLogEntry[];
-  /** The result of the entry at the same position; undefined for those without a command. */
+  /** One result per entry. Undefined for entries without a command. */
   readonly results: readonly unknown[];
-  /** What to deliver to the core now. */
+  /** Responses to deliver to the Raft core. */
   readonly responses: readonly Message[];
 }
 
-/** Applies a change to the core. */
+/** Applies a configuration change to the Raft core. */
 export type ApplyConfChange = (change: ConfChange | ConfChangeV2) => ConfState;
 
-/** What a replica has applied when it starts. */
+/** The applied state of a replica at startup. */
 export interface AppliedState {
-  /** The last index the state machine has applied; that before the log when it lacks its state. */
+  /** The last applied index or, with `lacksState`, the index just before the log. */
   readonly lastApplied: number;
-  /** Whether the state up to there is gone: nothing is applied until a snapshot brings another. */
+  /** Whether the state machine lost its state. Nothing is applied until a snapshot arrives. */
   readonly lacksState: boolean;
-  /** The index whose application made the stored configuration. */
+  /** The log index at which the stored configuration was applied. */
   readonly confStateIndex: number;
-  /** The members as of that index. */
+  /** The member list as of `confStateIndex`. */
   readonly members: MemberList;
   /** Whether entries of client sessions can be applied. */
   readonly servesSessions: boolean;
@@ -69,20 +69,19 @@ interface InFlight {
   readonly entries: readonly RaftLogEntry[];
 }
 
-/** The entries that are not applied. */
+/** Committed entries waiting to be applied. */
 export class ApplyQueue {
   readonly #counters: PeerCounters;
   #entries: RaftLogEntry[] = [];
   #responses: { readonly lastIndex: number; readonly messages: readonly Message[] }[] = [];
   #lastApplied: number;
-  /** Configuration changes up to here have been applied to the core. */
   #confStateIndex: number;
   #lacksState: boolean;
   #members: MemberList;
   #inFlight: InFlight | undefined;
   #savingConfiguration = false;
-  /** How many entries a batch may have, going by how long those before took. */
-  #entriesMax = ENTRIES_FIRST;
+  /** Batch size limit, adapted to the measured apply time. */
+  #entriesMax = INITIAL_BATCH_ENTRIES;
 
   readonly #servesSessions: boolean;
 
@@ -100,22 +99,22 @@ export class ApplyQueue {
     return this.#lacksState ? 0 : this.#lastApplied;
   }
 
-  /** Whether the state is gone that the log goes on from. */
+  /** Whether the state machine lost the state that precedes the log. */
   get lacksState(): boolean {
     return this.#lacksState;
   }
 
-  /** Configuration changes up to here have been applied to the core. */
+  /** Index up to which configuration changes have been applied to the Raft core. */
   get confStateIndex(): number {
     return this.#confStateIndex;
   }
 
-  /** The members as of `confStateIndex`; another object whenever they have changed. */
+  /** The member list as of `confStateIndex`. Every change creates a new object. */
   get members(): MemberList {
     return this.#members;
   }
 
-  /** Takes a `storage-apply` message. */
+  /** Queues the entries of a `storage-apply` message. */
   push(message: Message): void {
     const { entries, responses } = message;
     const waiting = this.#entries.at(-1) ?? this.#inFlight?.entries.at(-1);
@@ -133,8 +132,8 @@ export class ApplyQueue {
   }
 
   /**
-   * A snapshot is being installed: the core has its configuration already, and what waits up to its
-   * index is in it. A batch under way is finished first.
+   * Drops queued entries covered by a snapshot that is being installed, and adopts its member list.
+   * An in-flight batch still completes first.
    */
   supersede({ index, members }: SnapshotMetadata): void {
     this.#entries = this.#entries.filter((entry) => entry.index > index);
@@ -143,9 +142,9 @@ export class ApplyQueue {
   }
 
   /**
-   * A snapshot was installed: its index is now this replica's.
+   * Advances the applied index to an installed snapshot.
    *
-   * @returns what to deliver to the core for the entries it stands for.
+   * @returns Responses for the Raft core, for the entries that the snapshot covers.
    */
   restored(index: number): readonly Message[] {
     this.#lastApplied = Math.max(this.#lastApplied, index);
@@ -153,7 +152,7 @@ export class ApplyQueue {
     return this.#takeResponses();
   }
 
-  /** The next work, when none is under way and something waits. */
+  /** Returns the next batch or configuration change, unless work is already in flight. */
   next(applyConfChange: ApplyConfChange): ApplyWork | undefined {
     const isBusy = this.#inFlight !== undefined || this.#savingConfiguration || this.#lacksState;
     if (isBusy || this.#entries.length === 0) return undefined;
@@ -193,33 +192,38 @@ export class ApplyQueue {
     return { type: "batch", batch };
   }
 
-  /** @throws EnvelopeError when this replica cannot apply the entry. */
+  /**
+   * Converts an entry to a command.
+   *
+   * @throws EnvelopeError if this replica cannot apply the entry.
+   */
   #commandOf({ index, term, command: bytes, context }: RaftLogEntry): LogCommand {
     const session = sessionPartOf(index, context);
     if (session === undefined) return { index, term, bytes };
     if (this.#servesSessions) return { index, term, bytes, session };
     throw new EnvelopeError(
-      `entry ${index} concerns client sessions, which the state machine of this replica does not ` +
-        "support: it must have a resultCodec on every member, or on none",
+      `entry ${index} uses client sessions, which the state machine of this replica does not ` +
+        "support: set a resultCodec on every member or on none",
     );
   }
 
-  /** The configuration is durable: the next batch may pass it. */
+  /** Resumes applying after the configuration has been persisted. */
   configurationSaved(): void {
     this.#savingConfiguration = false;
   }
 
-  /** Takes note of how long the batch under way kept everything else waiting, in milliseconds. */
-  pace(heldMs: number): void {
+  /** Adapts the batch size to how long the in-flight batch blocked the event loop. */
+  adaptBatchSize(blockedMs: number): void {
     const length = this.#inFlight?.entries.length ?? 0;
-    if (heldMs > BATCH_MS) this.#entriesMax = Math.max(1, Math.floor(length * BATCH_MS / heldMs));
-    else if (length === this.#entriesMax) this.#entriesMax *= 2;
+    if (blockedMs > BATCH_MS) {
+      this.#entriesMax = Math.max(1, Math.floor(length * BATCH_MS / blockedMs));
+    } else if (length === this.#entriesMax) this.#entriesMax *= 2;
   }
 
   /**
-   * The state machine has applied the batch under way.
+   * Completes the in-flight batch.
    *
-   * @throws StateMachineError when there is not one result a command.
+   * @throws StateMachineError unless there is one result per command.
    */
   applied(results: readonly unknown[]): AppliedEntries {
     if (this.#inFlight === undefined) throw new RaftInvariantError("no batch is being applied");
@@ -249,7 +253,7 @@ export class ApplyQueue {
   }
 }
 
-/** A leader's empty entry carries no command; an empty command of a caller has a context. */
+/** Distinguishes commands from a leader's no-op entry. Even an empty command has a context. */
 function carriesCommand(entry: RaftLogEntry): boolean {
   return entry.type === "normal" && (entry.context !== undefined || entry.command.length > 0);
 }

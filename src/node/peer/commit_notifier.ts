@@ -1,88 +1,92 @@
 /**
- * When followers learn what is committed. The core tells them at once, in an append without entries, and
- * each answers: with one write at a time that is half of all messages. But only a member needs to know at
- * once where somebody waits for what is applied. The others learn it with the next append or heartbeat.
+ * Suppresses commit notifications that no client is waiting for. The Raft core announces each new
+ * commit index with an empty append. With sequential writes, these and their responses are half of
+ * all messages.
  *
- * A member says so itself: the `context` of its append response is set while nobody waits there.
+ * A follower without pending requests or watchers sets `context` in its append response. It then
+ * learns the commit index from the next append or heartbeat instead.
  *
  * @module
  */
 
 import { createMessage, type Message, type PeerId } from "../../raft/mod.ts";
 
-const NOBODY_WAITS = Uint8Array.of(1);
+const NO_WAITERS = Uint8Array.of(1);
 
 /**
- * How many messages are held back from a follower that is not heard from. The next one leaves: by it the
- * core may ask whether appends were lost. With one alone, many would leave just before a response comes.
+ * Maximum empty appends withheld between two responses from a follower. The next one is sent,
+ * because the core may be probing for lost appends. With a limit of 1, many would be sent just
+ * before a response arrives.
  */
-const HELD_MAX = 2;
+const DEFERRALS_MAX = 2;
 
-/** What a leader knows of a follower. */
+/** The leader's commit notification state for one follower. */
 interface Follower {
-  /** How many more messages may be held back from it: none when somebody waits there. */
-  patience: number;
-  /** What it was not told yet. */
-  held: Message | undefined;
+  /** Number of further notifications that may be withheld. 0 if the follower has waiters. */
+  deferralsLeft: number;
+  /** The latest withheld notification. */
+  deferred: Message | undefined;
 }
 
-/** Holds back what only tells the commit index. */
-export class CommitNews {
-  readonly #isAwaited: () => boolean;
+/** Defers messages whose only purpose is to announce the commit index. */
+export class CommitNotifier {
+  readonly #hasWaiters: () => boolean;
   #term = 0;
   readonly #followers = new Map<PeerId, Follower>();
 
-  /** @param isAwaited whether somebody waits here for what is applied. */
-  constructor(isAwaited: () => boolean) {
-    this.#isAwaited = isAwaited;
+  /** `hasWaiters` returns whether local requests or watchers are waiting for commits. */
+  constructor(hasWaiters: () => boolean) {
+    this.#hasWaiters = hasWaiters;
   }
 
-  /** Sends a message of the core, by adding it to `messages`, or keeps it for later. */
+  /** Adds an outgoing message to `messages`, unless it is a deferrable commit notification. */
   send(message: Message, messages: Message[]): void {
-    if (message.type === "append-response" && !message.reject && !this.#isAwaited()) {
-      messages.push(createMessage({ ...message, context: NOBODY_WAITS }));
+    if (message.type === "append-response" && !message.reject && !this.#hasWaiters()) {
+      messages.push(createMessage({ ...message, context: NO_WAITERS }));
       return;
     }
     const follower = this.#followerOf(message.to, message.term);
     if (follower !== undefined) {
-      if (message.type === "append" && message.entries.length === 0 && follower.patience > 0) {
-        follower.patience--;
-        follower.held = message;
+      if (message.type === "append" && message.entries.length === 0 && follower.deferralsLeft > 0) {
+        follower.deferralsLeft--;
+        follower.deferred = message;
         return;
       }
-      if (message.type !== "append" && message.type !== "heartbeat") this.#tell(follower, messages);
-      follower.held = undefined;
+      if (message.type !== "append" && message.type !== "heartbeat") {
+        this.#flush(follower, messages);
+      }
+      follower.deferred = undefined;
     }
     messages.push(message);
   }
 
-  /** Takes note of a response to this leader. */
-  heard({ type, from, term, reject, context }: Message, messages: Message[]): void {
+  /** Records from an append response whether the follower has waiters. */
+  handleResponse({ type, from, term, reject, context }: Message, messages: Message[]): void {
     if (type !== "append-response") return;
     if (term !== this.#term) {
       this.#term = term;
       this.#followers.clear();
     }
-    const patience = context !== undefined && !reject ? HELD_MAX : 0;
+    const deferralsLeft = context !== undefined && !reject ? DEFERRALS_MAX : 0;
     const follower = this.#followers.get(from);
-    if (follower === undefined) this.#followers.set(from, { patience, held: undefined });
+    if (follower === undefined) this.#followers.set(from, { deferralsLeft, deferred: undefined });
     else {
-      follower.patience = patience;
-      if (patience === 0) this.#tell(follower, messages);
+      follower.deferralsLeft = deferralsLeft;
+      if (deferralsLeft === 0) this.#flush(follower, messages);
     }
   }
 
-  /** Tells everybody now: a change of the members may end the connection to some. */
-  tellAll(messages: Message[]): void {
-    for (const follower of this.#followers.values()) this.#tell(follower, messages);
+  /** Sends all withheld notifications, before a membership change can disconnect a follower. */
+  flushAll(messages: Message[]): void {
+    for (const follower of this.#followers.values()) this.#flush(follower, messages);
   }
 
   #followerOf(id: PeerId, term: number): Follower | undefined {
     return term === this.#term ? this.#followers.get(id) : undefined;
   }
 
-  #tell(follower: Follower, messages: Message[]): void {
-    if (follower.held !== undefined) messages.push(follower.held);
-    follower.held = undefined;
+  #flush(follower: Follower, messages: Message[]): void {
+    if (follower.deferred !== undefined) messages.push(follower.deferred);
+    follower.deferred = undefined;
   }
 }

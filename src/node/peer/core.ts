@@ -1,7 +1,6 @@
 /**
- * The consensus core of a peer, as its options ask for it, and the storage as it shall see it. Snapshots are
- * made by the state machine when they are sent: the core knows what they stand for, and nothing of what they
- * hold.
+ * Creates a peer's Raft core (`RawNode`) and its view of the storage. The core sees only snapshot
+ * metadata; the state machine produces the data when a snapshot is sent.
  *
  * @module
  */
@@ -19,16 +18,16 @@ import {
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 
-/** Ticks without a word from the leader after which a follower campaigns. */
+/** Default election timeout, in ticks. */
 export const ELECTION_TICK_DEFAULT = 10;
 
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * The log of a peer as its core sees it. What has been applied is committed, even when the stored commit index
- * is older: that may have been lost, as it is not written on its own.
+ * Wraps the log for the Raft core. Raises the stored commit index to `lastApplied`, because commit
+ * index updates are written lazily and may have been lost.
  *
- * @param describe what a snapshot would stand for that is made now; undefined while none can be made.
+ * @param describe Returns the metadata of a snapshot taken now, or undefined if unavailable.
  */
 export function coreStorage(
   storage: LogStorage,
@@ -51,7 +50,7 @@ export function coreStorage(
   };
 }
 
-/** The metadata of a snapshot of `index`; undefined when the log does not know that index. */
+/** Returns the metadata of a snapshot at `index`, or undefined if the log lacks that index. */
 export function describeSnapshot(
   storage: LogStorage,
   index: number,
@@ -67,10 +66,11 @@ export function describeSnapshot(
 }
 
 /**
- * Makes the core of a peer, which writes asynchronously.
+ * Creates a Raft core with asynchronous storage writes.
  *
- * @param storage the storage of the options, as the core shall see it.
- * @throws ConfigError when an option is invalid, RaftInvariantError when the storage is.
+ * @param storage The result of `coreStorage`.
+ * @throws ConfigError if an option is invalid.
+ * @throws RaftInvariantError if the storage is inconsistent.
  */
 export function createCore(
   options: PeerOptions,
@@ -94,8 +94,9 @@ export function createCore(
     checkQuorum: true,
     readOnly: "safe",
     stepDownOnRemoval: true,
-    // A leader that is removed may be the only one that knows it: others may need its vote, which it
-    // refuses where their logs are shorter, and it never campaigns itself.
+    // A removed leader may be the only member that knows its removal committed. It never campaigns
+    // and denies votes to shorter logs, so the others must learn the commit index from vote
+    // messages.
     commitByVote: true,
     logger: options.logger,
   });

@@ -1,15 +1,14 @@
 /**
- * What reaches a peer's core from outside. What other peers send is checked first; what is refused is
- * counted and reported, and changes nothing. Rejected are, besides what the core refuses itself:
+ * Validates incoming messages before they reach the Raft core. Rejected messages are counted and
+ * reported, and change no state. In addition to the core's own checks, this module rejects:
  *
- * - forwarded proposals that could be applied twice, or use the id of a removed member again,
- * - snapshots without their state, which comes by a call of its own,
- * - responses that the core would take for its own: without a term, or in its own name, by which it
- *   acknowledges to itself what is durable,
- * - all that would give a say to a voter that lost its data. Whoever joins begins as a learner, so a
- *   replica without a log that is asked for its vote, or offered a snapshot in which it votes, was a
- *   voter before and has forgotten what it voted and acknowledged. Its voice could elect a second leader
- *   in one term, or commit what nobody else holds (thesis §11.7.2).
+ * - Forwarded proposals that could be applied twice or would reuse a removed member's ID.
+ * - Snapshot messages that did not arrive with their data on a snapshot stream.
+ * - Responses with no term or with the receiver as sender, which the core would mistake for its own
+ *   storage acknowledgements.
+ * - Vote requests to a replica with no log, and snapshots that list it as a voter. New members
+ *   start as learners, so such a replica is a voter that lost its data. It could help elect two
+ *   leaders in one term, or commit entries that no quorum holds (thesis §11.7.2).
  *
  * @module
  */
@@ -28,172 +27,177 @@ import {
   toConfChangeV2,
 } from "../../raft/mod.ts";
 import { MessageRejectedError } from "../contract/errors.ts";
-import type { CommitNews } from "./commit_notifier.ts";
+import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
-import type { LostLogWatch } from "./log_loss.ts";
+import type { LogLossDetector } from "./log_loss.ts";
 import { reusedId } from "../common/member_list.ts";
 import type { PeerStorage } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
-/** Kinds whose sender always has a term; a refused pre-vote may come from a peer that has seen none. */
-const IN_A_TERM: ReadonlySet<MessageType> = new Set<MessageType>([
+/** Message types that must carry a term. A pre-vote rejection may come from a peer at term 0. */
+const REQUIRES_TERM: ReadonlySet<MessageType> = new Set<MessageType>([
   "append-response",
   "heartbeat-response",
   "vote-response",
   "timeout-now",
 ]);
 
-/** Kinds by which a peer answers itself as well. */
-const TO_ITSELF: ReadonlySet<MessageType> = new Set<MessageType>([
+/** Response types that a peer also sends to itself. */
+const SELF_ADDRESSED: ReadonlySet<MessageType> = new Set<MessageType>([
   "append-response",
   "vote-response",
   "pre-vote-response",
 ]);
 
-/** What a `CoreInput` is made of. */
-export interface CoreInputParts {
+/** Dependencies of a `CoreInput`. */
+export interface CoreInputDeps {
   readonly id: PeerId;
   readonly core: RawNode;
   readonly storage: Pick<PeerStorage, "lastIndex">;
-  /** The members as the log has recorded them. */
+  /** Returns the replicated member list. */
   readonly members: () => MemberList;
   readonly counters: PeerCounters;
-  readonly lostLog: LostLogWatch;
-  readonly news: CommitNews;
+  readonly lostLog: LogLossDetector;
+  readonly commitNotifier: CommitNotifier;
 }
 
-/** The incoming side of a peer's core. */
+/** Validates incoming messages and passes them to the Raft core. */
 export class CoreInput {
-  readonly #parts: CoreInputParts;
+  readonly #deps: CoreInputDeps;
   readonly #forwarded = new ForwardedProposals();
   #hasLog: boolean;
-  /** The term of the last heartbeat that this replica has answered. */
-  #answeredTerm = 0;
+  /** Term of the last heartbeat that this replica acknowledged. */
+  #acknowledgedTerm = 0;
 
-  constructor(parts: CoreInputParts) {
-    this.#parts = parts;
-    this.#hasLog = parts.storage.lastIndex() > 0;
+  constructor(deps: CoreInputDeps) {
+    this.#deps = deps;
+    this.#hasLog = deps.storage.lastIndex() > 0;
   }
 
   /**
-   * Whether it has answered a heartbeat of this term, so that its word confirms the leader. Without a log, or
-   * with a part of it lost, it does not answer in full.
+   * Whether this replica acknowledged a heartbeat in the current term, and so can count toward a
+   * ReadIndex quorum. False if its log is empty or has lost entries.
    */
-  get hasAnsweredLeader(): boolean {
-    return this.#answeredTerm === this.#parts.core.basicStatus().hardState.currentTerm;
+  get hasAcknowledgedLeader(): boolean {
+    return this.#acknowledgedTerm === this.#deps.core.basicStatus().hardState.currentTerm;
   }
 
-  /** Takes a message of another peer. */
+  /** Handles a message from another peer. */
   receive(message: Message, effects: PeerEffects): void {
-    const { core, counters, lostLog, news } = this.#parts;
+    const { core, counters, lostLog, commitNotifier } = this.#deps;
     counters.messagesReceived++;
     if (!lostLog.admits(message, () => core.status())) return;
-    const refusal = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
-    if (refusal !== undefined) return this.refuse(refusal, effects);
+    const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
+    if (rejection !== undefined) return this.reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
-    news.heard(message, effects.messages);
-    // The response of a replica without a log must not confirm a leader to those who read.
+    commitNotifier.handleResponse(message, effects.messages);
+    // A replica without a log must not count toward a ReadIndex quorum.
     const isSilenced = !this.#hasLog && message.type === "heartbeat";
     this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);
   }
 
-  /** Takes the message of a snapshot whose state has arrived whole. */
+  /** Handles a snapshot message once its data has fully arrived. */
   receiveSnapshot(message: Message, effects: PeerEffects): void {
-    this.#parts.counters.messagesReceived++;
+    this.#deps.counters.messagesReceived++;
     this.step(message, effects);
   }
 
   /**
-   * Why this replica must not take part in what a message asks for, as it has lost its data; undefined
-   * when it may. Asked about snapshots before their state is sent, too.
+   * Returns an error if the message shows that this replica is a voter that lost its data. Also
+   * called for a snapshot offer, before its data is sent.
    */
   rejectionOf({ type, snapshot }: Message): RaftError | undefined {
     if (this.#hasLog) return undefined;
-    const { id, storage } = this.#parts;
+    const { id, storage } = this.#deps;
     this.#hasLog = storage.lastIndex() > 0;
     if (this.#hasLog) return undefined;
     if (type === "vote" || type === "pre-vote") {
-      return lostVoterError(id, "it is asked for its vote");
+      return lostVoterError(id, "it received a vote request");
     }
     const confState = snapshot?.metadata.confState;
     const votes = confState?.voters.includes(id) || confState?.votersOutgoing.includes(id);
-    return votes ? lostVoterError(id, "a snapshot has it as a voter") : undefined;
+    return votes ? lostVoterError(id, "a snapshot lists it as a voter") : undefined;
   }
 
-  /** Gives a message to the core, whoever it comes from. */
+  /** Passes a local or already validated message to the Raft core. */
   step(message: Message, effects: PeerEffects): void {
-    const { core, storage, lostLog } = this.#parts;
+    const { core, storage, lostLog } = this.#deps;
     const error = core.step(message);
     if (error === undefined) {
-      if (message.type === "heartbeat" && this.#hasLog) this.#answeredTerm = message.term;
+      if (message.type === "heartbeat" && this.#hasLog) this.#acknowledgedTerm = message.term;
       return;
     }
     if (message.type !== "heartbeat" || message.commit <= storage.lastIndex()) {
-      return this.refuse(error, effects);
+      return this.reject(error, effects);
     }
-    // A leader lets a follower commit only what that has acknowledged.
-    this.#answeredTerm = 0;
+    // A heartbeat's commit index never exceeds what the follower acknowledged, so this log has lost
+    // entries.
+    this.#acknowledgedTerm = 0;
     lostLog.lost(message.term, effects);
-    // It follows all the same, but commits nothing, and confirms no leader to those who read.
+    // Keep following the leader, but do not commit or count toward a ReadIndex quorum.
     core.step(createMessage({ ...message, commit: 0, context: undefined }));
   }
 
-  /** Counts and reports what was refused. */
-  refuse(error: RaftError, effects: PeerEffects): void {
-    this.#parts.counters.messagesRejected++;
-    effects.refused.push(error);
+  /** Counts and reports a rejected message. */
+  reject(error: RaftError, effects: PeerEffects): void {
+    this.#deps.counters.messagesRejected++;
+    effects.messageErrors.push(error);
   }
 
   #rejectionOfForged({ type, from, term }: Message): RaftError | undefined {
-    if (from === this.#parts.id && TO_ITSELF.has(type)) {
-      return new MessageRejectedError("OWN_NAME", `a ${type} in its own name`);
+    if (from === this.#deps.id && SELF_ADDRESSED.has(type)) {
+      return new MessageRejectedError(
+        "SENDER_IS_RECEIVER",
+        `${type} names the receiver as its sender`,
+      );
     }
-    if (term === 0 && IN_A_TERM.has(type)) {
+    if (term === 0 && REQUIRES_TERM.has(type)) {
       return new MessageRejectedError("TERM_MISSING", `${type} from ${from} has no term`);
     }
     if (type !== "snapshot") return undefined;
-    const text = "a snapshot came as a message, without its state";
+    const text = "a snapshot message arrived without its data";
     return new MessageRejectedError("SNAPSHOT_UNSUPPORTED", text);
   }
 
-  /** Takes what of a forwarded proposal may be appended, as of the state right now. */
+  /** Validates and deduplicates forwarded proposals against the current role and term. */
   #receiveProposals(message: Message, effects: PeerEffects): void {
-    const { softState, hardState } = this.#parts.core.basicStatus();
+    const { softState, hardState } = this.#deps.core.basicStatus();
     if (softState.role !== "leader") {
-      const text = "a forwarded proposal came to a member that does not lead";
-      return this.refuse(new MessageRejectedError("NOT_LEADING", text), effects);
+      const text = "a proposal was forwarded to a member that is not the leader";
+      return this.reject(new MessageRejectedError("NOT_LEADING", text), effects);
     }
-    const members = this.#parts.members();
+    const members = this.#deps.members();
     const reused = message.entries.map((entry) => reusedBy(entry, members)).find(Boolean);
     if (reused !== undefined) {
-      const text = `a change would use the id ${reused} of a removed member again`;
-      return this.refuse(new MessageRejectedError("PEER_ID_USED", text), effects);
+      const text = `the membership change reuses ID ${reused} of a removed member`;
+      return this.reject(new MessageRejectedError("PEER_ID_USED", text), effects);
     }
     const fresh = this.#forwarded.filter(message, hardState.currentTerm);
     if (fresh !== message) {
-      const text = "a forwarded proposal was repeated, or meant for another term";
-      this.refuse(new MessageRejectedError("STALE_PROPOSAL", text), effects);
+      const text = "a forwarded proposal is a duplicate or belongs to another term";
+      this.reject(new MessageRejectedError("STALE_PROPOSAL", text), effects);
     }
     if (fresh !== undefined) this.step(fresh, effects);
   }
 }
 
-/** The id of a removed member that an entry would use again. */
+/** Returns the ID of a removed member that the entry would reuse, if any. */
 function reusedBy(entry: RaftLogEntry, members: MemberList): PeerId | undefined {
   if (entry.type === "normal") return undefined;
   try {
     return reusedId(members, toConfChangeV2(decodeConfChange(entry.type, entry.command)));
   } catch (error) {
-    // The core refuses what is malformed.
+    // The Raft core rejects malformed changes.
     if (error instanceof ConfChangeError) return undefined;
     throw error;
   }
 }
 
-/** What is said of a voter that lost its data. @param how how that was found out. */
-export function lostVoterError(peerId: PeerId, how: string): MessageRejectedError {
-  const text = `peer ${peerId} has no log, and ${how}: it was a voter and has lost its data, so ` +
-    "it takes no part; remove it from its region, and add a new member with an id never used";
+/** Creates the error for a voter that lost its data. `evidence` says how the loss was detected. */
+export function lostVoterError(peerId: PeerId, evidence: string): MessageRejectedError {
+  const text =
+    `peer ${peerId} has no log, but ${evidence}: it was a voter and has lost its data; ` +
+    "remove it from its region and add a new member with an unused ID";
   return new MessageRejectedError("VOTER_WITHOUT_LOG", text);
 }

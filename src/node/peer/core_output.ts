@@ -1,7 +1,6 @@
 /**
- * What a peer's core hands out, a Ready at a time, turned into effects: messages leave or wait for the
- * write they depend on, writes and committed entries go to their queues, and what completes is delivered
- * back to the core.
+ * Converts each `Ready` of the Raft core to effects. Messages are sent or wait for the write they
+ * depend on, writes and committed entries are queued, and completions go back to the core.
  *
  * @module
  */
@@ -15,36 +14,36 @@ import {
 } from "../../raft/mod.ts";
 import type { AppendQueue } from "./append_queue.ts";
 import type { ApplyQueue } from "./apply_queue.ts";
-import type { CommitNews } from "./commit_notifier.ts";
+import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
-import type { LostLogWatch } from "./log_loss.ts";
+import type { LogLossDetector } from "./log_loss.ts";
 import type { MemberChanges } from "./member_changes.ts";
 import type { ReadQueue } from "./reads.ts";
 
-/** What a `CoreOutput` is made of. */
-export interface CoreOutputParts {
+/** Dependencies of a `CoreOutput`. */
+export interface CoreOutputDeps {
   readonly id: PeerId;
   readonly core: RawNode;
   readonly appends: AppendQueue;
   readonly applies: ApplyQueue;
-  readonly news: CommitNews;
+  readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly changes: MemberChanges;
-  readonly lostLog: LostLogWatch;
-  /** Whether nothing but a request to take over leadership may leave; see `disk_watchdog.ts`. */
+  readonly lostLog: LogLossDetector;
+  /** Whether a disk stall suppresses all messages except `timeout-now`. See `disk_watchdog.ts`. */
   readonly isSilent: () => boolean;
-  /** Gives a message to the core. */
+  /** Passes a message to the Raft core. */
   readonly step: (message: Message, effects: PeerEffects) => void;
 }
 
-/** The outgoing side of a peer's core. */
+/** Converts the Raft core's output to effects. */
 export class CoreOutput {
-  readonly #parts: CoreOutputParts;
-  /** A snapshot that is being written, by the id of its write. */
+  readonly #deps: CoreOutputDeps;
+  /** The snapshot being installed, and the ID of its write. */
   #snapshot: { readonly appendId: number; readonly snapshot: Snapshot } | undefined;
 
-  constructor(parts: CoreOutputParts) {
-    this.#parts = parts;
+  constructor(deps: CoreOutputDeps) {
+    this.#deps = deps;
   }
 
   /** Whether a snapshot is being written and installed. */
@@ -52,13 +51,13 @@ export class CoreOutput {
     return this.#snapshot !== undefined;
   }
 
-  /** Takes a Ready, and a further one only when there are responses that no write delays. */
+  /** Processes a `Ready`, and repeats while it yields responses that need not wait for a write. */
   takeReady(effects: PeerEffects): void {
-    const { core, applies, reads, isSilent } = this.#parts;
+    const { core, applies, reads, isSilent } = this.#deps;
     while (core.hasReady()) {
       const ready = core.ready();
       const silent = isSilent();
-      const kept: Message[] = [];
+      const suppressed: Message[] = [];
       let responses: readonly Message[] = [];
       for (const message of waitForTerm(ready.messages)) {
         if (message.type === "storage-append") {
@@ -68,20 +67,20 @@ export class CoreOutput {
         } else if (!silent || message.type === "timeout-now") {
           this.#send(message, effects);
         } else if (message.type === "snapshot") {
-          kept.push(message);
+          suppressed.push(message);
         }
       }
-      // Nobody else will ever tell the core what became of them.
-      for (const { to } of kept) core.reportSnapshot(to, "failure");
+      // Suppressed snapshots never reach the sender, so report their failure here.
+      for (const { to } of suppressed) core.reportSnapshot(to, "failure");
       for (const state of ready.readStates) reads.confirm(state);
       if (responses.length === 0) return;
       this.deliver(responses, effects);
     }
   }
 
-  /** Delivers what waited for the storage: to the core, or to other peers. */
+  /** Delivers responses that were waiting for storage, to the local core or to other peers. */
   deliver(messages: readonly Message[], effects: PeerEffects): void {
-    const { id, step } = this.#parts;
+    const { id, step } = this.#deps;
     for (const message of messages) {
       if (message.to === id) step(message, effects);
       else this.#send(message, effects);
@@ -89,11 +88,11 @@ export class CoreOutput {
   }
 
   /**
-   * A write is durable, and with it the snapshot it carried is installed; `restored` is then called
-   * before what waited for it is delivered.
+   * Completes a durable write and delivers its responses. If the write installed a snapshot, calls
+   * `restored` first.
    */
   appended(id: number, restored: () => void, effects: PeerEffects): void {
-    const { appends, applies } = this.#parts;
+    const { appends, applies } = this.#deps;
     const responses = appends.complete(id);
     let superseded: readonly Message[] = [];
     if (this.#snapshot?.appendId === id) {
@@ -106,7 +105,7 @@ export class CoreOutput {
   }
 
   #append(message: Message, effects: PeerEffects): readonly Message[] {
-    const { changes, appends, applies } = this.#parts;
+    const { changes, appends, applies } = this.#deps;
     changes.appended(message.entries);
     const responses = appends.push(message, effects.appends);
     if (message.snapshot !== undefined) {
@@ -118,18 +117,17 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, news } = this.#parts;
-    if (!lostLog.mayLeave(message)) return;
+    const { lostLog, commitNotifier } = this.#deps;
+    if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
-    else news.send(message, effects.messages);
+    else commitNotifier.send(message, effects.messages);
   }
 }
 
 /**
- * Requests for a vote wait until the term and the candidate's own vote are durable (thesis §3.8). A
- * candidate that could forget them could win by the votes of others, append, crash, and be elected
- * again in the same term with another log: two entries of equal index and term. The core hands them
- * out before the write of the same Ready that saves that term.
+ * Delays vote requests until the candidate's term and own vote are durable (thesis §3.8); the core
+ * emits them before that write. Otherwise a candidate could win, append, crash, and win the same
+ * term again, producing different entries with the same index and term.
  */
 function waitForTerm(messages: readonly Message[]): readonly Message[] {
   if (messages.length === 0 || !messages.some(({ type }) => type === "vote")) return messages;

@@ -1,25 +1,24 @@
 /**
- * A leader whose disk hangs must not lead: nothing it appends itself becomes durable, and a write
- * that hangs may never return. When the oldest write has been under way for an election timeout, the
- * leader asks the most advanced voter to take over and falls silent: no heartbeats, no appends; the
- * others elect a leader within an election timeout. The core does not tick meanwhile, so that it does
- * not campaign either. When the write returns, the peer goes on as whatever it is by then.
+ * Disk stall detection. When a leader's oldest write has been in flight for an election timeout, it
+ * transfers leadership to the most up-to-date voter and stops sending heartbeats and appends, so
+ * that the others elect a new leader. The core does not tick during the stall and therefore cannot
+ * campaign. Normal operation resumes when the write completes.
  *
  * @module
  */
 
 import { type Logger, NO_PEER, type PeerId, type ReplicationStatus } from "../../raft/mod.ts";
 
-/** Decides whether the disk hangs. */
-export class DiskWatch {
+/** Detects disk stalls from the age of the oldest in-flight write. */
+export class DiskWatchdog {
   readonly #ticksMax: number;
   readonly #logger: Logger;
   readonly #name: string;
-  #hangs = false;
+  #isStalled = false;
 
   /**
-   * @param ticksMax from how many ticks on a write hangs: an election timeout.
-   * @param name what log lines begin with.
+   * @param ticksMax Write age that counts as a stall: one election timeout.
+   * @param name Prefix for log lines.
    */
   constructor(ticksMax: number, logger: Logger, name: string) {
     this.#ticksMax = ticksMax;
@@ -27,28 +26,28 @@ export class DiskWatch {
     this.#name = name;
   }
 
-  /** Whether the oldest write has been under way for too long. */
-  get hangs(): boolean {
-    return this.#hangs;
+  /** Whether the disk is currently stalled. */
+  get isStalled(): boolean {
+    return this.#isStalled;
   }
 
-  /** Takes the age of the oldest write; says what has changed. */
-  observe(oldestTicks: number): "hangs" | "answers" | undefined {
-    const hangs = oldestTicks >= this.#ticksMax;
-    if (hangs === this.#hangs) return undefined;
-    this.#hangs = hangs;
-    if (hangs) {
+  /** Updates the stall state from the oldest write's age, and returns the transition, if any. */
+  observe(oldestTicks: number): "stalled" | "recovered" | undefined {
+    const isStalled = oldestTicks >= this.#ticksMax;
+    if (isStalled === this.#isStalled) return undefined;
+    this.#isStalled = isStalled;
+    if (isStalled) {
       this.#logger.warn(
-        `${this.#name} a write has been under way for ${oldestTicks} ticks: the disk hangs`,
+        `${this.#name} disk stall: a write has been in flight for ${oldestTicks} ticks`,
       );
     } else {
-      this.#logger.info(`${this.#name} the disk answers again`);
+      this.#logger.info(`${this.#name} the disk has recovered from a stall`);
     }
-    return hangs ? "hangs" : "answers";
+    return isStalled ? "stalled" : "recovered";
   }
 }
 
-/** The voter, other than the leader itself, that is alive and has most of its log; or 0. */
+/** Returns the active voter with the highest match index, excluding the leader, or 0 if none. */
 export function mostAdvancedVoter(
   leader: PeerId,
   progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined,
@@ -57,7 +56,7 @@ export function mostAdvancedVoter(
   let best = NO_PEER;
   let bestIndex = -1;
   for (const [id, replica] of progress ?? []) {
-    // One that cannot be reached, or lacks much, is not replicated to.
+    // A follower outside the `replicate` state is unreachable or far behind.
     if (id === leader || replica.learner || replica.state !== "replicate") continue;
     if (!isAlive(id)) continue;
     if (replica.matchIndex <= bestIndex) continue;

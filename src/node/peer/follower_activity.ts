@@ -1,38 +1,37 @@
 /**
- * Which followers a leader has heard from lately. The core forgets that at every check of the quorum,
- * at the end of each election timeout, and learns it anew; this remembers over the gap.
+ * Tracks when each follower was last active. The core's `recentActive` flag is not enough, because
+ * CheckQuorum resets it every election timeout.
  *
  * @module
  */
 
 import type { PeerId, ReplicationStatus } from "../../raft/mod.ts";
 
-/** The followers of a leader. */
-export class Activity {
+/** The last active tick of each follower. */
+export class FollowerActivity {
   readonly #electionTick: number;
   #ticks = 0;
-  #heard = new Map<PeerId, number>();
+  #lastActive = new Map<PeerId, number>();
 
-  /** @param electionTick an election timeout, in ticks. */
   constructor(electionTick: number) {
     this.#electionTick = electionTick;
   }
 
-  /** A tick passes. @param progress the followers, undefined unless this replica leads. */
+  /** Samples follower activity. `progress` is undefined unless this replica is the leader. */
   tick(progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined): void {
     this.#ticks++;
-    const heard = new Map<PeerId, number>();
+    const lastActive = new Map<PeerId, number>();
     for (const [id, { recentActive }] of progress ?? []) {
-      // A new one has the benefit of the doubt.
-      const before = this.#heard.get(id) ?? this.#ticks;
-      heard.set(id, recentActive ? this.#ticks : before);
+      // A newly tracked follower starts as active.
+      const before = this.#lastActive.get(id) ?? this.#ticks;
+      lastActive.set(id, recentActive ? this.#ticks : before);
     }
-    this.#heard = heard;
+    this.#lastActive = lastActive;
   }
 
-  /** Whether it was heard from within so many election timeouts. */
+  /** Returns whether a follower was active within the last `timeouts` election timeouts. */
   isAlive(id: PeerId, timeouts: number): boolean {
-    const heard = this.#heard.get(id);
-    return heard === undefined || this.#ticks - heard <= timeouts * this.#electionTick;
+    const lastActive = this.#lastActive.get(id);
+    return lastActive === undefined || this.#ticks - lastActive <= timeouts * this.#electionTick;
   }
 }

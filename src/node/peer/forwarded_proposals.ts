@@ -1,12 +1,11 @@
 /**
- * What a leader does with proposals that other members forward to it. A network may repeat or delay
- * a message, and a repeated proposal would be applied twice. So a forwarded proposal names the term
- * of the leader it is meant for, and that leader takes it in that term only, and only once; a member
- * that does not lead drops it instead of forwarding it further. It follows that
+ * Deduplicates proposals forwarded to the leader, since the network may duplicate or delay them.
+ * Each proposal names its leader's term and is accepted at most once, in that term only.
+ * Non-leaders drop it instead of forwarding it again. Therefore:
  *
- * - no attempt of a proposal is ever in the log twice, and
- * - an attempt made for term T is in the log as an entry of term T or not at all: once an entry of a
- *   later term has been applied without it, it is certain never to take effect.
+ * - No proposal attempt appears in the log twice.
+ * - An attempt for term T is either an entry of term T or absent. Once an entry of a later term is
+ *   applied without it, it can never take effect.
  *
  * @module
  */
@@ -19,8 +18,8 @@ const WINDOW_BITS = 2 * PENDING_PROPOSALS_BOUND;
 const ORIGINS_MAX = 512;
 
 /**
- * Remembers which sequence numbers of one origin were seen: exactly within the newest 65,536, and
- * "seen" for all that are older, which refuses more than it must but never too little.
+ * Sliding window over the newest 65,536 sequence numbers of one origin. Older numbers count as
+ * seen, so a duplicate is never accepted.
  */
 class SequenceWindow {
   readonly #bits = new Uint32Array(WINDOW_BITS / 32);
@@ -55,17 +54,17 @@ class SequenceWindow {
 }
 
 /**
- * Lets each forwarded proposal through once. It remembers 512 incarnations of origins a term (8 KiB
- * each); proposals of further ones are dropped until the term changes.
+ * Accepts each forwarded proposal at most once. Tracks up to 512 peer incarnations per term (8 KiB
+ * each) and drops proposals from any others until the term changes.
  */
 export class ForwardedProposals {
   #term = 0;
   readonly #windows = new Map<string, SequenceWindow>();
 
   /**
-   * What of a forwarded `propose` message a leader in `term` may append: the message itself, one
-   * with fewer entries, or undefined when nothing is left. Entries without a proposal id
-   * (configuration changes) pass: to repeat them changes nothing.
+   * Removes duplicate and wrong-term entries from a forwarded `propose` message. Returns the same
+   * object if none were removed, and undefined if all were. Configuration changes have no proposal
+   * ID and always pass, because repeating them is harmless.
    */
   filter(message: Message, term: number): Message | undefined {
     if (term !== this.#term) {

@@ -1,11 +1,10 @@
 /**
- * A replica whose log has lost what it acknowledged, as when its disk was put back to an earlier state.
- * It cannot catch up: the leader goes on after what was acknowledged, the replica refuses that, and
- * they would repeat this as fast as the network allows. Here the leader repeats it once a tick, and
- * both say what is wrong.
+ * Handles a replica that lost acknowledged entries, for example after a disk rollback. It cannot
+ * catch up, because the leader keeps sending from its match index and it keeps rejecting. This
+ * module throttles that loop to once per tick and logs the problem on both sides.
  *
- * Such a replica has no say in elections, as its vote could bring a leader that lacks what was committed
- * with its help (thesis §11.7.2). Only a later leader, elected without it, gives it all it lacks.
+ * The replica is excluded from elections, because its vote could elect a leader that lacks
+ * committed entries (thesis §11.7.2). Only a later leader, elected without it, can repair its log.
  *
  * @module
  */
@@ -14,31 +13,30 @@ import type { Logger, Message, MessageType, PeerId, Status } from "../../raft/mo
 import type { AppendWork, PeerEffects } from "../contract/events.ts";
 import type { PeerStorage } from "../contract/peer_options.ts";
 
-/** For how many ticks a follower refuses before the leader warns: a network may repeat messages. */
-const REJECTIONS_TOLD = 5;
+/** Ticks of repeated rejections before the leader warns. A few may be network duplicates. */
+const REJECTIONS_BEFORE_WARNING = 5;
 
 const ADVICE =
-  "Remove it from its region, and add a new member with an id never used and an empty folder";
+  "Remove it from its region and add a new member with an unused ID and an empty data directory";
 
-/** What is said of a replica that lacks what it has acknowledged. */
-const PROBLEM = `part of its log is lost, which it had acknowledged: it cannot catch up. ${ADVICE}`;
+/** Log and status message of a replica that lost acknowledged entries. */
+const PROBLEM = `the replica has lost acknowledged log entries and cannot catch up. ${ADVICE}`;
 
-/** Kinds by which a leader is elected. */
-const ELECTING: ReadonlySet<MessageType> = new Set<MessageType>([
+const ELECTION_MESSAGES: ReadonlySet<MessageType> = new Set<MessageType>([
   "vote",
   "pre-vote",
   "timeout-now",
 ]);
 
-/** A follower that refuses what it has acknowledged. */
+/** A follower that rejects appends at an index it already acknowledged. */
 interface LostFollower {
-  /** The refusal that waits for the next tick. */
-  held: Message | undefined;
-  refusals: number;
+  /** The rejection deferred to the next tick. */
+  deferred: Message | undefined;
+  rejections: number;
 }
 
-/** Watches the log of one replica, and those of its followers while it leads. */
-export class LostLogWatch {
+/** Detects lost log entries on this replica and, on a leader, on its followers. */
+export class LogLossDetector {
   readonly #logger: Logger;
   readonly #name: string;
   readonly #followers = new Map<PeerId, LostFollower>();
@@ -47,8 +45,8 @@ export class LostLogWatch {
   #lostTerm: number;
 
   /**
-   * @param name of the replica, at the beginning of a line.
-   * @param save the write that saves the term of a leader that has counted on entries which are lost.
+   * @param name Prefix for log lines.
+   * @param save Creates the write that records the term in which a loss was detected.
    */
   constructor(
     logger: Logger,
@@ -64,23 +62,23 @@ export class LostLogWatch {
     if (this.#isLost) this.#logger.error(`${name} ${PROBLEM}`);
   }
 
-  /** Why this replica cannot catch up, and what to do; undefined when it can. */
+  /** If this replica cannot catch up, the reason and the fix. */
   get problem(): string | undefined {
     return this.#isLost ? PROBLEM : undefined;
   }
 
   /**
-   * Whether this replica lacks what it has acknowledged. An entry of a later leader ends that: all that was
-   * committed before stands in front of it.
+   * Whether this replica is missing acknowledged entries. An entry from a later term clears the
+   * condition, because all previously committed entries precede it.
    */
   get #isLost(): boolean {
     if (this.#lostTerm === 0) return false;
     return this.#storage.term(this.#storage.lastIndex()) <= this.#lostTerm;
   }
 
-  /** Whether the core may see a message now; a leader's sees a refusal that is repeated at the next tick. */
+  /** Returns whether the core may process a message now. Repeated rejections wait for `tick`. */
   admits(message: Message, status: () => Status): boolean {
-    if (ELECTING.has(message.type)) return !this.#isLost;
+    if (ELECTION_MESSAGES.has(message.type)) return !this.#isLost;
     if (message.type !== "append-response") return true;
     const { from, index, reject } = message;
     if (!reject) {
@@ -88,44 +86,44 @@ export class LostLogWatch {
       return true;
     }
     const { progress, hardState } = status();
-    const isNews = message.term !== hardState.currentTerm || message.requestSnapshot !== 0 ||
+    const isExpected = message.term !== hardState.currentTerm || message.requestSnapshot !== 0 ||
       index > (progress?.get(from)?.matchIndex ?? 0);
-    if (isNews) return true;
+    if (isExpected) return true;
     const follower = this.#followers.get(from);
     if (follower === undefined) {
-      this.#followers.set(from, { held: undefined, refusals: 1 });
+      this.#followers.set(from, { deferred: undefined, rejections: 1 });
       return true;
     }
-    follower.held = message;
+    follower.deferred = message;
     return false;
   }
 
-  /** A tick has passed: the refusals that the core may see now. */
+  /** Returns the deferred append rejections, at most one per follower. */
   tick(): Message[] {
     const due: Message[] = [];
     for (const [peerId, follower] of this.#followers) {
-      const { held } = follower;
-      if (held === undefined) continue;
-      follower.held = undefined;
-      due.push(held);
-      if (++follower.refusals !== REJECTIONS_TOLD) continue;
+      const { deferred } = follower;
+      if (deferred === undefined) continue;
+      follower.deferred = undefined;
+      due.push(deferred);
+      if (++follower.rejections !== REJECTIONS_BEFORE_WARNING) continue;
       this.#logger.warn(
-        `${this.#name} peer ${peerId} lacks entries that it has acknowledged, up to ${held.index}: part ` +
-          `of its log is lost, and it cannot catch up. ${ADVICE}`,
+        `${this.#name} peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
+          `and cannot catch up. ${ADVICE}`,
       );
     }
     return due;
   }
 
-  /** Whether a message of this replica may leave. */
-  mayLeave({ type }: Message): boolean {
-    return !ELECTING.has(type) || !this.#isLost;
+  /** Returns whether this replica may send a message. Log loss blocks election messages. */
+  maySend({ type }: Message): boolean {
+    return !ELECTION_MESSAGES.has(type) || !this.#isLost;
   }
 
   /**
-   * The leader of `term` has committed entries because this replica has them, which it has not. That is
-   * saved, as a restart would forget it, and might come when votes are asked for. Nothing less proves a loss:
-   * a healthy replica refuses one append many times where a network has held back what the leader repeated.
+   * Records that the leader of `term` committed entries that this replica acknowledged but no
+   * longer has. The term is persisted so that the replica still abstains after a restart. Repeated
+   * rejections alone prove no loss: delayed retransmissions cause them on healthy replicas too.
    */
   lost(term: number, effects: PeerEffects): void {
     if (term <= this.#lostTerm) return;

@@ -1,6 +1,5 @@
 /**
- * The change of a region's members that its leader has under way: one at a time (thesis §4.1), checked
- * before it is proposed, followed until it is applied.
+ * Validates, proposes and tracks membership changes on the leader, one at a time (thesis §4.1).
  *
  * @module
  */
@@ -28,34 +27,34 @@ import {
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext } from "../common/member_list.ts";
 
-/** How far a learner may be behind the leader's log when it is promoted, in entries. */
+/** Maximum number of entries by which a learner may lag the leader when it is promoted. */
 export const PROMOTION_LAG_MAX = 1_024;
 
-/** What of the core the changes need. */
+/** The subset of the Raft core that membership changes need. */
 export interface ChangeCore {
   status(): Status;
   proposeConfChange(change: ConfChange | ConfChangeV2): void;
 }
 
-/** What is known of other peers. */
+/** Peer information used to validate membership changes. */
 export interface KnownPeers {
-  /** The node a peer lives on, or 0. */
+  /** Returns the node that hosts a peer, or 0 if unknown. */
   nodeOf(peerId: PeerId): number;
-  /** Whether the leader has heard from it lately. */
+  /** Returns whether a peer was recently active. */
   isAlive(peerId: PeerId): boolean;
-  /** The members as the log has recorded them. */
+  /** Returns the replicated member list. */
   list(): MemberList;
 }
 
 interface Pending {
   readonly request: MemberChangeRequest;
   readonly sequence: number;
-  /** Where it was appended; 0 until it is seen on its way to the disk. */
+  /** Log index of the change. 0 until the entry appears in a log write. */
   index: number;
   applied: boolean;
 }
 
-/** The change under way. */
+/** Tracks the leader's pending membership change. */
 export class MemberChanges {
   readonly #peerId: PeerId;
   readonly #epoch: number;
@@ -76,11 +75,11 @@ export class MemberChanges {
     this.#peers = peers;
   }
 
-  /** Takes a request: proposes it, or rejects it. */
+  /** Validates a change, then proposes or rejects it. */
   add(request: MemberChangeRequest, effects: PeerEffects): void {
     const status = this.#core().status();
-    const refusal = this.#refusal(request.change, status);
-    if (refusal !== undefined) return reject(request, refusal, effects);
+    const rejection = this.#rejection(request.change, status);
+    if (rejection !== undefined) return reject(request, rejection, effects);
     const sequence = ++this.#sequence;
     const context = encodeChangeContext({
       id: [this.#peerId, this.#epoch, sequence],
@@ -91,28 +90,28 @@ export class MemberChanges {
       this.#core().proposeConfChange(encode(request.change, learners, context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
-      return reject(request, new MembershipError("NOT_TAKEN", error.message, false), effects);
+      return reject(request, new MembershipError("NOT_ACCEPTED", error.message, false), effects);
     }
     this.#pending = { request, sequence, index: 0, applied: false };
   }
 
-  /** Entries are on their way to the disk: a leader's change is among them, or was not taken. */
+  /** Records the log index of the pending change if it is among the entries being written. */
   appended(entries: readonly RaftLogEntry[]): void {
     const pending = this.#pending;
     if (pending === undefined || pending.index !== 0) return;
     pending.index = entries.find((entry) => this.#isPending(entry))?.index ?? 0;
   }
 
-  /** All that follows from the events is under way. */
+  /** Rejects the pending change if the core did not append it. Call after processing `Ready`. */
   settleRejected(effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined || pending.index !== 0) return;
     this.#pending = undefined;
-    const text = "the leader did not take the change: an earlier one may not be applied yet";
-    reject(pending.request, new MembershipError("CHANGE_UNDER_WAY", text, false), effects);
+    const text = "the leader did not accept the change: an earlier change may still be pending";
+    reject(pending.request, new MembershipError("CHANGE_IN_PROGRESS", text, false), effects);
   }
 
-  /** Entries have been applied to the state machine. */
+  /** Completes the pending change once applied, or rejects it if its entry was overwritten. */
   settleApplied(entries: readonly RaftLogEntry[], effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined) return;
@@ -125,20 +124,20 @@ export class MemberChanges {
     if (entry !== undefined) pending.applied = true;
     if (!pending.applied) return;
     const { confState } = this.#core().status();
-    // A change in two steps is done when the second is.
+    // A joint consensus change completes only when the joint configuration ends.
     if (confState.votersOutgoing.length > 0) return;
     this.#pending = undefined;
     effects.changed.push({ request: pending.request, index: pending.index, confState });
   }
 
-  /** Rejects what has reached its deadline. */
+  /** Rejects the pending change if its deadline has passed. */
   expire(now: number, effects: PeerEffects): void {
     if (this.#pending === undefined || this.#pending.request.deadline > now) return;
-    reject(this.#pending.request, new TimedOutError("change of members", true), effects);
+    reject(this.#pending.request, new TimedOutError("membership change", true), effects);
     this.#pending = undefined;
   }
 
-  /** Rejects it. */
+  /** Rejects the pending change with `StoppedError`. */
   stop(cause: unknown, effects: PeerEffects): void {
     if (this.#pending === undefined) return;
     reject(this.#pending.request, new StoppedError(true, { cause }), effects);
@@ -153,13 +152,17 @@ export class MemberChanges {
       id[2] === this.#pending?.sequence;
   }
 
-  #refusal(change: MemberChange, status: Status): RequestError | undefined {
+  #rejection(change: MemberChange, status: Status): RequestError | undefined {
     const { softState, confState } = status;
     if (softState.role !== "leader") {
       return new NotLeaderError(softState.leader, this.#peers.nodeOf(softState.leader));
     }
     if (this.#pending !== undefined || confState.votersOutgoing.length > 0) {
-      return new MembershipError("CHANGE_UNDER_WAY", "another change is under way", false);
+      return new MembershipError(
+        "CHANGE_IN_PROGRESS",
+        "another membership change is in progress",
+        false,
+      );
     }
     switch (change.kind) {
       case "add-learner":
@@ -183,16 +186,16 @@ export class MemberChanges {
     confState: ConfState,
   ): RequestError | undefined {
     if (this.#peers.list().removed.includes(peerId)) {
-      const text = `peer ${peerId} was a member and was removed: its id is never used again`;
+      const text = `peer ${peerId} was removed, and its ID cannot be reused`;
       return new MembershipError("PEER_ID_USED", text, false);
     }
     const members = [...confState.voters, ...confState.learners];
     if (isMember(peerId, confState)) {
-      return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is a member already`, false);
+      return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
     const other = members.find((member) => this.#peers.nodeOf(member) === nodeId);
     if (other === undefined) return rejectReplacing(replaces, confState);
-    const text = `node ${nodeId} has peer ${other} of this region already`;
+    const text = `node ${nodeId} already hosts peer ${other} of this region`;
     return new MembershipError("ALREADY_MEMBER", text, false);
   }
 
@@ -202,7 +205,7 @@ export class MemberChanges {
   ): RequestError | undefined {
     if (!confState.learners.includes(peerId)) {
       return confState.voters.includes(peerId)
-        ? new MembershipError("NOT_A_LEARNER", `peer ${peerId} is a voter already`, false)
+        ? new MembershipError("NOT_A_LEARNER", `peer ${peerId} is already a voter`, false)
         : unknownPeer(peerId);
     }
     const replica = progress?.get(peerId);
@@ -214,12 +217,12 @@ export class MemberChanges {
     return new MembershipError(
       "NOT_CAUGHT_UP",
       `peer ${peerId} must be at most ${PROMOTION_LAG_MAX} entries behind to be promoted: it is ${lag} ` +
-        `behind${alive ? "" : " and not heard from"}`,
+        `behind${alive ? "" : " and inactive"}`,
       false,
     );
   }
 
-  /** A removal must leave a voter, and a quorum of members that are alive, unless it is forced. */
+  /** A removal must leave at least one voter and, unless forced, an active quorum. */
   #rejectRemoval(
     peerId: PeerId,
     force: boolean,
@@ -236,7 +239,7 @@ export class MemberChanges {
     if (force || alive.length >= quorum) return undefined;
     return new MembershipError(
       "QUORUM_AT_RISK",
-      `without peer ${peerId} only ${alive.length} of the ${quorum} voters that make a quorum are alive`,
+      `removing peer ${peerId} would leave only ${alive.length} of the ${quorum} active voters needed for a quorum`,
       false,
     );
   }
@@ -251,7 +254,11 @@ function rejectReplacing(
   { voters }: ConfState,
 ): RequestError | undefined {
   if (peerId === undefined || voters.includes(peerId)) return undefined;
-  return new MembershipError("UNKNOWN_PEER", `peer ${peerId} has no vote to take over`, false);
+  return new MembershipError(
+    "UNKNOWN_PEER",
+    `cannot replace peer ${peerId}: it is not a voter`,
+    false,
+  );
 }
 
 function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {
@@ -267,7 +274,7 @@ function encode(
     case "add-learner":
       return { type: "add-learner", peerId: change.member.peerId, context };
     case "update": {
-      // To make a member what it is already changes nothing but what the context says.
+      // Re-adding a member in its current role changes only the addresses in the context.
       const { peerId } = change.member;
       return { type: learners.includes(peerId) ? "add-learner" : "add-node", peerId, context };
     }

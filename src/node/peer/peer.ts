@@ -1,11 +1,10 @@
 /**
- * `Peer`: one replica of one region. It drives a `RawNode` and is synchronous and deterministic:
- * events and the time go in, effects come out; it has no clock, timer, promise, stream or randomness
- * of its own. A `Node` carries the effects out in production, a simulator in tests.
+ * `Peer` is one replica of one region. It drives a `RawNode` synchronously and deterministically:
+ * events and the current time go in, and effects come out. It has no clock, I/O or randomness of
+ * its own. `Node` executes the effects in production, and the simulator does in tests.
  *
- * All events of a call are handled before a Ready is taken: what has arrived together is written, sent
- * and applied together. That is where batching comes from; nothing waits for a timer. What a
- * peer does while its disk hangs is told in `disk_watchdog.ts`.
+ * All events of one call are handled before a `Ready` is taken, which batches writes, messages and
+ * applies without a timer. See `disk_watchdog.ts` for behaviour during a disk stall.
  *
  * @module
  */
@@ -26,14 +25,14 @@ import {
   SILENT_LOGGER,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
-import { Activity } from "./follower_activity.ts";
+import { FollowerActivity } from "./follower_activity.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
-import { CommitNews } from "./commit_notifier.ts";
+import { CommitNotifier } from "./commit_notifier.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
-import { DiskWatch, mostAdvancedVoter } from "./disk_watchdog.ts";
+import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
 import { InternalError, StoppedError } from "../contract/errors.ts";
 import {
@@ -45,28 +44,28 @@ import {
   turnIntoFailure,
 } from "../contract/events.ts";
 import { checkLimits } from "../contract/limits.ts";
-import { LostLogWatch } from "./log_loss.ts";
+import { LogLossDetector } from "./log_loss.ts";
 import { MemberChanges } from "./member_changes.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
 import { ReadQueue } from "./reads.ts";
-import { StateRequest } from "./snapshot_request.ts";
+import { SnapshotRequester } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
 
 /** One replica of one region. */
 export class Peer {
-  /** The replica. */
+  /** ID of the replica within its region. */
   readonly id: PeerId;
-  /** The node it lives on. */
+  /** ID of the node that hosts the replica. */
   readonly nodeId: number;
-  /** The region it belongs to. */
+  /** ID of the replica's region. */
   readonly regionId: number;
-  /** Counters since the start. */
+  /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;
 
   readonly #counters: PeerCounters = new PeerCounters();
   readonly #core: RawNode;
-  readonly #disk: DiskWatch;
+  readonly #disk: DiskWatchdog;
   readonly #storage: LogStorage;
   readonly #nodeOf: (peerId: PeerId) => number;
   readonly #logger: Logger;
@@ -74,12 +73,12 @@ export class Peer {
   readonly #reads: ReadQueue;
   readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
-  readonly #news: CommitNews;
+  readonly #commitNotifier: CommitNotifier;
   readonly #output: CoreOutput;
   readonly #input: CoreInput;
-  readonly #lostLog: LostLogWatch;
-  readonly #activity: Activity;
-  readonly #stateRequest: StateRequest;
+  readonly #lostLog: LogLossDetector;
+  readonly #activity: FollowerActivity;
+  readonly #stateRequest: SnapshotRequester;
   readonly #changes: MemberChanges;
   #basic: BasicStatus;
   #reported: LeaderState | undefined;
@@ -88,9 +87,10 @@ export class Peer {
   #stopped = false;
 
   /**
-   * Starts from what the storage holds.
+   * Creates a peer from its stored state.
    *
-   * @throws ConfigError when an option is invalid, RaftInvariantError when the storage is.
+   * @throws ConfigError if an option is invalid.
+   * @throws RaftInvariantError if the storage is inconsistent.
    */
   constructor(options: PeerOptions) {
     this.id = options.id;
@@ -99,9 +99,9 @@ export class Peer {
     this.counters = this.#counters;
     this.#logger = options.logger ?? SILENT_LOGGER;
     const electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
-    this.#disk = new DiskWatch(electionTick, this.#logger, this.#name);
-    this.#activity = new Activity(electionTick);
-    this.#stateRequest = new StateRequest(electionTick);
+    this.#disk = new DiskWatchdog(electionTick, this.#logger, this.#name);
+    this.#activity = new FollowerActivity(electionTick);
+    this.#stateRequest = new SnapshotRequester(electionTick);
     this.#nodeOf = options.nodeOf ?? (() => 0);
     const limits = checkLimits(options.limits);
     const counters = this.#counters;
@@ -132,14 +132,14 @@ export class Peer {
     };
     this.#applies = new ApplyQueue(applied, counters);
     this.#core = createCore({ ...options, lastApplied }, storage, limits);
-    this.#lostLog = new LostLogWatch(
+    this.#lostLog = new LogLossDetector(
       this.#logger,
       this.#name,
       options.storage,
       (term) => this.#appends.saveLostTerm(term),
     );
     const { isWatched = () => false } = options;
-    this.#news = new CommitNews(() =>
+    this.#commitNotifier = new CommitNotifier(() =>
       this.#proposals.count > 0 || this.#reads.count > 0 || isWatched()
     );
     this.#input = new CoreInput({
@@ -149,14 +149,14 @@ export class Peer {
       members: () => this.members,
       counters,
       lostLog: this.#lostLog,
-      news: this.#news,
+      commitNotifier: this.#commitNotifier,
     });
     this.#output = new CoreOutput({
       id: options.id,
       core: this.#core,
       appends: this.#appends,
       applies: this.#applies,
-      news: this.#news,
+      commitNotifier: this.#commitNotifier,
       reads: this.#reads,
       changes: this.#changes,
       lostLog: this.#lostLog,
@@ -166,12 +166,12 @@ export class Peer {
     this.#basic = this.#core.basicStatus();
   }
 
-  /** Its role. */
+  /** The current Raft role. */
   get state(): Role {
     return this.#basic.softState.role;
   }
 
-  /** The latest term it has seen. */
+  /** The current term. */
   get term(): number {
     return this.#basic.hardState.currentTerm;
   }
@@ -187,23 +187,23 @@ export class Peer {
   }
 
   /**
-   * Whether the state is gone that the log goes on from: this peer votes and keeps the log, but neither
-   * leads nor applies anything until its leader has sent a snapshot.
+   * Whether the state machine lost the state that precedes the log. The peer still votes and stores
+   * entries, but cannot lead or apply until it receives a snapshot.
    */
   get lacksState(): boolean {
     return this.#applies.lacksState;
   }
 
-  /** The peer that leads as far as this one knows, or 0. */
+  /** Peer ID of the leader, or 0 if unknown. */
   get leader(): PeerId {
     return this.#basic.softState.leader;
   }
 
   /**
-   * Handles what has happened, and says what is to be done.
+   * Processes a batch of events.
    *
-   * @param now the monotonic clock, in milliseconds; never less than at the call before.
-   * @returns what is to be done; with `failure` set when the peer has ended by itself.
+   * @param now Monotonic time in milliseconds. Must never decrease.
+   * @returns The effects to execute. `failure` is set if a fatal error stopped the peer.
    */
   handle(events: readonly PeerEvent[], now: number): PeerEffects {
     const effects = createPeerEffects();
@@ -211,35 +211,36 @@ export class Peer {
     try {
       for (; position < events.length; position++) {
         if (this.#stopped) this.#rejectLate(events[position], effects);
-        else this.#take(events[position], now, effects);
+        else this.#handleEvent(events[position], now, effects);
       }
-      if (!this.#stopped) this.#act(effects);
+      if (!this.#stopped) this.#advance(effects);
     } catch (error) {
       this.#fail(error, events.slice(position + 1), effects);
     }
     return effects;
   }
 
-  /** What follows from the events: proposals and reads go out, and what the core says is carried out. */
-  #act(effects: PeerEffects): void {
+  /** Submits queued proposals and reads, and collects the core's output as effects. */
+  #advance(effects: PeerEffects): void {
     this.#refresh();
-    // The snapshot that a replica without a state gets might hold its commands, and not their results.
-    if (this.lastApplied > 0) this.#handOutProposals();
+    // Delay proposals until the replica has state. Otherwise its first snapshot could cover them,
+    // and their results would be lost.
+    if (this.lastApplied > 0) this.#submitProposals();
     this.#output.takeReady(effects);
     this.#refresh();
     this.#beginReads(effects);
     this.#changes.settleRejected(effects);
     effects.apply = this.#applies.next((change) => {
-      this.#news.tellAll(effects.messages);
+      this.#commitNotifier.flushAll(effects.messages);
       return this.#core.applyConfChange(change);
     });
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#counters.messagesSent += effects.messages.length + effects.snapshots.length;
-    effects.leaderState = this.#leaderNews();
+    effects.leaderState = this.#leaderStateChange();
   }
 
-  /** Leader, role and term when one of them has changed. */
-  #leaderNews(): LeaderState | undefined {
+  /** Returns the leader, role and term if any changed since the last call. */
+  #leaderStateChange(): LeaderState | undefined {
     const before = this.#reported;
     const { leader, state: role, term } = this;
     if (leader === before?.leaderPeerId && role === before.role && term === before.term) {
@@ -248,24 +249,24 @@ export class Peer {
     return this.#reported = { leaderPeerId: leader, role, term };
   }
 
-  /** Proposes what waits, as far as it can go out now. */
-  #handOutProposals(): void {
+  /** Submits queued proposals if a leader can accept them. */
+  #submitProposals(): void {
     if (!this.#proposals.hasWaiting) return;
     const { leader } = this;
-    const isHandedOver = this.#basic.leadTransferee !== NO_PEER;
-    if (leader === NO_PEER || isHandedOver || this.#isSilent()) return;
+    const isTransferring = this.#basic.leadTransferee !== NO_PEER;
+    if (leader === NO_PEER || isTransferring || this.#isSilent()) return;
     try {
-      this.#proposals.handOut(this.term, (entries) => this.#core.proposeBatch(entries));
+      this.#proposals.submit(this.term, (entries) => this.#core.proposeBatch(entries));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
-      this.#logger.debug(`${this.#name} proposals wait: ${error.reason}`);
+      this.#logger.debug(`${this.#name} proposals are delayed: ${error.reason}`);
     }
   }
 
-  /** Reads begin after what has arrived has confirmed others, which makes room for them at once. */
+  /** Starts a ReadIndex round. Runs after incoming confirmations, which end the previous round. */
   #beginReads(effects: PeerEffects): void {
     if (this.leader !== NO_PEER) {
-      const confirms = this.#input.hasAnsweredLeader;
+      const confirms = this.#input.hasAcknowledgedLeader;
       const readIndex = (context: Uint8Array) => this.#core.readIndex(context, confirms);
       this.#reads.beginRound(this.leader, this.term, readIndex);
     }
@@ -274,9 +275,9 @@ export class Peer {
   }
 
   /**
-   * What a snapshot stands for that holds what the state machine has applied up to `index`, which must
-   * have been handed to it; undefined while that cannot be said: nothing is applied, a configuration
-   * change is on its way into the state machine, or a snapshot is being installed.
+   * Returns the metadata of a snapshot at `index`, which must already have been passed to the state
+   * machine. Returns undefined if nothing is applied, a later configuration change is being
+   * applied, or a snapshot is being installed.
    */
   snapshotMetadata(index: number): SnapshotMetadata | undefined {
     if (index === 0 || this.#output.installsSnapshot || index < this.#applies.confStateIndex) {
@@ -285,22 +286,22 @@ export class Peer {
     return describeSnapshot(this.#storage, index, this.#core.status().confState, this.members);
   }
 
-  /** The members as the log has recorded them; another object whenever they have changed. */
+  /** The replicated member list. Every change creates a new object. */
   get members(): MemberList {
     return this.#applies.members;
   }
 
-  /** What the log has recorded of a member. */
+  /** Returns a member's record from the replicated member list. */
   recordOf(peerId: PeerId): MemberRecord | undefined {
     return this.members.records.find((record) => record.peerId === peerId);
   }
 
-  /** Whether this leader has heard from a follower within so many election timeouts. */
+  /** Returns whether a follower was active within the last `timeouts` election timeouts. */
   isAlive(peerId: PeerId, timeouts = 1): boolean {
     return this.#activity.isAlive(peerId, timeouts);
   }
 
-  /** The voter that can best take over from this leader; 0 when there is none, or it does not lead. */
+  /** The best target for a leadership transfer. 0 if there is none or this peer is not leader. */
   get successor(): PeerId {
     return mostAdvancedVoter(this.id, this.progress, (id) => this.isAlive(id));
   }
@@ -310,18 +311,18 @@ export class Peer {
     return this.members.removed.includes(peerId);
   }
 
-  /** Whether a removed member has no say any more: one that is replaced votes until that is done. */
+  /** Returns whether a member was removed and no longer votes in a joint configuration. */
   hasLeft(peerId: PeerId): boolean {
     return this.isRemoved(peerId) &&
       !this.#core.status().confState.votersOutgoing.includes(peerId);
   }
 
-  /** The progress of its followers on the leader. */
+  /** Replication progress of the followers. Set only on the leader. */
   get progress(): PeerStatus["progress"] {
     return this.#core.status().progress;
   }
 
-  /** A full picture of the peer. */
+  /** Returns the current status and counters. */
   status(): PeerStatus {
     return {
       regionId: this.regionId,
@@ -333,7 +334,7 @@ export class Peer {
       pendingProposalBytes: this.#proposals.bytes,
       pendingReads: this.#reads.count,
       pendingAppends: this.#appends.count,
-      diskHangs: this.#disk.hangs,
+      isDiskStalled: this.#disk.isStalled,
       problem: this.#lostLog.problem,
       counters: { ...this.#counters },
     };
@@ -343,13 +344,13 @@ export class Peer {
     this.#basic = this.#core.basicStatus();
   }
 
-  #take(event: PeerEvent, now: number, effects: PeerEffects): void {
+  #handleEvent(event: PeerEvent, now: number, effects: PeerEffects): void {
     switch (event.type) {
       case "proposals":
         for (const proposal of event.proposals) this.#proposals.add(proposal, effects);
         return;
       case "proposals-unsent":
-        return this.#proposals.takeBack(event.entries);
+        return this.#proposals.requeue(event.entries);
       case "reads":
         for (const read of event.reads) this.#reads.add(read, effects);
         return;
@@ -375,7 +376,7 @@ export class Peer {
       case "snapshot-received":
         return this.#input.receiveSnapshot(event.message, effects);
       case "applied":
-        this.#applies.pace(event.heldMs ?? 0);
+        this.#applies.adaptBatchSize(event.blockedMs ?? 0);
         return this.#applied(event.results, effects);
       case "configuration-saved":
         return this.#applies.configurationSaved();
@@ -403,29 +404,29 @@ export class Peer {
     if (write !== undefined) effects.appends.push(write);
     this.#watchDisk();
     this.#activity.tick(this.progress);
-    if (this.#disk.hangs) return;
+    if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
     if (this.lacksState) return this.#stateRequest.tick(this.#core);
     this.#core.tick();
   }
 
   #watchDisk(): void {
-    if (this.#disk.observe(this.#appends.oldestTicks) !== "hangs") return;
-    this.#counters.diskHangs++;
+    if (this.#disk.observe(this.#appends.oldestTicks) !== "stalled") return;
+    this.#counters.diskStalls++;
     const { successor } = this;
     if (successor !== NO_PEER) this.#core.transferLeader(successor);
   }
 
-  /** Why a snapshot that another member offers to stream must not come; undefined when it may. */
+  /** Returns an error if this replica must not accept an offered snapshot. */
   rejectionOf(message: Message): RaftError | undefined {
     return this.#input.rejectionOf(message);
   }
 
   #isSilent(): boolean {
-    return this.#disk.hangs && this.#core.basicStatus().softState.role === "leader";
+    return this.#disk.isStalled && this.#core.basicStatus().softState.role === "leader";
   }
 
-  /** That time does not pass when nobody takes proposals now. */
+  /** Proposes a session clock advance. If the proposal is dropped, that time is not counted. */
   #appendSessionClock(term: number, session: Uint8Array): void {
     const { softState, hardState } = this.#core.basicStatus();
     if (softState.role !== "leader" || hardState.currentTerm !== term) return;
@@ -438,8 +439,8 @@ export class Peer {
   }
 
   #appended(id: number, effects: PeerEffects): void {
-    this.#output.appended(id, () => this.#proposals.forgetCertainty(), effects);
-    if (this.#disk.hangs) this.#watchDisk();
+    this.#output.appended(id, () => this.#proposals.disableRetries(), effects);
+    if (this.#disk.isStalled) this.#watchDisk();
   }
 
   #applied(commandResults: readonly unknown[], effects: PeerEffects): void {
@@ -465,23 +466,23 @@ export class Peer {
     }
   }
 
-  /** Rejects what is asked for after the end. */
+  /** Rejects requests that arrive after the peer has stopped. */
   #rejectLate(event: PeerEvent, effects: PeerEffects): void {
     if (event.type === "change-members") {
       const error = new StoppedError(false);
       effects.rejected.push({ request: event.request, error });
     } else if (event.type === "proposals" || event.type === "reads") {
-      this.#take(event, 0, effects);
+      this.#handleEvent(event, 0, effects);
       this.#stop(undefined, effects);
     }
   }
 
-  /** Ends the peer because of an error. */
+  /** Stops the peer after a fatal error. */
   #fail(error: unknown, rest: readonly PeerEvent[], effects: PeerEffects): void {
     const failure = error instanceof RaftError
       ? error
-      : new InternalError(`an unexpected error in ${this.#name} ${error}`, { cause: error });
-    this.#logger.error(`${this.#name} ends: ${failure.message}`);
+      : new InternalError(`unexpected error in ${this.#name} ${error}`, { cause: error });
+    this.#logger.error(`${this.#name} failed: ${failure.message}`);
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);

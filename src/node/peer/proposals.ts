@@ -1,12 +1,11 @@
 /**
- * The proposals of a replica's callers, from the moment they are taken until they are settled. They
- * wait while no leader is known; what waits together is handed to the core as one message; and each
- * is settled when this very replica applies its entry.
+ * Tracks local proposals until this replica applies them. Proposals are queued while no leader is
+ * known, and queued proposals are submitted to the core as one message.
  *
- * A proposal handed out in term T may be appended in term T only (`forwarded_proposals.ts` holds every leader
- * to that). Terms never decrease along the log, so once an entry of a later term has been applied and
- * the proposal has not, it never will be: it is then proposed again. Before
- * that its outcome is unknown, and it is never repeated. One that never left this node waits again.
+ * A proposal submitted in term T can be appended only in term T (see `forwarded_proposals.ts`).
+ * Terms never decrease along the log, so if an entry of a later term is applied first, the proposal
+ * was lost and is resubmitted. Until then its outcome is unknown and it is not retried, unless it
+ * is known never to have been sent.
  *
  * @module
  */
@@ -25,7 +24,7 @@ import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
-/** What a `ProposalQueue` is made of. */
+/** Options for a `ProposalQueue`. */
 export interface ProposalQueueOptions {
   readonly peerId: PeerId;
   /** This incarnation of the peer; see `../common/envelope.ts`. */
@@ -34,46 +33,46 @@ export interface ProposalQueueOptions {
   readonly counters: PeerCounters;
 }
 
-/** Takes the entries of one proposal message; throws when they were not taken. */
+/** Submits the entries of one proposal message. Throws if they are dropped. */
 export type Propose = (entries: { command: Uint8Array; context: Uint8Array }[]) => void;
 
-/** The proposals that are not settled. */
+/** The pending proposals of a replica. */
 export class ProposalQueue {
   readonly #options: ProposalQueueOptions;
-  /** Those that no leader has been asked to append, in order, by sequence. */
+  /** Proposals waiting to be submitted, in order, keyed by sequence number. */
   readonly #waiting = new ChurnMap<number, ProposalRequest>();
-  /** Those whose outcome is open, by sequence. */
-  readonly #handedOut = new ChurnMap<number, ProposalRequest>();
+  /** Submitted proposals with unknown outcome, keyed by sequence number. */
+  readonly #submitted = new ChurnMap<number, ProposalRequest>();
   #nextSequence = 1;
   #bytes = 0;
-  /** Whether the leader could not be reached since the last tick: nothing more is handed out until then. */
+  /** Set when the leader is unreachable, to pause submission until the next tick. */
   #isPaused = false;
-  /** At or before the deadline of all. */
+  /** Lower bound on the deadlines of all pending proposals. */
   #earliestDeadline = Infinity;
 
   constructor(options: ProposalQueueOptions) {
     this.#options = options;
   }
 
-  /** How many are not settled. */
+  /** Number of pending proposals. */
   get count(): number {
-    return this.#waiting.size + this.#handedOut.size;
+    return this.#waiting.size + this.#submitted.size;
   }
 
-  /** Bytes of their commands. */
+  /** Total size of pending commands. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Whether any waits to be handed out. */
+  /** Whether any proposal is waiting to be submitted. */
   get hasWaiting(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** Takes a proposal, or rejects it when a limit is reached. */
+  /** Queues a proposal, or rejects it if a limit is exceeded. */
   add(proposal: ProposalRequest, effects: PeerEffects): void {
     const { limits, counters } = this.#options;
-    const error = this.#refusal(proposal, limits);
+    const error = this.#limitError(proposal, limits);
     if (error !== undefined) {
       effects.rejected.push({ request: proposal, error });
       return;
@@ -85,7 +84,7 @@ export class ProposalQueue {
     this.#waiting.set(proposal.sequence, proposal);
   }
 
-  #refusal(proposal: ProposalRequest, limits: CheckedLimits) {
+  #limitError(proposal: ProposalRequest, limits: CheckedLimits) {
     const bytes = proposal.command.length;
     if (bytes > limits.commandBytesMax) {
       return new CommandTooLargeError(limits.commandBytesMax, bytes);
@@ -104,10 +103,10 @@ export class ProposalQueue {
   }
 
   /**
-   * Hands everything that waits to the leader of `term`, in as few messages as the limits allow.
-   * What `propose` throws on stays waiting, as it is certain not to have been appended.
+   * Submits all queued proposals to the leader of `term` in as few messages as the limits allow. If
+   * `propose` throws, the batch was not appended and stays queued.
    */
-  handOut(term: number, propose: Propose): void {
+  submit(term: number, propose: Propose): void {
     const { counters } = this.#options;
     while (this.#waiting.size > 0 && !this.#isPaused) {
       const batch = this.#nextBatch();
@@ -120,29 +119,29 @@ export class ProposalQueue {
       for (const proposal of batch) {
         proposal.term = term;
         this.#waiting.delete(proposal.sequence);
-        this.#handedOut.set(proposal.sequence, proposal);
+        this.#submitted.set(proposal.sequence, proposal);
       }
     }
   }
 
-  /** Entries that were handed out never left this node: they wait again. */
-  takeBack(entries: readonly RaftLogEntry[]): void {
+  /** Requeues submitted proposals that the transport never sent. */
+  requeue(entries: readonly RaftLogEntry[]): void {
     for (const { context } of entries) {
       const id = decodeProposalId(context);
-      const proposal = this.#ownOf(id);
-      // Another attempt, in a later term, may have left.
+      const proposal = this.#findSubmitted(id);
+      // A retry in a later term may have been sent.
       if (proposal === undefined || proposal.term !== id!.term) continue;
-      this.#handedOut.delete(proposal.sequence);
+      this.#submitted.delete(proposal.sequence);
       this.#waiting.set(proposal.sequence, proposal);
       this.#isPaused = true;
     }
   }
 
-  /** The proposal that was handed out with this id, when it is one of this queue and open. */
-  #ownOf(id: ProposalId | undefined): ProposalRequest | undefined {
+  /** Returns the submitted local proposal with this ID, if it is still pending. */
+  #findSubmitted(id: ProposalId | undefined): ProposalRequest | undefined {
     if (id === undefined || id.origin !== this.#options.peerId) return undefined;
     if (id.epoch !== this.#options.epoch) return undefined;
-    return this.#handedOut.get(id.sequence);
+    return this.#submitted.get(id.sequence);
   }
 
   #contextOf({ session, sequence }: ProposalRequest, term: number): Uint8Array {
@@ -163,41 +162,41 @@ export class ProposalQueue {
     return batch;
   }
 
-  /** Settles the proposal that `entry` came from, when it is one of this queue. */
+  /** Completes the local proposal that produced `entry`, if any. */
   settleApplied(entry: RaftLogEntry, result: unknown): AppliedProposal | undefined {
-    if (this.#handedOut.size === 0) return undefined;
-    const proposal = this.#ownOf(decodeProposalId(entry.context));
+    if (this.#submitted.size === 0) return undefined;
+    const proposal = this.#findSubmitted(decodeProposalId(entry.context));
     if (proposal === undefined) return undefined;
-    this.#handedOut.delete(proposal.sequence);
+    this.#submitted.delete(proposal.sequence);
     this.#bytes -= proposal.command.length;
     return { proposal, index: entry.index, term: entry.term, result };
   }
 
-  /** An entry of `appliedTerm` has been applied: what was handed out in an earlier term is lost, and waits again. */
+  /** Requeues proposals submitted before `appliedTerm`, which can no longer commit. */
   settleLost(appliedTerm: number): void {
-    for (const proposal of this.#handedOut.values()) {
+    for (const proposal of this.#submitted.values()) {
       if (proposal.term >= appliedTerm) continue;
-      this.#handedOut.delete(proposal.sequence);
+      this.#submitted.delete(proposal.sequence);
       proposal.term = 0;
-      this.#options.counters.proposalsRepeated++;
+      this.#options.counters.proposalsRetried++;
       this.#waiting.set(proposal.sequence, proposal);
     }
   }
 
   /**
-   * A snapshot stands in for entries this replica never sees, which may include those of what has
-   * been handed out: from now on only their deadline, or their entry, settles them.
+   * Disables retries of submitted proposals after a snapshot install, because the snapshot may
+   * already include them. They complete if their entry is applied, and otherwise time out.
    */
-  forgetCertainty(): void {
-    for (const proposal of this.#handedOut.values()) proposal.term = Number.MAX_SAFE_INTEGER;
+  disableRetries(): void {
+    for (const proposal of this.#submitted.values()) proposal.term = Number.MAX_SAFE_INTEGER;
   }
 
-  /** A tick has passed: rejects what has reached its deadline. */
+  /** Rejects proposals whose deadline has passed, and resumes submission. Called every tick. */
   expire(now: number, effects: PeerEffects): void {
     this.#isPaused = false;
     if (now < this.#earliestDeadline) return;
     let earliest = Infinity;
-    for (const map of [this.#waiting, this.#handedOut]) {
+    for (const map of [this.#waiting, this.#submitted]) {
       for (const proposal of map.values()) {
         if (proposal.deadline > now) {
           earliest = Math.min(earliest, proposal.deadline);
@@ -205,27 +204,27 @@ export class ProposalQueue {
         }
         map.delete(proposal.sequence);
         this.#bytes -= proposal.command.length;
-        const error = new TimedOutError("proposal", map === this.#handedOut);
+        const error = new TimedOutError("proposal", map === this.#submitted);
         effects.rejected.push({ request: proposal, error });
       }
     }
     this.#earliestDeadline = earliest;
   }
 
-  /** Rejects one whose caller no longer waits. Nothing happens when it is settled. */
+  /** Rejects a proposal with `CancelledError` if it is still pending. */
   cancel(proposal: ProposalRequest, reason: unknown, effects: PeerEffects): void {
-    const handedOut = this.#handedOut.delete(proposal.sequence);
-    if (!handedOut && !this.#waiting.delete(proposal.sequence)) return;
+    const submitted = this.#submitted.delete(proposal.sequence);
+    if (!submitted && !this.#waiting.delete(proposal.sequence)) return;
     this.#bytes -= proposal.command.length;
-    const error = new CancelledError("proposal", handedOut, { cause: reason });
+    const error = new CancelledError("proposal", submitted, { cause: reason });
     effects.rejected.push({ request: proposal, error });
   }
 
-  /** Rejects everything. */
+  /** Rejects all pending proposals with `StoppedError`. */
   stop(cause: unknown, effects: PeerEffects): void {
-    for (const map of [this.#waiting, this.#handedOut]) {
+    for (const map of [this.#waiting, this.#submitted]) {
       for (const proposal of map.values()) {
-        const error = new StoppedError(map === this.#handedOut, { cause });
+        const error = new StoppedError(map === this.#submitted, { cause });
         effects.rejected.push({ request: proposal, error });
       }
       map.clear();

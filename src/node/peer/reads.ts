@@ -1,13 +1,11 @@
 /**
- * The linearizable reads of a replica's callers (thesis §6.4). Reads that wait together share one
- * ReadIndex round; while a round is under way, new reads wait for the next, so that under load there
- * is one round a round trip however many read. A confirmed read is answered once the local state
- * machine has applied its index.
+ * Batches linearizable reads into ReadIndex rounds (thesis §6.4). One round is in flight at a time,
+ * and new reads wait for the next. A confirmed read completes once the local state machine has
+ * applied its read index.
  *
- * The core drops a round silently when no leader is known or its messages are lost. A round without
- * a response is therefore begun again, together with whatever waits by then: after
- * `ROUND_TICKS` ticks, or at once when the leader or the term changed. A late response to
- * the abandoned round is ignored.
+ * A round is lost silently if there is no leader or its messages are dropped. It is retried,
+ * together with newly queued reads, after `ROUND_TICKS` ticks or as soon as the leader or term
+ * changes. Late responses to an abandoned round are ignored.
  *
  * @module
  */
@@ -24,10 +22,10 @@ import type { PeerEffects, ReadRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
-/** Ticks without a response after which a round is begun again. */
+/** Ticks without a response before a ReadIndex round is retried. */
 export const ROUND_TICKS = 3;
 
-/** A ReadIndex round under way. */
+/** An in-flight ReadIndex round. */
 interface Round {
   readonly number: number;
   readonly reads: ReadRequest[];
@@ -36,13 +34,13 @@ interface Round {
   ticks: number;
 }
 
-/** A round that was confirmed and waits for the state machine. */
+/** A confirmed round waiting for the state machine to reach its read index. */
 interface ConfirmedRound {
   readonly index: number;
   readonly reads: ReadRequest[];
 }
 
-/** The reads that are not settled. */
+/** The pending linearizable reads of a replica. */
 export class ReadQueue {
   readonly #epoch: number;
   readonly #limits: CheckedLimits;
@@ -60,12 +58,12 @@ export class ReadQueue {
     this.#counters = counters;
   }
 
-  /** How many are not settled. */
+  /** Number of pending reads. */
   get count(): number {
     return this.#count;
   }
 
-  /** Takes a read, or rejects it when the limit is reached. */
+  /** Queues a read, or rejects it if too many are pending. */
   add(read: ReadRequest, effects: PeerEffects): void {
     if (this.#count >= this.#limits.pendingReadsMax) {
       const error = new OverloadedError("reads", this.#limits.pendingReadsMax, this.#count);
@@ -79,12 +77,12 @@ export class ReadQueue {
     this.#waiting.push(read);
   }
 
-  /** Counts a tick of the round under way. */
+  /** Advances the retry timer of the in-flight round. */
   tick(): void {
     if (this.#round !== undefined) this.#round.ticks++;
   }
 
-  /** Begins a round for what waits when none is under way, or the one under way seems lost. */
+  /** Starts a round for queued reads if none is in flight or the current one appears lost. */
   beginRound(leader: PeerId, term: number, readIndex: (context: Uint8Array) => void): void {
     this.#abandonLostRound(leader, term);
     if (this.#round !== undefined || this.#waiting.length === 0) return;
@@ -102,10 +100,10 @@ export class ReadQueue {
     const open = round.reads.filter((read) => !read.settled);
     this.#waiting = open.concat(this.#waiting);
     this.#round = undefined;
-    this.#counters.readRoundsRepeated++;
+    this.#counters.readRoundsRetried++;
   }
 
-  /** Takes the core's response to a round. */
+  /** Records the read index that the core confirmed for a round. */
   confirm(state: ReadState): void {
     const round = this.#round;
     if (round === undefined || decodeReadRound(state.context, this.#epoch) !== round.number) return;
@@ -113,7 +111,7 @@ export class ReadQueue {
     this.#confirmed.push({ index: state.index, reads: round.reads });
   }
 
-  /** Answers the confirmed reads that the state machine has caught up with. */
+  /** Completes confirmed reads whose read index has been applied. */
   settleApplied(lastApplied: number, effects: PeerEffects): void {
     if (this.#confirmed.length === 0) return;
     const ahead = this.#confirmed.filter((round) => round.index > lastApplied);
@@ -126,7 +124,7 @@ export class ReadQueue {
     this.#confirmed = ahead;
   }
 
-  /** Rejects what has reached its deadline. */
+  /** Rejects reads whose deadline has passed. */
   expire(now: number, effects: PeerEffects): void {
     if (now < this.#earliestDeadline) return;
     this.#earliestDeadline = Infinity;
@@ -140,7 +138,7 @@ export class ReadQueue {
     this.#removeSettled();
   }
 
-  /** Rejects one whose caller no longer waits. Nothing happens when it is settled. */
+  /** Rejects a read with `CancelledError` if it is still pending. */
   cancel(read: ReadRequest, reason: unknown, effects: PeerEffects): void {
     if (!this.#settle(read)) return;
     const error = new CancelledError("read", false, { cause: reason });
@@ -148,7 +146,7 @@ export class ReadQueue {
     this.#removeSettled();
   }
 
-  /** Rejects everything. */
+  /** Rejects all pending reads with `StoppedError`. */
   stop(cause: unknown, effects: PeerEffects): void {
     for (const read of this.#open()) {
       if (!this.#settle(read)) continue;
@@ -170,7 +168,7 @@ export class ReadQueue {
       .filter((read) => !read.settled);
   }
 
-  /** Settled reads in a round under way stay there, and leave with it. */
+  /** Drops finished reads. Those in the in-flight round are dropped when it ends. */
   #removeSettled(): void {
     this.#waiting = this.#waiting.filter((read) => !read.settled);
     this.#confirmed = this.#confirmed.filter((round) => round.reads.some((read) => !read.settled));

@@ -1,36 +1,35 @@
 /**
- * How a replica gets on whose log and votes are sound, and whose state is gone. It asks its leader for a
- * snapshot, as in tikv/raft-rs, and never campaigns, as it could not apply what it would lead. Its vote and
- * its log count as ever: the others may need them to have a leader at all.
+ * Recovers a replica that lost its state but kept its log and vote. It requests a snapshot from the
+ * leader, as in tikv/raft-rs, and never campaigns because it cannot apply entries. It still votes
+ * and stores entries, since the others may need it for a quorum.
  *
  * @module
  */
 
 import { type Message, type RawNode, SnapshotRequestDroppedError } from "../../raft/mod.ts";
 
-/** Asks for the state of one replica. */
-export class StateRequest {
+/** Requests a snapshot for a replica that lost its state. */
+export class SnapshotRequester {
   readonly #electionTick: number;
-  /** Ticks since the leader was heard from. The core's own time stands still, or it would campaign. */
+  /** Ticks since the leader's last message. The core is not ticked, or it would campaign. */
   #silentTicks = 0;
-  /** Ticks in which the log held more than is committed. */
+  /** Ticks during which the log had uncommitted entries. */
   #uncommittedTicks = 0;
 
-  /** @param electionTick an election timeout, in ticks. */
   constructor(electionTick: number) {
     this.#electionTick = electionTick;
   }
 
-  /** Whether a message may reach the core: a leader cannot hand leadership to this replica. */
+  /** Records leader activity. Returns false for `timeout-now`, because this replica cannot lead. */
   admits({ type }: Message): boolean {
     if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
     return type !== "timeout-now";
   }
 
-  /** A tick has passed: asks again, or forgets a leader that is gone, so that others get this vote. */
+  /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
   tick(core: RawNode): void {
     if (++this.#silentTicks > this.#electionTick) core.forgetLeader();
-    if (this.#holdsUp(core)) return core.withdrawSnapshotRequest();
+    if (this.#mayBlockCommit(core)) return core.withdrawSnapshotRequest();
     try {
       core.requestSnapshot();
     } catch (error) {
@@ -39,10 +38,10 @@ export class StateRequest {
   }
 
   /**
-   * Whether to acknowledge entries for a while instead of asking. The snapshot must hold all of this log, and
-   * a leader that has missed an acknowledgement may be unable to commit that much without it.
+   * Returns whether to pause the request and acknowledge entries instead. The snapshot must cover
+   * this replica's whole log, and the leader may need its acknowledgement to commit that far.
    */
-  #holdsUp(core: RawNode): boolean {
+  #mayBlockCommit(core: RawNode): boolean {
     const { hardState, lastIndex } = core.status();
     if (hardState.commitIndex >= lastIndex) return false;
     return Math.floor(this.#uncommittedTicks++ / this.#electionTick) % 2 === 1;

@@ -1,6 +1,6 @@
 /**
- * The calls of a node's callers: which region each is for, and until when it may take. They wait while the
- * cluster is not founded, and are rejected once the node ends.
+ * Dispatches API requests to regions and sets their deadlines. Requests are queued until bootstrap
+ * completes and rejected after the node stops.
  *
  * @module
  */
@@ -29,69 +29,77 @@ import {
   SESSIONS_FEATURE,
 } from "../sessions/operation.ts";
 import type { NodeMembers } from "./node_members.ts";
-import type { SharedParts } from "./node_context.ts";
+import type { NodeContext } from "./node_context.ts";
 
 const NO_COMMAND = new Uint8Array(0);
 
 /** Interval between checks for a member's handshake, in milliseconds. */
 const HANDSHAKE_POLL_MS = 20;
 
-/** What calls are carried out with. */
-export interface CallParts extends SharedParts {
+/** Dependencies of `Calls`. */
+export interface CallDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly bootstrap: {
     readonly isComplete: boolean;
-    wait(what: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
+    wait(name: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
   };
-  /** How long a call may take that does not say so, in milliseconds. */
+  /** Default request timeout. */
   readonly requestTimeoutMs: number;
   /** Maximum wait for the members' features before a region's first session, in milliseconds. */
   readonly handshakeWaitMs: number;
-  /** Changes the members of a region, wherever its leader is. */
+  /** Submits a membership change to the region's leader. */
   readonly change: (
     region: Region,
     change: MemberChange,
     deadline: number,
-    isPatient?: boolean,
+    retryTransient?: boolean,
   ) => Promise<MemberChangeResult>;
 }
 
-/** Begins a call on its region. */
+/** Starts a request on its region. */
 type Begin<Result> = (region: Region, deadline: number) => Promise<Result>;
 
-/** The calls of a node. What they throw is told at the methods of `Node`. */
+/** Implements the request methods of `Node`, where their errors are documented. */
 export class Calls {
-  readonly #parts: CallParts;
+  readonly #deps: CallDeps;
   #ended: { readonly cause: unknown } | undefined;
 
-  constructor(parts: CallParts) {
-    this.#parts = parts;
+  constructor(deps: CallDeps) {
+    this.#deps = deps;
   }
 
   /** The monotonic clock, in milliseconds. */
   now(): number {
-    return this.#parts.clock.now();
+    return this.#deps.clock.now();
   }
 
-  /** When a call gives up, on that clock. @throws ConfigError when it says nothing that can be meant */
-  deadline({ deadlineMs = this.#parts.requestTimeoutMs }: RequestOptions): number {
+  /**
+   * Returns a request's deadline on the monotonic clock.
+   *
+   * @throws ConfigError if `deadlineMs` is invalid.
+   */
+  deadline({ deadlineMs = this.#deps.requestTimeoutMs }: RequestOptions): number {
     if (typeof deadlineMs === "number" && deadlineMs >= 0) return this.now() + deadlineMs;
     throw new ConfigError(
       `deadlineMs must be a number of milliseconds >= 0: current value is ${String(deadlineMs)}`,
     );
   }
 
-  /** The region of this id, or the first one. @throws UnknownRegionError, StoppedError */
+  /**
+   * Returns a region by ID, or the first region.
+   *
+   * @throws UnknownRegionError or StoppedError.
+   */
   region(regionId: number | undefined): Region {
     if (this.#ended !== undefined) throw new StoppedError(false, this.#ended);
-    const { regions } = this.#parts;
+    const { regions } = this.#deps;
     const region = regionId === undefined ? regions.values().next().value : regions.get(regionId);
     if (region === undefined) throw new UnknownRegionError(regionId ?? 0);
     return region;
   }
 
-  /** Proposes a command, or what an operation does to client sessions. */
+  /** Proposes a command or a client session operation. */
   propose<Result>(
     command: unknown,
     options: RequestOptions,
@@ -102,9 +110,9 @@ export class Calls {
       const bytes = isCommand ? region.encode(command) : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
       const submit = () =>
-        ask<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
-          const told = caller as WaitingCaller<ProposalResult>;
-          const proposal = new ProposalRequest(bytes, deadline, session, told);
+        submitCancellable<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
+          const untypedCaller = caller as WaitingCaller<ProposalResult>;
+          const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
           region.inbox.propose(proposal);
           return proposal;
         });
@@ -115,13 +123,13 @@ export class Calls {
     });
   }
 
-  /** Resolves once the local state machine may answer a linearizable read. */
+  /** Resolves once the local state machine can serve a linearizable read. */
   read(options: RequestOptions): Promise<ReadResult> {
     return this.#run(
       "read",
       options,
       (region, deadline) =>
-        ask<ReadResult>("read", options.signal, region, (caller) => {
+        submitCancellable<ReadResult>("read", options.signal, region, (caller) => {
           const read = new ReadRequest(deadline, caller);
           region.inbox.read(read);
           return read;
@@ -129,49 +137,49 @@ export class Calls {
     );
   }
 
-  /** Resolves once `to` leads, as this node sees it. */
+  /** Resolves once this node sees `to` as the leader. */
   transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
-    return this.#run("transfer of leadership", options, (region, deadline) => {
+    return this.#run("leadership transfer", options, (region, deadline) => {
       if (region.peer.leader === to) return Promise.resolve();
       region.inbox.push({ type: "transfer-leader", to });
-      return this.#parts.transfers.wait(region.regionId, to, deadline);
+      return this.#deps.transfers.wait(region.regionId, to, deadline);
     });
   }
 
-  /** Starts an election, if the node takes part. */
+  /** Starts an election if bootstrap has completed. */
   campaign(regionId: number | undefined): void {
     const region = this.region(regionId);
-    if (this.#parts.bootstrap.isComplete) region.inbox.push({ type: "campaign" });
+    if (this.#deps.bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
 
-  /** Changes the members. @param isPatient see `MemberForwarding.change`. */
+  /** Submits a membership change. See `MemberForwarding.change` for `retryTransient`. */
   changeMembers(
     change: MemberChange,
     options: RequestOptions,
-    isPatient = false,
+    retryTransient = false,
   ): Promise<MemberChangeResult> {
-    const { change: begin } = this.#parts;
+    const { change: begin } = this.#deps;
     return this.#run(
-      "change of members",
+      "membership change",
       options,
-      (region, deadline) => begin(region, change, deadline, isPatient),
+      (region, deadline) => begin(region, change, deadline, retryTransient),
     );
   }
 
-  /** The node ends: calls are rejected from here on. */
+  /** Rejects all future requests with `StoppedError`. */
   stop(cause: unknown): void {
     this.#ended = { cause };
   }
 
-  #run<Result>(what: string, options: RequestOptions, begin: Begin<Result>): Promise<Result> {
-    const { bootstrap } = this.#parts;
+  #run<Result>(name: string, options: RequestOptions, begin: Begin<Result>): Promise<Result> {
+    const { bootstrap } = this.#deps;
     try {
       const region = this.region(options.regionId);
       const deadline = this.deadline(options);
       if (bootstrap.isComplete) return begin(region, deadline);
-      return bootstrap.wait(what, deadline, options.signal).then(() => {
+      return bootstrap.wait(name, deadline, options.signal).then(() => {
         const deadlineMs = Math.max(0, deadline - this.now());
-        return this.#run(what, { ...options, deadlineMs }, begin);
+        return this.#run(name, { ...options, deadlineMs }, begin);
       });
     } catch (error) {
       return Promise.reject(error);
@@ -187,11 +195,11 @@ export class Calls {
    */
   #unconfirmedNode({ sessions, peer }: Region, operation: SessionOperation): number | undefined {
     if (sessions === undefined) {
-      const text = "the state machine supports no client sessions: it has no resultCodec";
+      const text = "client sessions are not supported: the state machine has no resultCodec";
       throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
     }
     if (sessions.wasUsed && operation.kind !== "open") return undefined;
-    const { lacking, unknown } = this.#parts.members.support(peer, SESSIONS_FEATURE);
+    const { lacking, unknown } = this.#deps.members.support(peer, SESSIONS_FEATURE);
     if (lacking === undefined) return sessions.wasUsed ? undefined : unknown;
     const text = `node ${lacking} does not support client sessions: upgrade or remove it`;
     throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
@@ -204,7 +212,7 @@ export class Calls {
     deadline: number,
     submit: () => Promise<Result>,
   ): Promise<Result> {
-    const { clock, handshakeWaitMs } = this.#parts;
+    const { clock, handshakeWaitMs } = this.#deps;
     // This replica may not have applied an earlier session or the member's removal yet.
     await this.read(options);
     // Leave the caller half of its remaining time to write without a session.
@@ -223,15 +231,15 @@ export class Calls {
   }
 }
 
-/** A promise that a region answers, unless its caller's signal is aborted before. */
-function ask<Value>(
-  what: string,
+/** Submits a request to a region and returns its promise. Aborting `signal` cancels it. */
+function submitCancellable<Value>(
+  name: string,
   signal: AbortSignal | undefined,
   region: Region,
   submit: (caller: WaitingCaller<Value>) => ProposalRequest | ReadRequest,
 ): Promise<Value> {
   if (signal?.aborted) {
-    return Promise.reject(new CancelledError(what, false, { cause: signal.reason }));
+    return Promise.reject(new CancelledError(name, false, { cause: signal.reason }));
   }
   return new Promise((resolve, reject) => {
     const caller: WaitingCaller<Value> = { resolve, reject };

@@ -1,5 +1,5 @@
 /**
- * What has arrived for a region since the last event-loop tick: the peer handles all of it together.
+ * Buffers a region's input between event-loop ticks, so that the peer handles it as one batch.
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import type { Message } from "../../raft/mod.ts";
 import type { PeerEvent, ProposalRequest, ReadRequest } from "../contract/events.ts";
 
-/** Most messages that wait for a region's next event-loop tick; the newest beyond it are dropped. */
+/** Maximum messages buffered per region. Further messages are dropped. */
 export const INBOX_MESSAGES_MAX = 16_384;
 
-/** What waits for one region. */
+/** The buffered events, messages and requests of one region. */
 export class Inbox {
   readonly #wake: () => void;
   #events: PeerEvent[] = [];
@@ -18,24 +18,22 @@ export class Inbox {
   #proposals: ProposalRequest[] = [];
   #reads: ReadRequest[] = [];
 
-  /** @param wake something waits: the event loop must come back to it. */
+  /** `wake` is called after each addition, to schedule processing. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
 
-  /** Whether nothing waits for the next event-loop tick. */
   get isEmpty(): boolean {
     return this.#events.length === 0 && this.#messages.length === 0 &&
       this.#proposals.length === 0 && this.#reads.length === 0;
   }
 
-  /** Adds an event. */
   push(event: PeerEvent): void {
     this.#events.push(event);
     this.#wake();
   }
 
-  /** Adds a message; false when there are too many. */
+  /** Buffers a message. Returns false if the inbox is full. */
   receive(message: Message): boolean {
     if (this.#messages.length >= INBOX_MESSAGES_MAX) return false;
     this.#messages.push(message);
@@ -43,21 +41,19 @@ export class Inbox {
     return true;
   }
 
-  /** Adds a proposal. */
   propose(proposal: ProposalRequest): void {
     this.#proposals.push(proposal);
     this.#wake();
   }
 
-  /** Adds a read. */
   read(read: ReadRequest): void {
     this.#reads.push(read);
     this.#wake();
   }
 
   /**
-   * Takes everything that waits. Completions and ticks come first, then messages, then what callers ask
-   * for, and last what they cancel: it may have arrived in the same event-loop tick.
+   * Drains the inbox: completions and ticks, then messages, then requests. Cancellations come last
+   * because they may refer to a request in the same batch.
    */
   take(): PeerEvent[] {
     const isCancel = ({ type }: PeerEvent): boolean => type === "cancel";

@@ -1,19 +1,19 @@
 /**
- * The log of a replica that takes no part yet, as its storage will be created: for the peer that stands in
- * until the cluster is founded, so that the node can say who its members are. It is never written to.
+ * A read-only placeholder log, which lets a node report its status and members before bootstrap
+ * completes and the real storage is created.
  *
  * @module
  */
 
 import { createConfState, NO_MEMBERS } from "../../raft/mod.ts";
-import type { RaftStorage, RegionBootstrap } from "../../storage/contract.ts";
+import type { RaftStorage, RegionInit } from "../../storage/contract.ts";
 
-/** The log that a region begins with. */
-export function untouchedLog({ regionId, peerId, initial }: RegionBootstrap): RaftStorage {
+/** Returns a read-only view of a region's initial state. */
+export function placeholderLog({ regionId, peerId, initial }: RegionInit): RaftStorage {
   const metadata = initial ?? { index: 0, term: 0, confState: createConfState() };
   const { index, term, confState } = metadata;
-  const refuse = (): Promise<never> =>
-    Promise.reject(new Error("a replica that takes no part writes nothing"));
+  const rejectWrite = (): Promise<never> =>
+    Promise.reject(new Error("cannot write to the log before bootstrap completes"));
   return {
     regionId,
     peerId,
@@ -29,8 +29,8 @@ export function untouchedLog({ regionId, peerId, initial }: RegionBootstrap): Ra
     firstIndex: () => index + 1,
     lastIndex: () => index,
     snapshot: () => ({ metadata, data: new Uint8Array(0) }),
-    append: refuse,
-    saveConfState: refuse,
-    compact: refuse,
+    append: rejectWrite,
+    saveConfState: rejectWrite,
+    compact: rejectWrite,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The callers of a node that wait for leadership to pass to a peer.
+ * Tracks callers waiting for a leadership transfer to complete.
  *
  * @module
  */
@@ -11,31 +11,31 @@ interface Waiter {
   readonly regionId: number;
   readonly to: PeerId;
   readonly deadline: number;
-  /** Whether it is this node that ends: whoever leads next will do. */
+  /** True during shutdown: any new leader completes the transfer. */
   readonly isHandover: boolean;
   readonly resolve: () => void;
   readonly reject: (error: RaftError) => void;
 }
 
-/** Callers that wait for leadership to pass. */
-export class Transfers {
+/** The pending leadership transfers of a node. */
+export class LeaderTransfers {
   #waiting: Waiter[] = [];
 
-  /** Resolves once `to` leads the region; rejects at the deadline, on the monotonic clock. */
+  /** Resolves once `to` is the region's leader. Rejects at `deadline` (monotonic time). */
   wait(regionId: number, to: PeerId, deadline: number, isHandover = false): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ regionId, to, deadline, isHandover, resolve, reject });
     });
   }
 
-  /** A peer cannot be reached: this node does not wait for it before it ends. */
+  /** Abandons a shutdown transfer whose target is unreachable. */
   unreachable(regionId: number, peerId: PeerId): void {
     this.#resolve((waiter) =>
       waiter.isHandover && waiter.regionId === regionId && waiter.to === peerId
     );
   }
 
-  /** A leader of a region is known. */
+  /** Resolves the transfers that a new leader completes. */
   settle(regionId: number, leader: PeerId): void {
     if (leader === NO_PEER) return;
     this.#resolve((waiter) =>
@@ -52,17 +52,17 @@ export class Transfers {
     });
   }
 
-  /** Rejects those whose deadline has passed. */
+  /** Rejects transfers whose deadline has passed. */
   expire(now: number): void {
     if (this.#waiting.length === 0) return;
     this.#waiting = this.#waiting.filter((waiter) => {
       if (waiter.deadline > now) return true;
-      waiter.reject(new TimedOutError("transfer of leadership", true));
+      waiter.reject(new TimedOutError("leadership transfer", true));
       return false;
     });
   }
 
-  /** Rejects all. */
+  /** Rejects all pending transfers with `StoppedError`. */
   stop(cause: RaftError | undefined): void {
     for (const { reject } of this.#waiting) reject(new StoppedError(true, { cause }));
     this.#waiting = [];

@@ -1,9 +1,9 @@
 /**
- * Runs a `StateMachine`, whose state is in memory, as what the node drives: it applies batches, decodes
- * commands, tells refusals from failures, keeps what client sessions need, and holds back what is to be
- * applied while a snapshot is read, so that a snapshot is the state of the index it is taken at.
+ * Adapts an in-memory `StateMachine` to the `DurableStateMachine` interface. The adapter decodes
+ * commands, separates application errors from fatal ones, and stores client session rows. It pauses
+ * applies while a snapshot is read, so that the snapshot matches one log index.
  *
- * Its snapshots begin with the rows of the client sessions, see `sessions/rows.ts`.
+ * Snapshots start with the session rows; see `sessions/rows.ts`.
  *
  * @module
  */
@@ -24,12 +24,12 @@ import type {
 import { joinBytes } from "../../base/join_bytes.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
-/** Bytes of a chunk: a state comes in one piece, or in very many. */
+/** Snapshot chunk size. The application's output is split or merged to this size. */
 const CHUNK_BYTES = 256 * 1024;
 
-/** A state machine in memory, as the node drives it. */
+/** Adapts an in-memory `StateMachine` to the `DurableStateMachine` interface. */
 export class MemoryMachine implements DurableStateMachine {
-  /** How results are kept, refusals among them. */
+  /** Codec for cached results, including `ApplyError`s. */
   readonly resultCodec: ResultCodec | undefined;
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
@@ -39,10 +39,10 @@ export class MemoryMachine implements DurableStateMachine {
   #reading: Promise<void> | undefined;
 
   /**
-   * Around a state machine of three methods.
+   * Wraps a state machine.
    *
-   * @param commands how commands are proposed; absent: as bytes.
-   * @param results how results are kept for client sessions; absent: there are none.
+   * @param commands Command codec. If omitted, commands are raw bytes.
+   * @param results Result codec. If omitted, client sessions are disabled.
    */
   constructor(machine: StateMachine<unknown>, commands?: Codec, results?: Codec) {
     this.#machine = machine;
@@ -50,22 +50,22 @@ export class MemoryMachine implements DurableStateMachine {
     this.resultCodec = results && codecWithErrors(results);
   }
 
-  /** The last index applied. */
+  /** Returns the index of the last applied entry. */
   lastApplied(): number {
     return this.#lastApplied;
   }
 
-  /** Nothing survives here; the node keeps snapshots. */
+  /** Always 0: durability comes from the snapshots that the node stores. */
   durableIndex(): number {
     return 0;
   }
 
-  /** What the node keeps of client sessions. */
+  /** Returns the rows of the client session table. */
   sessionRows(): ReadonlyMap<string, Uint8Array> {
     return this.#rows;
   }
 
-  /** Applies a batch; one result a command. It waits only while a snapshot is read. */
+  /** Applies a batch and returns one result per command. Async only while a snapshot is read. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     if (this.#reading !== undefined) return this.#reading.then(() => this.apply(batch));
     const results = batch.commands.map((command) => this.#applyOne(command));
@@ -77,7 +77,7 @@ export class MemoryMachine implements DurableStateMachine {
     return results;
   }
 
-  /** The state as of now. Nothing is applied until it is read to its end, or given up. */
+  /** Streams the current state. Applies are paused until the stream ends or is cancelled. */
   snapshot(): SnapshotChunks {
     let ended = (): void => {};
     this.#reading = new Promise((resolve) => {
@@ -92,7 +92,7 @@ export class MemoryMachine implements DurableStateMachine {
       [Symbol.asyncIterator]: () => ({
         next: () => chunks.next(),
         return: async () => {
-          // A generator that was never begun does not come to its end.
+          // A generator that was never started does not run its `finally` block.
           ended();
           return await chunks.return(undefined);
         },
@@ -114,7 +114,7 @@ export class MemoryMachine implements DurableStateMachine {
     this.#lastApplied = lastApplied;
   }
 
-  /** Closes the machine. */
+  /** Closes the wrapped state machine. */
   async close(): Promise<void> {
     await this.#machine.close?.();
   }
@@ -123,7 +123,7 @@ export class MemoryMachine implements DurableStateMachine {
     try {
       yield rows;
       const state = this.#machine.snapshot();
-      if (!(state instanceof Uint8Array)) return yield* regroup(state);
+      if (!(state instanceof Uint8Array)) return yield* rechunk(state);
       for (let start = 0; start < state.length; start += CHUNK_BYTES) {
         yield state.subarray(start, start + CHUNK_BYTES);
       }
@@ -132,57 +132,60 @@ export class MemoryMachine implements DurableStateMachine {
     }
   }
 
-  /** Others may know a command that this member's program is too old for: to pass it over would part them. */
+  /**
+   * Decodes a command. Failure is fatal: skipping a command that newer members apply would make the
+   * replicas diverge.
+   */
   #decode(bytes: Uint8Array, index: number): unknown {
     try {
       return this.#commands === undefined ? bytes : this.#commands.decode(bytes);
     } catch (cause) {
       throw new StateMachineError(
-        `the codec of the commands cannot decode that of index ${index}: ${errorMessage(cause)}; ` +
-          "start a version of the program that knows it",
+        `cannot decode the command at index ${index}: ${errorMessage(cause)}; ` +
+          "run an application version whose codec supports it",
         { cause },
       );
     }
   }
 
-  #applyOne({ bytes: shared, ...place }: LogCommand): unknown {
-    // Others still read these bytes, and on each member they lie elsewhere in a larger buffer.
+  #applyOne({ bytes: shared, ...position }: LogCommand): unknown {
+    // Copy the bytes: they are shared, and their offset in the buffer differs between members.
     const bytes = new Uint8Array(shared);
-    const command = this.#decode(bytes, place.index);
+    const command = this.#decode(bytes, position.index);
     let result: unknown;
     try {
-      result = this.#machine.apply(command, { ...place, bytes });
+      result = this.#machine.apply(command, { ...position, bytes });
     } catch (error) {
-      if (isOfThisMember(error)) throw error;
-      const text = `the state machine refused the command: ${errorMessage(error)}`;
+      if (isLocalFailure(error)) throw error;
+      const text = `the state machine rejected the command: ${errorMessage(error)}`;
       return new ApplyError(text, { cause: error });
     }
     if (!(result instanceof Promise)) return result;
     result.catch(() => {});
-    throw new StateMachineError("apply() must return its result at once: it returned a promise");
+    throw new StateMachineError("apply() must be synchronous, but it returned a promise");
   }
 }
 
-/** What engines say in a `RangeError` when the stack or memory is used up. */
-const USED_UP =
+/** `RangeError` messages of JavaScript engines for stack or memory exhaustion. */
+const RESOURCE_EXHAUSTED =
   /^(Maximum call stack size exceeded\.?|Array buffer allocation failed|Out of memory)$/;
 
 /**
- * Whether an error comes from what members do not share: the stack, memory, the disk, or a bug of ours. One
- * that the application throws by its own rules must not count: it would end all members, at each start again.
+ * Returns whether an error is specific to this member: stack, memory, disk or a library bug.
+ * Deterministic application errors must not match, or every member would crash on every replay.
  */
-function isOfThisMember(error: unknown): boolean {
+function isLocalFailure(error: unknown): boolean {
   if (error instanceof RaftError) return !(error instanceof ApplyError);
   if (!(error instanceof Error)) return false;
   const code = String((error as { code?: unknown }).code);
-  // ENOSPC and its like, and those of SQLite.
+  // System errors such as ENOSPC, and SQLite errors.
   if (Object.hasOwn(constants.errno, code) || code === "ERR_SQLITE_ERROR") return true;
-  return error instanceof RangeError && USED_UP.test(error.message);
+  return error instanceof RangeError && RESOURCE_EXHAUSTED.test(error.message);
 }
 
 /**
- * A refusal is kept as well as a result: whoever asks again is refused again. So is whoever asks for a result
- * that could not be encoded: it must not end all members, as it would at each start again.
+ * Extends a result codec to cache `ApplyError`s, so that a retry fails the same way. A result that
+ * cannot be encoded is cached as an error too; throwing would crash every member on every replay.
  */
 function codecWithErrors(codec: Codec): Codec {
   const [isResult, isError] = [0, 1];
@@ -199,9 +202,9 @@ function codecWithErrors(codec: Codec): Codec {
       try {
         return write(isResult, codec.encode(value));
       } catch (error) {
-        if (isOfThisMember(error)) throw error;
+        if (isLocalFailure(error)) throw error;
         return writeError(
-          `the command took effect, and its result cannot be kept: ${errorMessage(error)}`,
+          `the command took effect, but its result cannot be encoded: ${errorMessage(error)}`,
         );
       }
     },
@@ -214,8 +217,8 @@ function codecWithErrors(codec: Codec): Codec {
   };
 }
 
-/** The same bytes in chunks of one size. */
-async function* regroup(
+/** Splits and merges a byte stream into chunks of `CHUNK_BYTES`. */
+async function* rechunk(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   let group = new Uint8Array(CHUNK_BYTES);

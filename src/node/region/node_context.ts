@@ -1,5 +1,5 @@
 /**
- * What most parts of a node work with. `../assembly.ts` makes it.
+ * Dependencies shared by the components of a node. Created in `../assembly.ts`.
  *
  * @module
  */
@@ -7,21 +7,21 @@
 import type { Logger, RaftError } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { Clock } from "../contract/clock.ts";
-import type { Directory } from "../common/peer_directory.ts";
+import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { NodeCounters } from "../contract/status.ts";
-import type { Transfers } from "./leader_transfers.ts";
+import type { LeaderTransfers } from "./leader_transfers.ts";
 
-/** What the parts of a node share. */
-export interface SharedParts {
+/** Dependencies shared by the components of a node. */
+export interface NodeContext {
   readonly nodeId: number;
-  readonly directory: Directory;
+  readonly directory: PeerDirectory;
   readonly transport: Transport;
-  readonly transfers: Transfers;
+  readonly transfers: LeaderTransfers;
   readonly notifier: Notifier;
   readonly counters: NodeCounters;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Ends the node: a region failed, its disk did, or it must not take part. */
+  /** Stops the node with a fatal error. */
   readonly fail: (error: RaftError) => void;
 }

@@ -1,5 +1,5 @@
 /**
- * The members of a node's regions: where they live, as the options and the log say.
+ * Merges configured and replicated member addresses, and keeps the transport up to date.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { MemberList, MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { CheckedMember } from "./resolved_options.ts";
-import type { Directory } from "../common/peer_directory.ts";
+import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus } from "../contract/options.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -15,32 +15,32 @@ import type { Peer } from "../peer/peer.ts";
 /** The members of all regions of a node. */
 export class NodeMembers {
   readonly #nodeId: number;
-  readonly #directory: Directory;
+  readonly #directory: PeerDirectory;
   readonly #transport: Transport;
-  /** By region and peer: what the options say. */
-  readonly #told = new Map<number, Map<PeerId, MemberRecord>>();
-  /** What was recorded of each peer when it was looked at last. */
+  /** Addresses from the options, by region ID and peer ID. */
+  readonly #configured = new Map<number, Map<PeerId, MemberRecord>>();
+  /** Each peer's replicated record at the last refresh. */
   readonly #seen = new Map<string, MemberRecord>();
-  /** Regions with a removed member that still has a say. */
+  /** Regions in which a removed member still votes in a joint configuration. */
   readonly #leaving = new Set<number>();
-  /** By region: the list that was looked at last. */
+  /** Each region's member list at the last refresh. */
   readonly #lists = new Map<number, MemberList>();
 
-  constructor(nodeId: number, directory: Directory, transport: Transport) {
+  constructor(nodeId: number, directory: PeerDirectory, transport: Transport) {
     this.#nodeId = nodeId;
     this.#directory = directory;
     this.#transport = transport;
   }
 
-  /** Takes the members that a node was opened with. */
-  tell(regionId: number, members: readonly CheckedMember[]): void {
-    this.#told.set(regionId, new Map(members.map((member) => [member.peerId, member])));
+  /** Registers the members from the node's options. */
+  configure(regionId: number, members: readonly CheckedMember[]): void {
+    this.#configured.set(regionId, new Map(members.map((member) => [member.peerId, member])));
     for (const { peerId, nodeId } of members) this.#directory.set(regionId, peerId, nodeId);
   }
 
   /**
-   * Makes known to the transport who is a member by now, and forgets who was removed. What the options
-   * say of an address counts more than what is recorded, until another one is recorded.
+   * Adds current members to the transport and drops removed ones. A configured address overrides
+   * the replicated address until the replicated one changes.
    */
   refresh(peer: Peer): void {
     const { regionId } = peer;
@@ -48,7 +48,7 @@ export class NodeMembers {
     this.#lists.set(regionId, peer.members);
     for (const record of peer.members.records) {
       this.#directory.set(regionId, record.peerId, record.nodeId);
-      this.#forgetTold(regionId, record);
+      this.#dropStaleOverride(regionId, record);
     }
     this.#leaving.delete(regionId);
     for (const peerId of this.#directory.peers(regionId)) {
@@ -63,8 +63,8 @@ export class NodeMembers {
   }
 
   /**
-   * The members of a region as this node sees them, in ascending order. One that is being replaced is among
-   * them until that is done: the group may need its vote.
+   * Returns a region's members by ascending ID. Includes a voter that is being replaced, because
+   * the joint configuration may still need its vote.
    */
   list(peer: Peer): MemberStatus[] {
     const { voters, learners, votersOutgoing, leaderPeerId } = peer.status();
@@ -82,18 +82,18 @@ export class NodeMembers {
     });
   }
 
-  /** Prepares a change: returns where all members live, which is recorded with it. */
+  /** Returns the member records to replicate with a change, and connects to a new learner. */
   prepare(peer: Peer, change: MemberChange): MemberRecord[] {
     const members = this.#recordsWith(peer, change);
     if (change.kind === "add-learner") {
-      // Its node must be reachable before the change is applied here.
+      // The learner must be reachable before this node applies the change.
       this.#directory.learn(peer.regionId, change.member.peerId, change.member.nodeId);
       this.#connect(change.member.nodeId, change.member.address);
     }
     return members;
   }
 
-  /** An id that no member of a region ever had, as far as this node knows. */
+  /** Returns a peer ID that, as far as this node knows, has never been used. */
   nextPeerId(peer: Peer): PeerId {
     const known = [peer.id, ...this.#directory.peers(peer.regionId)];
     const { voters, learners } = peer.status();
@@ -102,12 +102,12 @@ export class NodeMembers {
     return id;
   }
 
-  /** The node a peer lives on, or 0. */
+  /** Returns the node that hosts a peer, or 0 if unknown. */
   nodeOf(peer: Peer, peerId: PeerId): number {
     return this.#directory.nodeOf(peer.regionId, peerId);
   }
 
-  /** The nodes of the other peers of a region, as far as they are known. */
+  /** Returns the IDs of the other nodes known to host this region. */
   otherNodes(peer: Peer): number[] {
     const nodes = this.#directory.peers(peer.regionId).map((id) => this.nodeOf(peer, id));
     return [...new Set(nodes)].filter((nodeId) => nodeId !== 0 && nodeId !== this.#nodeId);
@@ -123,7 +123,7 @@ export class NodeMembers {
     };
   }
 
-  /** Where the members of a region live, those whose node is known. */
+  /** Returns the IDs and addresses of all members whose node is known. */
   records(peer: Peer): MemberRecord[] {
     return this.list(peer).filter(({ nodeId }) => nodeId !== 0)
       .map(({ peerId, nodeId, address, clientAddress }) => ({
@@ -134,7 +134,7 @@ export class NodeMembers {
       }));
   }
 
-  /** Takes what a member says of others of which nothing is known here yet. */
+  /** Adopts addresses reported by another member, for peers with no known address. */
   learn(peer: Peer, records: readonly MemberRecord[]): void {
     for (const { peerId, nodeId, address } of records) {
       if (this.#recordOf(peer, peerId)?.address !== undefined) continue;
@@ -144,31 +144,31 @@ export class NodeMembers {
     }
   }
 
-  /** Where a member lives, as far as this node knows. */
+  /** Returns a member's peer address, if known. */
   addressOf(peer: Peer, peerId: PeerId): string | undefined {
     return this.#recordOf(peer, peerId)?.address;
   }
 
-  /** Takes a member's word for where it lives. */
+  /** Adopts the address that a member advertises for itself. */
   moved(peer: Peer, peerId: PeerId, address: string | undefined): void {
     const record = this.#recordOf(peer, peerId);
     if (address === undefined || record === undefined || record.address === address) return;
-    this.#told.get(peer.regionId)?.set(peerId, { ...record, address });
+    this.#configured.get(peer.regionId)?.set(peerId, { ...record, address });
     this.#connect(record.nodeId, address);
   }
 
-  /** What to tell the others when this node lives elsewhere than is recorded. */
+  /** Returns an update if this node's configured addresses differ from the replicated ones. */
   ownUpdate(peer: Peer): MemberChange | undefined {
     const { id: peerId } = peer;
-    const told = this.#told.get(peer.regionId)?.get(peerId);
+    const configured = this.#configured.get(peer.regionId)?.get(peerId);
     const recorded = peer.recordOf(peerId);
-    if (told === undefined || recorded === undefined) return undefined;
-    const { address = recorded.address, clientAddress = recorded.clientAddress } = told;
+    if (configured === undefined || recorded === undefined) return undefined;
+    const { address = recorded.address, clientAddress = recorded.clientAddress } = configured;
     if (address === recorded.address && clientAddress === recorded.clientAddress) return undefined;
     return { kind: "update", member: { ...recorded, address, clientAddress } };
   }
 
-  /** What is recorded with a change: where all members live, and what learners wait for. */
+  /** Builds the records for a change: all addresses, and pending automatic promotions. */
   #recordsWith(peer: Peer, change: MemberChange): MemberRecord[] {
     const { learners } = peer.status();
     const promoted = change.kind === "promote"
@@ -193,28 +193,28 @@ export class NodeMembers {
     });
   }
 
-  /** An address that is recorded anew is newer than what the options said. */
-  #forgetTold(regionId: number, record: MemberRecord): void {
+  /** Drops a configured address when the replicated one changes, since the latter is newer. */
+  #dropStaleOverride(regionId: number, record: MemberRecord): void {
     const before = this.#seen.get(`${regionId}/${record.peerId}`);
     this.#seen.set(`${regionId}/${record.peerId}`, record);
-    const region = this.#told.get(regionId);
-    const told = region?.get(record.peerId);
-    if (before === undefined || told === undefined) return;
-    const address = before.address === record.address ? told.address : undefined;
+    const region = this.#configured.get(regionId);
+    const configured = region?.get(record.peerId);
+    if (before === undefined || configured === undefined) return;
+    const address = before.address === record.address ? configured.address : undefined;
     const clientAddress = before.clientAddress === record.clientAddress
-      ? told.clientAddress
+      ? configured.clientAddress
       : undefined;
-    region!.set(record.peerId, { ...told, address, clientAddress });
+    region!.set(record.peerId, { ...configured, address, clientAddress });
   }
 
   #recordOf(peer: Peer, peerId: PeerId): MemberRecord | undefined {
-    const told = this.#told.get(peer.regionId)?.get(peerId);
+    const configured = this.#configured.get(peer.regionId)?.get(peerId);
     const recorded = peer.recordOf(peerId);
-    if (told === undefined || recorded === undefined) return told ?? recorded;
+    if (configured === undefined || recorded === undefined) return configured ?? recorded;
     return {
       ...recorded,
-      address: told.address ?? recorded.address,
-      clientAddress: told.clientAddress ?? recorded.clientAddress,
+      address: configured.address ?? recorded.address,
+      clientAddress: configured.clientAddress ?? recorded.clientAddress,
     };
   }
 
@@ -226,7 +226,7 @@ export class NodeMembers {
 
   #forget(regionId: number, peerId: PeerId, nodeId: number): void {
     this.#directory.delete(regionId, peerId);
-    this.#told.get(regionId)?.delete(peerId);
+    this.#configured.get(regionId)?.delete(peerId);
     if (nodeId !== 0 && !this.#directory.hosts(nodeId)) this.#transport.removeNode(nodeId);
   }
 }

@@ -1,58 +1,57 @@
 /**
- * How a region of a node starts: it is recovered from the storage, or created, and gets a peer. Until the
- * cluster is founded, peers that do nothing stand in.
+ * Recovers or creates a region and builds its peer. Until bootstrap completes, the peer is an
+ * inactive placeholder.
  *
  * @module
  */
 
 import type { Logger, RaftError } from "../../raft/mod.ts";
 import type { CheckedNodeOptions, CheckedRegion } from "./resolved_options.ts";
-import type { Directory } from "../common/peer_directory.ts";
+import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import { Peer } from "../peer/peer.ts";
 import { Random } from "../common/random.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import {
-  bootstrapOf,
   finishInstallation,
   openRegion,
   recoverLastApplied,
   recoverMemory,
+  regionInitOf,
 } from "./recovery.ts";
 import { Region } from "./region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
-import { KeptSnapshots } from "../snapshots/retention.ts";
+import { SnapshotRetention } from "../snapshots/retention.ts";
 import type { SnapshotStore } from "../snapshots/store.ts";
-import { untouchedLog } from "./initial_log.ts";
+import { placeholderLog } from "./initial_log.ts";
 
-/** What a region is opened with. */
-interface RegionOpening {
+/** Dependencies for opening a region. */
+interface HostRegionOptions {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
-  readonly directory: Directory;
+  readonly directory: PeerDirectory;
   readonly snapshots: SnapshotStore;
   readonly wake: () => void;
   readonly fail: (error: RaftError) => void;
 }
 
 /**
- * Opens a region with everything it needs to run: on the disk once the cluster is founded, and before
- * as what it will begin as.
+ * Opens a region on its storage or, before bootstrap, on a read-only placeholder log.
  *
- * @throws RecoveryError, StateMachineError, SnapshotStoreError, StorageError as `recovery.ts` says;
- *   ConfigError when an option of the core is invalid.
+ * @throws RecoveryError, StateMachineError, SnapshotStoreError or StorageError; see `recovery.ts`.
+ * @throws ConfigError if a Raft option is invalid.
  */
 export async function hostRegion(
   region: CheckedRegion,
   isBootstrapped: boolean,
-  opening: RegionOpening,
+  deps: HostRegionOptions,
 ): Promise<Region> {
-  const { options, checked, directory, snapshots, wake, fail } = opening;
+  const { options, checked, directory, snapshots, wake, fail } = deps;
   const { regionId, peerId, stateMachine, commands } = region;
   const storage = isBootstrapped
     ? await openRegion(options.storage, region)
-    : options.storage.region(regionId) ?? untouchedLog(bootstrapOf(region));
+    : options.storage.region(regionId) ?? placeholderLog(regionInitOf(region));
   const logger: Logger = checked.logger;
   const memory = stateMachine instanceof MemoryMachine
     ? await recoverMemory(storage, stateMachine, snapshots, logger)
@@ -82,8 +81,8 @@ export async function hostRegion(
   });
   const { compaction, clock } = checked;
   const describe = (index: number) => peer.snapshotMetadata(index);
-  const kept = memory &&
-    new KeptSnapshots({
+  const retention = memory &&
+    new SnapshotRetention({
       regionId,
       store: snapshots,
       machine: stateMachine,
@@ -96,7 +95,7 @@ export async function hostRegion(
     storage,
     stateMachine,
     sessions,
-    kept,
+    retention,
     commands,
     compaction,
     logger,

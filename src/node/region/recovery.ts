@@ -1,44 +1,45 @@
 /**
- * What a replica is started from: the region on disk, created when it is new, and the index the
- * state machine stands at. What does not fit together is refused here, before anything runs.
+ * Startup recovery: opens or creates a region's storage, restores its state machine, and checks
+ * that the two are consistent before anything runs.
  *
- * The first members of a region start from a common snapshot of the empty state, so the log begins
- * after it, at index 2, and an empty state machine counts as having applied index 1.
+ * Initial members start from a common empty snapshot at index 1. The log therefore begins at index
+ * 2, and an empty state machine counts as having applied index 1.
  *
  * @module
  */
 
 import { createConfState, type Logger, type PeerId } from "../../raft/mod.ts";
-import type { NodeStorage, RaftStorage, RegionBootstrap } from "../../storage/contract.ts";
+import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contract/errors.ts";
 import type { Member } from "../contract/options.ts";
 import { REPLACE_ADVICE, type SnapshotStore, type StoredSnapshot } from "../snapshots/store.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
-/** The index of the snapshot that the first members start from. */
+/** Index of the empty snapshot that initial members start from. */
 export const INITIAL_INDEX = 1;
 
-/** The term of that snapshot. */
+/** Term of the empty snapshot that initial members start from. */
 export const INITIAL_TERM = 1;
 
-/** What a region is opened with. */
+/** Options for `openRegion`. */
 export interface RegionRecovery {
-  /** The region. */
+  /** ID of the region. */
   readonly regionId: number;
-  /** The replica on this node. */
+  /** ID of the local replica. */
   readonly peerId: PeerId;
-  /** The first members. */
+  /** The initial members. */
   readonly members: readonly Member[];
-  /** Whether it joins a region that runs already. */
+  /** Whether the replica joins a running region. */
   readonly join: boolean;
 }
 
 /**
- * The storage of a region, created when it is not on disk yet.
+ * Opens a region's storage, creating it if needed.
  *
- * @throws RecoveryError when the region on disk belongs to another peer, or this peer is not among
- *   the first members; StorageError when the disk fails.
+ * @throws RecoveryError if the stored region belongs to another peer, or this peer is neither
+ * joining nor an initial member.
+ * @throws StorageError if the disk fails.
  */
 export async function openRegion(
   storage: NodeStorage,
@@ -47,22 +48,26 @@ export async function openRegion(
   const { regionId, peerId } = region;
   const existing = storage.region(regionId);
   if (existing === undefined) {
-    return await enterInitialTerm(await storage.createRegion(bootstrapOf(region)));
+    return await enterInitialTerm(await storage.createRegion(regionInitOf(region)));
   }
   if (existing.peerId === peerId) return await enterInitialTerm(existing);
   throw new RecoveryError(
     `region ${regionId} on disk belongs to peer ${existing.peerId}, not to ${peerId}: ` +
-      "peer ids are never used again; start with the old id, or add a new member with an empty folder",
+      "start with the stored peer ID, or add a new member with an empty data directory",
   );
 }
 
-/** What a new region is created from. @throws RecoveryError when this peer is not among its first members. */
-export function bootstrapOf({ regionId, peerId, members, join }: RegionRecovery): RegionBootstrap {
+/**
+ * Returns the initial state of a new region.
+ *
+ * @throws RecoveryError if this peer is neither joining nor an initial member.
+ */
+export function regionInitOf({ regionId, peerId, members, join }: RegionRecovery): RegionInit {
   if (join) return { regionId, peerId };
   if (!members.some((member) => member.peerId === peerId)) {
     throw new RecoveryError(
-      `peer ${peerId} is not among the first members of region ${regionId}: ` +
-        "name it there, or start it with `join`",
+      `peer ${peerId} is not an initial member of region ${regionId}: ` +
+        "list it in `members`, or start it with `join`",
     );
   }
   const confState = createConfState({ voters: members.map((member) => member.peerId) });
@@ -70,7 +75,7 @@ export function bootstrapOf({ regionId, peerId, members, join }: RegionRecovery)
   return { regionId, peerId, initial };
 }
 
-/** No replica is in an earlier term than an entry of its log: the first leader leads term 2. */
+/** Raises the current term to that of the initial snapshot, so the first election is in term 2. */
 async function enterInitialTerm(storage: RaftStorage): Promise<RaftStorage> {
   const { hardState } = storage.initialState();
   if (hardState.currentTerm < INITIAL_TERM && storage.firstIndex() > INITIAL_INDEX) {
@@ -80,11 +85,11 @@ async function enterInitialTerm(storage: RaftStorage): Promise<RaftStorage> {
 }
 
 /**
- * Finishes the installation of a snapshot that the end of the process interrupted: the log begins
- * after it, the state machine is behind, and its state is in the snapshot store.
+ * Completes a snapshot install that a crash interrupted after the log was reset but before the
+ * state machine was restored.
  *
- * @throws StateMachineError when the state machine cannot be restored, SnapshotStoreError when the
- *   snapshots cannot be read.
+ * @throws StateMachineError if the state machine cannot be restored.
+ * @throws SnapshotStoreError if the snapshots cannot be read.
  */
 export async function finishInstallation(
   storage: Pick<RaftStorage, "regionId" | "firstIndex" | "term">,
@@ -94,18 +99,18 @@ export async function finishInstallation(
 ): Promise<undefined> {
   const index = storage.firstIndex() - 1;
   if (index === 0 || stateMachine.lastApplied() >= index) return;
-  const { sound, damaged } = await snapshots.list(storage.regionId);
-  const stored = sound.find(({ metadata }) => metadata.index === index);
+  const { valid, corrupt } = await snapshots.list(storage.regionId);
+  const stored = valid.find(({ metadata }) => metadata.index === index);
   if (stored === undefined) {
-    const place = damaged.find((one) => one.index === index)?.place;
-    if (place === undefined) return;
+    const location = corrupt.find((file) => file.index === index)?.location;
+    if (location === undefined) return;
     throw new SnapshotStoreError(
-      `Cannot read ${place} as its footer is damaged: ${REPLACE_ADVICE}`,
+      `Cannot read ${location} as its footer is corrupt: ${REPLACE_ADVICE}`,
     );
   }
   if (stored.metadata.term !== storage.term(index)) return;
   logger.info(
-    `region ${storage.regionId}: installs the snapshot of index ${index}, as it had begun`,
+    `region ${storage.regionId}: resuming the installation of the snapshot of index ${index}`,
   );
   try {
     await stateMachine.restore(stored.read(), index);
@@ -115,19 +120,21 @@ export async function finishInstallation(
   await stored.remove();
 }
 
-/** Where a machine in memory begins. */
+/** The result of recovering an in-memory state machine. */
 export interface RecoveredMemory {
-  /** The last index it has applied, in terms of the log; 0 when the log no longer holds what it lacks. */
+  /** The last applied index, or 0 if the state cannot be rebuilt from local snapshots and log. */
   readonly lastApplied: number;
-  /** The snapshot that it was restored from, if any. */
+  /** The snapshot that was restored, if any. */
   readonly newest: StoredSnapshot | undefined;
 }
 
 /**
- * Restores a machine in memory from the newest snapshot that the log goes on from. One that is damaged is
- * passed over. Where none is left the log may have all, or a leader has to send the state anew.
+ * Restores an in-memory state machine from the newest snapshot that matches the log, skipping
+ * corrupt ones. If none is usable, the whole log is replayed or, if it was compacted, the leader
+ * must send a snapshot.
  *
- * @throws StorageError when the disk fails, SnapshotStoreError when the snapshots cannot be listed.
+ * @throws StorageError if the disk fails.
+ * @throws SnapshotStoreError if the snapshots cannot be listed.
  */
 export async function recoverMemory(
   storage: RaftStorage,
@@ -138,57 +145,60 @@ export async function recoverMemory(
   const { regionId } = storage;
   const name = `region ${regionId}:`;
   const base = storage.firstIndex() - 1;
-  const { sound, damaged } = await snapshots.list(regionId);
-  for (const { place } of damaged) {
-    logger.error(`${name} ${place} is damaged: its footer is not sound`);
+  const { valid, corrupt } = await snapshots.list(regionId);
+  for (const { location } of corrupt) {
+    logger.error(`${name} ${location} is corrupt: invalid footer`);
   }
-  for (const newest of sound) {
+  for (const newest of valid) {
     const { index, term, confState, members } = newest.metadata;
     if (index < base || index > storage.lastIndex() || storage.term(index) !== term) continue;
     try {
-      // Where the log takes over from a damaged one, the machine must not have a part of it.
-      if (base <= INITIAL_INDEX) await readWhole(newest);
+      // Verify first: the fallback, a full log replay, needs an untouched state machine.
+      if (base <= INITIAL_INDEX) await verifyChecksum(newest);
       await machine.restore(newest.read(), index);
     } catch (error) {
-      logger.error(`${name} ${newest.place} cannot be restored from: ${error}`);
+      logger.error(`${name} cannot restore from ${newest.location}: ${error}`);
       continue;
     }
-    // A process that ended before the log knew of a received one has not saved its configuration.
+    // After a crash, a received snapshot may exist without its configuration having been saved.
     if (index > storage.confStateIndex()) await storage.saveConfState(confState, index, members);
     return { lastApplied: index, newest };
   }
   if (base <= INITIAL_INDEX) return { lastApplied: base, newest: undefined };
   logger.error(
-    `${name} the state up to index ${base} is gone: this member votes, and leads only once its leader ` +
-      `has sent the state anew; if none can, ${REPLACE_ADVICE}`,
+    `${name} the state up to index ${base} is lost: this member can vote but cannot lead until ` +
+      `it receives a snapshot; if no member can send one, ${REPLACE_ADVICE}`,
   );
   return { lastApplied: 0, newest: undefined };
 }
 
-/** Reads a snapshot to its end, where its checksum is. @throws SnapshotStoreError when it is damaged */
-async function readWhole(stored: StoredSnapshot): Promise<void> {
+/**
+ * Reads a whole snapshot to verify its checksum.
+ *
+ * @throws SnapshotStoreError if it is corrupt.
+ */
+async function verifyChecksum(stored: StoredSnapshot): Promise<void> {
   const chunks = stored.read();
   for await (const chunk of chunks) chunks.recycle?.(chunk);
 }
 
-/** Says that a state machine could not be restored from a snapshot that the log begins after. */
+/** Creates the error for a failed restore from a snapshot that has already replaced the log. */
 export function restorationError(
-  { regionId, metadata: { index }, place }: StoredSnapshot,
+  { regionId, metadata: { index }, location }: StoredSnapshot,
   cause: unknown,
 ): StateMachineError {
   return new StateMachineError(
     `the state machine of region ${regionId} could not be restored from the snapshot of index ` +
-      `${index} (${place}): ${errorMessage(cause)}; the log begins after it, so the next start ` +
-      `tries that again: if it cannot either, ${REPLACE_ADVICE}`,
+      `${index} (${location}): ${errorMessage(cause)}; the next start ` +
+      `will retry: if that also fails, ${REPLACE_ADVICE}`,
     { cause },
   );
 }
 
 /**
- * The index the state machine has applied, in terms of the log.
+ * Returns the log index that the state machine has applied.
  *
- * @throws RecoveryError when log and state machine do not meet: the machine is ahead of the log, or
- *   the log no longer holds what the machine lacks.
+ * @throws RecoveryError if the state machine is ahead of the log or needs compacted entries.
  */
 export function recoverLastApplied(
   storage: Pick<RaftStorage, "regionId" | "firstIndex" | "lastIndex">,
@@ -207,15 +217,15 @@ export function recoverLastApplied(
   if (lastApplied > lastIndex) {
     throw new RecoveryError(
       `the state machine of region ${storage.regionId} has applied index ${lastApplied}, but the ` +
-        `log ends at ${lastIndex}: log and state machine are not of the same time; restore both ` +
-        "from one backup, or replace this member by a new one with an empty data folder",
+        `log ends at ${lastIndex}: log and state machine are inconsistent; restore both ` +
+        `from the same backup, or ${REPLACE_ADVICE}`,
     );
   }
   if (lastApplied < firstIndex - 1) {
     throw new RecoveryError(
       `the state machine of region ${storage.regionId} has applied index ${lastApplied}, but the ` +
-        `log begins at ${firstIndex}: the entries between are gone; restore the state machine ` +
-        "from a backup, or replace this member by a new one with an empty data folder",
+        `log begins at ${firstIndex}: the entries in between are missing; restore the state machine ` +
+        `from a backup, or ${REPLACE_ADVICE}`,
     );
   }
   return lastApplied;

@@ -1,7 +1,6 @@
 /**
- * One region in a node: its peer, its storage, its state machine, and what has arrived for it since
- * the last event-loop tick. It carries the peer's writes and applies out and turns their completions into
- * events.
+ * Connects a region's peer to its storage and state machine. Executes the peer's writes and
+ * applies, and queues their completions as events.
  *
  * @module
  */
@@ -26,7 +25,7 @@ import { restorationError } from "./recovery.ts";
 import type { ReceivingRegion } from "../snapshots/receiver.ts";
 import type { SendingRegion } from "../snapshots/sender.ts";
 import type { SessionMachine } from "../sessions/machine.ts";
-import type { KeptSnapshots } from "../snapshots/retention.ts";
+import type { SnapshotRetention } from "../snapshots/retention.ts";
 import type { StoredSnapshot } from "../snapshots/store.ts";
 import type {
   ApplyBatch,
@@ -36,70 +35,74 @@ import type {
 } from "../contract/state_machine.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
-/** What a region is made of. */
-export interface RegionParts {
+/** Dependencies of a `Region`. */
+export interface RegionDeps {
   readonly peer: Peer;
   readonly storage: RaftStorage;
   readonly stateMachine: DurableStateMachine;
-  /** Applies what concerns client sessions, where the machine has a `resultCodec`. */
+  /** The client session layer. Present if the state machine has a `resultCodec`. */
   readonly sessions: SessionMachine | undefined;
-  /** The snapshots of a machine in memory. */
-  readonly kept: KeptSnapshots | undefined;
-  /** How commands become bytes; undefined when they are proposed as such. */
+  /** Stores the snapshots of an in-memory state machine. */
+  readonly retention: SnapshotRetention | undefined;
+  /** Command codec, or undefined if commands are raw bytes. */
   readonly commands: Codec | undefined;
   readonly compaction: CheckedCompaction;
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Something waits: the event loop must come back to it. */
+  /** Schedules processing of the inbox. */
   readonly wake: () => void;
-  /** The storage or the state machine failed. */
+  /** Reports a fatal storage or state machine error. */
   readonly fail: (error: RaftError) => void;
 }
 
-/** What callers ask for, and are told of when the region ends. */
-const ASKED: ReadonlySet<PeerEvent["type"]> = new Set(["change-members", "proposals", "reads"]);
+/** Events that carry requests, which must be rejected when the region stops. */
+const REQUEST_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set([
+  "change-members",
+  "proposals",
+  "reads",
+]);
 
-/** One region in a node. */
+/** A node's replica of one region, with its storage and state machine. */
 export class Region implements ReceivingRegion, SendingRegion {
   readonly peer: Peer;
   readonly inbox: Inbox;
   readonly stateMachine: DurableStateMachine;
   readonly sessions: SessionMachine | undefined;
-  readonly kept: KeptSnapshots | undefined;
+  readonly retention: SnapshotRetention | undefined;
   readonly #storage: RaftStorage;
   readonly #commands: Codec | undefined;
   readonly #compactor: Compactor;
   readonly #clock: Clock;
   readonly #fail: (error: RaftError) => void;
   #applying: Promise<unknown> = Promise.resolve();
-  /** A snapshot whose state has arrived, until its message has been handled. */
+  /** A fully received snapshot whose Raft message has not been processed yet. */
   #received: StoredSnapshot | undefined;
-  /** One whose message the core took up, by the write that saves it, until it is installed. */
+  /** The snapshot being installed, and the ID of the log write that records it. */
   #install: { readonly appendId: number; readonly stored: StoredSnapshot } | undefined;
   #installing: Promise<void> = Promise.resolve();
-  /** An installation, or the newest write that waits for one: later writes are told after it. */
-  #held: Promise<void> | undefined;
-  /** The end of a snapshot that was being made when the node stopped. */
-  #making: Promise<void> | undefined;
+  /** A snapshot install, or the last write queued behind it. Later writes complete after this. */
+  #writeBarrier: Promise<void> | undefined;
+  /** Resolves when the snapshot that was being written at shutdown has ended. */
+  #retentionStopped: Promise<void> | undefined;
   #stopped = false;
 
-  constructor(parts: RegionParts) {
-    this.peer = parts.peer;
-    this.inbox = new Inbox(parts.wake);
-    this.stateMachine = parts.stateMachine;
-    this.sessions = parts.sessions;
-    this.kept = parts.kept;
-    this.#commands = parts.commands;
-    this.#storage = parts.storage;
+  constructor(deps: RegionDeps) {
+    this.peer = deps.peer;
+    this.inbox = new Inbox(deps.wake);
+    this.stateMachine = deps.stateMachine;
+    this.sessions = deps.sessions;
+    this.retention = deps.retention;
+    this.#commands = deps.commands;
+    this.#storage = deps.storage;
     this.#compactor = new Compactor(
-      parts.peer,
-      parts.storage,
-      parts.kept ?? parts.stateMachine,
-      parts.compaction,
-      parts.logger,
+      deps.peer,
+      deps.storage,
+      deps.retention ?? deps.stateMachine,
+      deps.compaction,
+      deps.logger,
     );
-    this.#clock = parts.clock;
-    this.#fail = parts.fail;
+    this.#clock = deps.clock;
+    this.#fail = deps.fail;
   }
 
   get regionId(): number {
@@ -110,9 +113,9 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.peer.id;
   }
 
-  /** Resolves when what the state machine does has ended: it applies, installs or makes a snapshot. */
+  /** Resolves when in-progress applies, snapshot installs and snapshot writes have finished. */
   get idle(): Promise<unknown> {
-    return Promise.allSettled([this.#applying, this.#installing, this.#making]);
+    return Promise.allSettled([this.#applying, this.#installing, this.#retentionStopped]);
   }
 
   get commitIndex(): number {
@@ -136,7 +139,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.peer.progress?.has(peerId) ?? false;
   }
 
-  hears(peerId: PeerId): boolean {
+  isActive(peerId: PeerId): boolean {
     return this.peer.progress?.get(peerId)?.recentActive ?? false;
   }
 
@@ -145,7 +148,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   respond(message: Message): void {
-    // As if its state had come: the core has no use for it, and says so.
+    // The snapshot is obsolete, so the core responds without needing its data.
     this.inbox.push({ type: "snapshot-received", message });
   }
 
@@ -156,27 +159,31 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     if (this.installing || this.#stopped) return undefined;
-    if (this.kept !== undefined) return this.kept.open(index);
+    if (this.retention !== undefined) return this.retention.open(index);
     const metadata = this.peer.snapshotMetadata(this.stateMachine.lastApplied());
     return metadata && { metadata, chunks: this.stateMachine.snapshot() };
   }
 
-  /** A command as bytes. @throws ConfigError when it is none; what the codec throws. */
+  /**
+   * Encodes a command. Codec errors are passed on.
+   *
+   * @throws ConfigError if the result is not a `Uint8Array`.
+   */
   encode(command: unknown): Uint8Array {
     const codec = this.#commands;
     const bytes = codec === undefined ? command : codec.encode(command);
     if (!(bytes instanceof Uint8Array)) {
-      const what = codec === undefined
-        ? "command must be a Uint8Array where no codec `commands` is given"
-        : "what the codec makes of a command must be a Uint8Array";
-      throw new ConfigError(`${what}: current value is ${String(bytes)}`);
+      const problem = codec === undefined
+        ? "command must be a Uint8Array unless a `commands` codec is set"
+        : "the `commands` codec must return a Uint8Array";
+      throw new ConfigError(`${problem}: current value is ${String(bytes)}`);
     }
-    // One that cannot be decoded would end all members.
+    // Check the round trip: a committed command that cannot be decoded would stop every member.
     codec?.decode(new Uint8Array(bytes));
     return plain(bytes);
   }
 
-  /** Handles everything that waits. */
+  /** Passes the contents of the inbox to the peer. */
   handle(now: number): PeerEffects {
     const received = this.#received;
     const effects = this.peer.handle(this.inbox.take(), now);
@@ -184,7 +191,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     return effects;
   }
 
-  /** The core installs a snapshot that arrived, or has no use for it by now. */
+  /** Schedules the install of a received snapshot, or deletes it if the core ignored it. */
   #settleReceived(stored: StoredSnapshot, effects: PeerEffects): void {
     this.#received = undefined;
     const work = effects.appends.find(({ write }) =>
@@ -195,19 +202,19 @@ export class Region implements ReceivingRegion, SendingRegion {
     else this.#install = { appendId: work.id, stored };
   }
 
-  /** Ends the peer: whatever callers wait for is rejected. */
+  /** Stops the peer. The returned effects reject all pending requests. */
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
-    this.#making = this.kept?.stop();
-    const asked = this.inbox.take().filter(({ type }) => ASKED.has(type));
-    return this.peer.handle([{ type: "stop", cause }, ...asked], now);
+    this.#retentionStopped = this.retention?.stop();
+    const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
+    return this.peer.handle([{ type: "stop", cause }, ...requests], now);
   }
 
   /**
-   * A tick has passed.
+   * Ticks the peer, the session clock and the log compactor.
    *
-   * @param now the monotonic clock, in milliseconds.
-   * @param outgoingIndex see `Compactor.tick`.
+   * @param now Monotonic time in milliseconds.
+   * @param outgoingIndex See `Compactor.tick`.
    */
   tick(now: number, outgoingIndex: number): void {
     this.inbox.push({ type: "tick" });
@@ -239,35 +246,35 @@ export class Region implements ReceivingRegion, SendingRegion {
     const done = { type: "appended", id: work.id } as const;
     if (this.#install?.appendId === work.id) {
       const { stored } = this.#install;
-      this.#installing = this.#hold(this.#installSnapshot(work, stored));
+      this.#installing = this.#setWriteBarrier(this.#installSnapshot(work, stored));
       this.#installing.then(() => {
         this.#install = undefined;
         this.sessions?.reload();
         this.inbox.push(done);
-        if (this.kept === undefined) void stored.remove();
-        else this.kept.replace(stored);
+        if (this.retention === undefined) void stored.remove();
+        else this.retention.replace(stored);
       }, () => {});
       return;
     }
-    const before = this.#held;
+    const before = this.#writeBarrier;
     this.#write(() => {
       const written = this.#storage.append(work.write);
-      return before === undefined ? written : this.#hold(written.then(() => before));
+      return before === undefined ? written : this.#setWriteBarrier(written.then(() => before));
     }, done);
   }
 
-  /** What is written after a snapshot counts once that is installed, and in order. */
-  #hold(last: Promise<void>): Promise<void> {
-    this.#held = last;
+  /** Makes later writes complete after `last`, so that none overtakes a snapshot install. */
+  #setWriteBarrier(last: Promise<void>): Promise<void> {
+    this.#writeBarrier = last;
     last.then(() => {
-      if (this.#held === last) this.#held = undefined;
+      if (this.#writeBarrier === last) this.#writeBarrier = undefined;
     }, () => {});
     return last;
   }
 
   /**
-   * Saves the snapshot in the log first: if the process ends before the state machine is restored, the
-   * next start finds the machine behind the log, and the state in the snapshot store.
+   * Records the snapshot in the log, then restores the state machine. After a crash in between, the
+   * next start finds the state machine behind the log and restores it from the snapshot store.
    */
   async #installSnapshot(work: AppendWork, stored: StoredSnapshot): Promise<void> {
     try {
@@ -291,7 +298,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     return {
       async *[Symbol.asyncIterator]() {
         for await (const chunk of chunks) {
-          if (isStopped()) throw new SnapshotStoreError("the node stops");
+          if (isStopped()) throw new SnapshotStoreError("the node is stopping");
           yield chunk;
         }
       },
@@ -299,7 +306,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     };
   }
 
-  /** Starts work of the state machine; its completion comes back as an event. */
+  /** Applies a batch or saves a configuration; the completion comes back as an event. */
   apply(work: ApplyWork): void {
     if (work.type === "batch") return this.#applyBatch(work.batch);
     const done: PeerEvent = { type: "configuration-saved" };
@@ -318,25 +325,25 @@ export class Region implements ReceivingRegion, SendingRegion {
     try {
       const start = this.#clock.now();
       const results = (this.sessions ?? this.stateMachine).apply(batch);
-      const heldMs = this.#clock.now() - start;
-      if (Array.isArray(results)) return this.#applied(batch, results, heldMs);
+      const blockedMs = this.#clock.now() - start;
+      if (Array.isArray(results)) return this.#applied(batch, results, blockedMs);
       this.#applying = Promise.resolve(results)
-        .then((resolved) => this.#applied(batch, resolved, heldMs))
+        .then((resolved) => this.#applied(batch, resolved, blockedMs))
         .catch((error) => this.#stateMachineFailed(error));
     } catch (error) {
       this.#stateMachineFailed(error);
     }
   }
 
-  /** A snapshot or a restart would begin at a wrong entry where the machine does not know where it is. */
-  #applied(batch: ApplyBatch, results: unknown[], heldMs: number): void {
+  /** Completes a batch. Checks `lastApplied()`, because snapshots and restarts rely on it. */
+  #applied(batch: ApplyBatch, results: unknown[], blockedMs: number): void {
     const found = this.stateMachine.lastApplied();
     if (found !== batch.lastApplied) {
       throw new StateMachineError(
-        `lastApplied() must be what the batch says, ${batch.lastApplied}: it is ${found}`,
+        `lastApplied() must return ${batch.lastApplied} after this batch: it returned ${found}`,
       );
     }
-    this.inbox.push({ type: "applied", results, heldMs });
+    this.inbox.push({ type: "applied", results, blockedMs });
   }
 
   #storageFailed(error: unknown): void {
@@ -357,7 +364,10 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 }
 
-/** The same bytes as other members get them: a Buffer becomes another text than they do, for one. */
+/**
+ * Converts a subclass such as `Buffer`, whose methods differ, to the plain `Uint8Array` that other
+ * members receive.
+ */
 function plain(bytes: Uint8Array): Uint8Array {
   if (bytes.constructor === Uint8Array) return bytes;
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

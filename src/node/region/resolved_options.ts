@@ -1,5 +1,5 @@
 /**
- * The checks of a node's options, and their defaults.
+ * Validation and defaults of node options.
  *
  * @module
  */
@@ -25,7 +25,7 @@ import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
 import type { SnapshotStore } from "../snapshots/store.ts";
 import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 
-/** A member with its node. */
+/** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };
 
 /** The options of a region with every default filled in. */
@@ -33,7 +33,7 @@ export interface CheckedRegion {
   readonly regionId: number;
   readonly peerId: PeerId;
   readonly stateMachine: DurableStateMachine;
-  /** How commands become bytes; undefined when they are proposed as such. */
+  /** Command codec, or undefined if commands are raw bytes. */
   readonly commands: Codec | undefined;
   readonly members: readonly CheckedMember[];
   readonly join: boolean;
@@ -50,9 +50,9 @@ export interface CheckedNodeOptions {
   readonly logger: Logger;
   readonly seed: number;
   readonly clock: Clock;
-  /** An integer from 0 to 2^48-1 that nobody can foresee. */
+  /** Returns an unpredictable integer from 0 to 2^48-1. */
   readonly entropy: () => number;
-  /** Those of client sessions, where a simulation has smaller ones. */
+  /** Overrides the client session limits in simulations. */
   readonly sessionLimits: SessionLimits | undefined;
   readonly snapshots: SnapshotStore;
 }
@@ -62,21 +62,21 @@ const REQUEST_TIMEOUT_MS_DEFAULT = 5_000;
 const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
 
 /**
- * Checks the options of a node. Those of the core are checked by the core.
+ * Validates node options and fills in defaults. The Raft core validates its own options.
  *
- * @throws ConfigError naming the option, what it must be and what it is.
+ * @throws ConfigError if an option is invalid.
  */
 export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
   const { nodeId, storage, clusterId } = options;
   checkInteger("nodeId", nodeId, 1);
   if (storage.identity.nodeId !== nodeId) {
     throw new ConfigError(
-      `nodeId must be ${storage.identity.nodeId}, as the storage says: current value is ${nodeId}`,
+      `nodeId must be ${storage.identity.nodeId} to match the storage: current value is ${nodeId}`,
     );
   }
   if (clusterId !== undefined && storage.identity.clusterId !== clusterId) {
     throw new ConfigError(
-      `clusterId must be "${storage.identity.clusterId}", as the storage says: ` +
+      `clusterId must be "${storage.identity.clusterId}" to match the storage: ` +
         `current value is "${clusterId}"`,
     );
   }
@@ -113,7 +113,7 @@ function checkRegions(
   localOnly: boolean | undefined,
 ): CheckedRegion[] {
   if (!Array.isArray(regions) || regions.length === 0) {
-    throw new ConfigError("regions must name at least one region: current value has none");
+    throw new ConfigError("regions must contain at least one region");
   }
   const checked = regions.map((region) => checkRegion(region, nodeId, localOnly));
   const ids = checked.map((region) => region.regionId);
@@ -143,20 +143,22 @@ function checkRegion(
   const peerId = region.peerId ?? own?.peerId;
   if (peerId === undefined) {
     throw new ConfigError(
-      `peerId must be given for region ${regionId}, as none of its members is on node ${nodeId}`,
+      `peerId is required for region ${regionId} because none of its members is on node ${nodeId}`,
     );
   }
   checkInteger("peerId", peerId, 1);
   if (own !== undefined && own.peerId !== peerId) {
     throw new ConfigError(
-      `peerId must be ${own.peerId}, as the members of region ${regionId} say: ` +
+      `peerId must be ${own.peerId} to match the members of region ${regionId}: ` +
         `current value is ${peerId}`,
     );
   }
   const { stateMachine, commands, results, join = false } = region;
   const isDurable = "durableIndex" in stateMachine;
   if (isDurable && (commands ?? results) !== undefined) {
-    throw new ConfigError("commands and results are for a StateMachine, not for a durable one");
+    throw new ConfigError(
+      "the commands and results codecs cannot be used with a DurableStateMachine",
+    );
   }
   return {
     regionId,
@@ -168,7 +170,11 @@ function checkRegion(
   };
 }
 
-/** @throws ConfigError when a member is said to be where nobody can reach it. */
+/**
+ * Validates a member's addresses.
+ *
+ * @throws ConfigError if an address cannot be dialled, or violates `localOnly`.
+ */
 export function checkMemberAddresses(
   prefix: string,
   { address, clientAddress }: Pick<Member, "address" | "clientAddress">,
@@ -178,14 +184,14 @@ export function checkMemberAddresses(
   if (clientAddress !== undefined) checkReachable(`${prefix}clientAddress`, clientAddress);
   if (!localOnly || address === undefined || isLocal(address)) return;
   throw new ConfigError(
-    `${prefix}address must be on this machine, as nothing protects what nodes send each other: current ` +
-      `value is ${address}; give TLS, or allow it by name`,
+    `${prefix}address must be a loopback address without TLS: current ` +
+      `value is ${address}; configure TLS, or explicitly allow insecure peer traffic`,
   );
 }
 
 function checkDistinct(name: string, values: readonly number[]): void {
   const repeated = values.find((value, position) => values.indexOf(value) !== position);
   if (repeated !== undefined) {
-    throw new ConfigError(`${name} must be distinct: ${repeated} is there twice`);
+    throw new ConfigError(`${name} must be distinct: ${repeated} appears twice`);
   }
 }

@@ -1,13 +1,11 @@
 /**
- * Messages on their way into a node. What arrives goes to the region and peer it names, or is counted and
- * logged when there is none here.
+ * Routes incoming messages to their region and peer. Misrouted messages are counted and logged.
  *
- * What arrives must come from where its sender lives. The transport knows which node a message comes
- * from, over TLS by its certificate; what the message says of its sender anybody could write. So a
- * node speaks for the peers that live on it, and for no others.
+ * A message's `from` field can be forged, but the transport identifies the sending node (by
+ * certificate, with TLS). A node may therefore send only on behalf of the peers it hosts.
  *
- * A peer of which nothing is known here may be a member all the same, added while this node was away.
- * A member that is known is asked for the member list then, and messages count once it vouches.
+ * An unknown peer may have been added while this node was offline. Its messages are rejected until
+ * a known member confirms it.
  *
  * @module
  */
@@ -22,44 +20,46 @@ import type {
 import type { Region } from "./region.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import { SESSIONS_FEATURE } from "../sessions/operation.ts";
-import type { SharedParts } from "./node_context.ts";
+import type { NodeContext } from "./node_context.ts";
 
 /**
- * Kinds that a member passes on to the leader under another name: that of the reader who waits for the
- * response, and that of the peer that shall lead.
+ * Message types forwarded to the leader whose `from` is the reader or transferee, not the sender.
  */
-const PASSED_ON: ReadonlySet<MessageType> = new Set<MessageType>(["read-index", "transfer-leader"]);
+const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
+  "read-index",
+  "transfer-leader",
+]);
 
-/** What a `Router` is made of. */
-export interface RouterParts extends SharedParts {
+/** Dependencies of a `Router`. */
+export interface RouterDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
-  /** Asks a known member who the others are, as `nodeId` speaks for a peer that is not known. */
-  readonly inquire: (region: Region, nodeId: number) => void;
-  /** Whether this node takes part in its cluster. */
+  /** Refreshes the member list after `nodeId` sent a message for an unknown peer. */
+  readonly refreshMembers: (region: Region, nodeId: number) => void;
+  /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
-  /** Whether a state machine of this node has a codec for results. */
+  /** Whether any local state machine supports client sessions. */
   readonly servesSessions: boolean;
-  /** Responds to a request of another node. */
+  /** Handles an RPC from another node. */
   readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
 }
 
-/** What arrives at a node. */
+/** Authorizes and routes everything that the transport receives. */
 export class Router implements TransportHandler {
-  /** An entry of a client session ends a member that cannot apply it. */
+  /** Advertises session support, because a session entry stops a member that lacks it. */
   readonly features: readonly string[];
-  readonly #parts: RouterParts;
+  readonly #deps: RouterDeps;
   #stopped = false;
 
-  constructor(parts: RouterParts) {
-    this.#parts = parts;
-    this.features = parts.servesSessions ? [SESSIONS_FEATURE] : [];
+  constructor(deps: RouterDeps) {
+    this.#deps = deps;
+    this.features = deps.servesSessions ? [SESSIONS_FEATURE] : [];
   }
 
-  /** Messages of another node arrived. */
+  /** Delivers a batch of messages to the inboxes of their regions. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    if (this.#stopped || !this.#parts.bootstrap.isComplete) return;
-    const { regions, notifier, counters } = this.#parts;
+    if (this.#stopped || !this.#deps.bootstrap.isComplete) return;
+    const { regions, notifier, counters } = this.#deps;
     for (const { regionId, message } of batch) {
       const region = regions.get(regionId);
       if (region === undefined || region.peerId !== message.to) {
@@ -76,46 +76,46 @@ export class Router implements TransportHandler {
         counters.messagesOverflowed++;
         notifier.warnOnce(
           `overflow ${regionId}`,
-          `region ${regionId} has too many messages waiting: the newest are dropped`,
+          `the inbox of region ${regionId} is full: dropping new messages`,
         );
       }
     }
   }
 
-  /** A snapshot of another node begins to arrive; a text refuses it. */
+  /** Returns a sink for an offered snapshot, or the reason for rejecting it. */
   receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    const { nodeId, regions, receiver, notifier, counters } = this.#parts;
+    const { nodeId, regions, receiver, notifier, counters } = this.#deps;
     const { regionId, message } = snapshot;
-    if (this.#stopped) return "the node stops";
-    if (!this.#parts.bootstrap.isComplete) return "the node takes no part yet";
+    if (this.#stopped) return "the node is stopping";
+    if (!this.#deps.bootstrap.isComplete) return "the node is not bootstrapped yet";
     const region = regions.get(regionId);
     if (region?.peerId !== message.to) {
       counters.messagesMisrouted++;
-      return `peer ${message.to} of region ${regionId} does not live on node ${nodeId}`;
+      return `peer ${message.to} of region ${regionId} is not hosted by node ${nodeId}`;
     }
     const unauthorized = this.#rejectionOf(region, message, fromNodeId);
     if (unauthorized !== undefined) return unauthorized;
-    const refusal = region.peer.rejectionOf(message);
-    if (refusal !== undefined) {
-      notifier.messageRejected(region.peer, refusal);
-      return refusal.message;
+    const rejection = region.peer.rejectionOf(message);
+    if (rejection !== undefined) {
+      notifier.messageRejected(region.peer, rejection);
+      return rejection.message;
     }
     return receiver.receive(region, fromNodeId, snapshot);
   }
 
-  /** Responds to a request of another node. */
+  /** Handles an RPC from another node. */
   respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
-    return this.#parts.respond(fromNodeId, request);
+    return this.#deps.respond(fromNodeId, request);
   }
 
-  /** A forwarded proposal never left. */
+  /** Requeues a forwarded proposal that the transport never sent. */
   proposalUnsent(_nodeId: number, { regionId, message: { entries } }: RegionMessage): void {
-    this.#parts.regions.get(regionId)?.inbox.push({ type: "proposals-unsent", entries });
+    this.#deps.regions.get(regionId)?.inbox.push({ type: "proposals-unsent", entries });
   }
 
-  /** Messages to a node were lost. */
+  /** Reports all peers on a node as unreachable. */
   unreachable(nodeId: number): void {
-    const { regions, directory, transfers } = this.#parts;
+    const { regions, directory, transfers } = this.#deps;
     for (const region of regions.values()) {
       for (const peerId of directory.peersOn(region.regionId, nodeId)) {
         region.inbox.push({ type: "unreachable", peerId });
@@ -124,47 +124,48 @@ export class Router implements TransportHandler {
     }
   }
 
-  /** Nothing arrives any more. */
+  /** Drops all further messages and snapshots. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Why a message from a node is refused, which is counted and logged; undefined when it is not. */
+  /** If the node may not send this message, counts and logs it and returns the reason. */
   #rejectionOf(region: Region, message: Message, fromNodeId: number): string | undefined {
     const reason = this.#reason(region, message, fromNodeId);
     if (reason === undefined) return undefined;
-    const { notifier, counters } = this.#parts;
+    const { notifier, counters } = this.#deps;
     counters.messagesUnauthorized++;
     notifier.warnOnce(
       `unauthorized ${region.regionId}/${fromNodeId}`,
-      `refused a ${message.type} for region ${region.regionId} from node ${fromNodeId}: ${reason}`,
+      `rejected a ${message.type} for region ${region.regionId} from node ${fromNodeId}: ${reason}`,
     );
     return reason;
   }
 
   #reason(region: Region, { type, from }: Message, fromNodeId: number): string | undefined {
-    const { directory, inquire } = this.#parts;
+    const { directory, refreshMembers } = this.#deps;
     const { regionId, peer } = region;
-    if (PASSED_ON.has(type)) {
+    if (FORWARDED_TYPES.has(type)) {
       if (directory.peersOn(regionId, fromNodeId).length > 0) return undefined;
     } else {
       const nodeId = directory.nodeOf(regionId, from);
       if (nodeId === fromNodeId) return undefined;
-      if (nodeId !== 0) return `peer ${from} lives on node ${nodeId}`;
+      if (nodeId !== 0) return `peer ${from} is hosted by node ${nodeId}`;
       if (peer.isRemoved(from)) return `peer ${from} was removed`;
     }
-    if (this.#knowsNobody(region)) {
-      // A replica that joins, and was told of no member, has nobody to ask and nothing to lose.
+    if (this.#hasNoKnownMembers(region)) {
+      // A joining replica with no configured members cannot verify the sender and has no data at
+      // risk.
       directory.learn(regionId, from, fromNodeId);
       return undefined;
     }
-    inquire(region, fromNodeId);
-    return `no member that is known here has told that peer ${from} is one; if it is, and the ` +
-      "members known here are gone, name it where this node is told its members";
+    refreshMembers(region, fromNodeId);
+    return `no known member has confirmed that peer ${from} is a member; if it is, and all ` +
+      "known members are gone, add it to this node's configured members";
   }
 
-  #knowsNobody({ regionId, peerId, peer }: Region): boolean {
+  #hasNoKnownMembers({ regionId, peerId, peer }: Region): boolean {
     return peer.lastApplied === 0 &&
-      this.#parts.directory.peers(regionId).every((known) => known === peerId);
+      this.#deps.directory.peers(regionId).every((known) => known === peerId);
   }
 }

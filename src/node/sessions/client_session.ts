@@ -1,6 +1,6 @@
 /**
- * `ClientSession`: a session for callers in the same process. It numbers the commands, tells up to where
- * their results have arrived, and makes an attempt again whose outcome is unknown, which is safe here.
+ * In-process client sessions. A session numbers its commands, acknowledges their results, and
+ * safely retries attempts whose outcome is unknown.
  *
  * @module
  */
@@ -33,14 +33,14 @@ import {
 } from "./operation.ts";
 import { SequenceNumbers } from "./sequence_numbers.ts";
 
-/** What operations without a command carry. */
+/** Payload of operations that only manage a session. */
 const NO_COMMAND = new Uint8Array(0);
 
-/** What sessions need of their node. */
+/** The node methods that sessions use. */
 export interface SessionNode {
   /** The monotonic clock, in milliseconds. */
   now(): number;
-  /** When a call gives up, on that clock. */
+  /** Returns a request's deadline on the monotonic clock. */
   deadline(options: RequestOptions): number;
   propose<Result>(
     command: unknown,
@@ -49,64 +49,64 @@ export interface SessionNode {
   ): Promise<ProposalResult<Result>>;
 }
 
-/** How a session reaches its node. */
-interface ClientSessionParts {
+/** Dependencies and timeouts of a `ClientSession`. */
+interface ClientSessionDeps {
   readonly node: SessionNode;
   readonly regionId: number | undefined;
   readonly attemptMs: number;
   readonly timeoutMs: number;
-  /** It is not to be kept alive any more. */
+  /** Stops the session's keep-alives. */
   readonly closed: () => void;
 }
 
-/** How often within its timeout an unused session is kept alive. */
 const KEEP_ALIVES_PER_TIMEOUT = 3;
 
-/** A client session, opened by `Node.openSession`; see there for what it is of. */
+/** A session whose commands are applied at most once despite retries. See `Node.openSession`. */
 export class ClientSession<Command = Uint8Array, Result = unknown> {
-  /** Names it on every member of the cluster. */
+  /** Session ID, valid on every member of the cluster. */
   readonly id: string;
   readonly #key: SessionKey;
-  readonly #parts: ClientSessionParts;
+  readonly #deps: ClientSessionDeps;
   readonly #numbers = new SequenceNumbers();
   #usedAt: number;
   #ended: SessionError | undefined;
 
-  /** For the node: `Node.openSession` opens one. */
-  constructor(key: SessionKey, parts: ClientSessionParts) {
+  /** Called only by `Node.openSession`. */
+  constructor(key: SessionKey, deps: ClientSessionDeps) {
     this.id = formatSessionId(key);
     this.#key = key;
-    this.#parts = parts;
-    this.#usedAt = parts.node.now();
+    this.#deps = deps;
+    this.#usedAt = deps.node.now();
   }
 
-  /** Whether it serves no more: it was closed, or it has expired. Open another. */
+  /** Whether the session was closed or has expired. */
   get isEnded(): boolean {
     return this.#ended !== undefined;
   }
 
   /**
-   * Proposes a command that takes effect at most once, and is tried again until the deadline while its
-   * outcome is unknown. Up to 4,096 may be under way; they may take effect in any order.
+   * Proposes a command that takes effect at most once, retrying until the deadline while its
+   * outcome is unknown. Up to 4,096 commands may be in flight, and they may be applied in any
+   * order.
    *
-   * Once a later command of the session has taken effect, one that was given up has taken effect before
-   * it or never will, if no earlier one was under way meanwhile.
+   * A command that timed out or was cancelled cannot take effect after a later command of the
+   * session, provided that no earlier command was still in flight.
    *
-   * @param command what the state machine applies; bytes must not change afterwards.
-   * @returns as `Node.propose`; where the command was first applied, if it was applied before.
-   * @throws the errors of `Node.propose`, by rejection. SessionError `SESSION_EXPIRED` once the session
-   *   has ended; `mayHaveTakenEffect` then says whether an attempt of this command may have taken effect.
+   * @param command The command to apply. Bytes must not be modified afterwards.
+   * @returns The log position and result of the command's first application.
+   * @throws SessionError `SESSION_EXPIRED` if the session has ended. `mayHaveTakenEffect` covers
+   * all attempts of this command. See `Node.propose` for other errors.
    */
   async propose<Outcome = Result>(
     command: Command,
     options: Omit<RequestOptions, "regionId"> = {},
   ): Promise<ProposalResult<Outcome>> {
-    if (this.#ended !== undefined) throw certain(this.#ended);
+    if (this.#ended !== undefined) throw withoutEffect(this.#ended);
     const numbers = this.#numbers;
     if (!numbers.hasNext) {
-      throw new OverloadedError("commands of a session", SESSION_WINDOW, numbers.inUse);
+      throw new OverloadedError("session commands", SESSION_WINDOW, numbers.inUse);
     }
-    const deadline = this.#parts.node.deadline(options);
+    const deadline = this.#deps.node.deadline(options);
     const sequence = numbers.begin();
     try {
       return await this.#attempt<Outcome>(command, sequence, options.signal, deadline);
@@ -116,26 +116,28 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
   }
 
   /**
-   * Ends the session on all members, so that its place is free at once. What is under way may still take
-   * effect. Idempotent.
+   * Closes the session on all members and frees its slot. In-flight commands may still take effect.
+   * Idempotent.
    *
-   * @throws the errors of `Node.propose`, by rejection: the session then expires by itself.
+   * @throws The errors of `Node.propose`. The session then expires after its timeout.
    */
   async close(options: Omit<RequestOptions, "regionId"> = {}): Promise<void> {
-    this.#parts.closed();
+    this.#deps.closed();
     if (this.#ended !== undefined) return;
     this.#ended = new SessionError("SESSION_EXPIRED", "the session was closed", true);
     await this.#run({ kind: "close", session: this.#key }, options);
   }
 
-  /** A tick has passed: keeps the session alive when it was not used for a third of its timeout. */
+  /** Sends a keep-alive if the session has been idle for a third of its timeout. */
   tick(): void {
-    const { node, timeoutMs } = this.#parts;
+    const { node, timeoutMs } = this.#deps;
     if (this.#ended !== undefined || this.#numbers.inUse > 0) return;
     if (node.now() - this.#usedAt < timeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
     this.#usedAt = node.now();
-    // When it is lost, the next one, or a command, finds out.
-    this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) => this.#note(error));
+    // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
+    this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) =>
+      this.#detectExpiry(error)
+    );
   }
 
   async #attempt<Outcome>(
@@ -144,7 +146,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     signal: AbortSignal | undefined,
     deadline: number,
   ): Promise<ProposalResult<Outcome>> {
-    const { node, regionId, attemptMs } = this.#parts;
+    const { node, regionId, attemptMs } = this.#deps;
     let isInDoubt = false;
     for (;;) {
       const now = this.#usedAt = node.now();
@@ -154,10 +156,12 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
       try {
         return await node.propose<Outcome>(command, { regionId, signal, deadlineMs }, operation);
       } catch (error) {
-        this.#note(error);
+        this.#detectExpiry(error);
         if (!(error instanceof RequestError)) throw error;
-        const passes = error instanceof TimedOutError;
-        if (!passes || node.now() >= deadline) throw isInDoubt ? inDoubt(error) : certain(error);
+        const isRetryable = error instanceof TimedOutError;
+        if (!isRetryable || node.now() >= deadline) {
+          throw isInDoubt ? inDoubt(error) : withoutEffect(error);
+        }
         isInDoubt ||= error.mayHaveTakenEffect;
       }
     }
@@ -167,24 +171,24 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     operation: { readonly kind: "close" | "keep-alive"; readonly session: SessionKey },
     options: RequestOptions,
   ): Promise<void> {
-    const { node, regionId } = this.#parts;
+    const { node, regionId } = this.#deps;
     await node.propose(NO_COMMAND, { ...options, regionId }, operation);
   }
 
-  #note(error: unknown): void {
+  #detectExpiry(error: unknown): void {
     if (!(error instanceof SessionError) || error.code !== "SESSION_EXPIRED") return;
     this.#ended ??= error;
-    this.#parts.closed();
+    this.#deps.closed();
   }
 }
 
-/** The error of the only attempt of a command: without its session it has no effect. */
-function certain(error: RequestError): RequestError {
+/** Marks an expiry error as having had no effect, for a command with no attempt in doubt. */
+function withoutEffect(error: RequestError): RequestError {
   if (error.code !== "SESSION_EXPIRED") return error;
   return new SessionError("SESSION_EXPIRED", error.message, false, { cause: error.cause });
 }
 
-/** The error of an attempt after others that may have taken effect. */
+/** Sets `mayHaveTakenEffect` on an error, because an earlier attempt may have been applied. */
 function inDoubt(error: RequestError): RequestError {
   if (error.mayHaveTakenEffect) return error;
   const options = { cause: error.cause };
@@ -195,13 +199,13 @@ function inDoubt(error: RequestError): RequestError {
   return new RequestError(error.code, text, true, { cause: error });
 }
 
-/** The sessions that callers of a node use. What is malformed rejects, as what the proposals reject with. */
+/** Opens sessions and keeps them alive. Invalid arguments reject the returned promise. */
 export class ClientSessions {
   readonly #node: SessionNode;
   readonly #attemptMs: number;
-  readonly #kept = new Set<{ tick(): void }>();
+  readonly #keptAlive = new Set<{ tick(): void }>();
 
-  /** @param attemptMs how long one attempt of a command may take, unless its session says otherwise. */
+  /** `attemptMs` is the default timeout of one attempt of a command. */
   constructor(node: SessionNode, attemptMs: number) {
     this.#node = node;
     this.#attemptMs = attemptMs;
@@ -216,9 +220,9 @@ export class ClientSessions {
       regionId,
       attemptMs,
       timeoutMs,
-      closed: () => void this.#kept.delete(session),
+      closed: () => void this.#keptAlive.delete(session),
     });
-    if (keepsAlive) this.#kept.add(session);
+    if (keepsAlive) this.#keptAlive.add(session);
     return session;
   }
 
@@ -227,13 +231,12 @@ export class ClientSessions {
     return formatSessionId(await this.#open(options));
   }
 
-  /** Closes a session. */
   async closeId(id: string, { owner, ...options }: SessionEndOptions): Promise<void> {
     const session = { ...parseSessionId(id), owner };
     await this.#node.propose(NO_COMMAND, options, { kind: "close", session });
   }
 
-  /** Proposes a command at its place in a session. */
+  /** Proposes a command with a caller-supplied session ID and sequence number. */
   async propose<Result>(
     command: unknown,
     options: RequestOptions,
@@ -244,9 +247,9 @@ export class ClientSessions {
     return await this.#node.propose(command, options, operation);
   }
 
-  /** A tick has passed: those that are not used are kept alive. */
+  /** Sends keep-alives for idle sessions. */
   tick(): void {
-    for (const session of this.#kept) session.tick();
+    for (const session of this.#keptAlive) session.tick();
   }
 
   async #open({ timeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {

@@ -1,13 +1,11 @@
 /**
- * `SessionMachine`: client sessions around a state machine, whichever interface that has. What was applied
- * before is kept from the machine, and its first result is given again. The machine commits what the
- * sessions keep in the transaction of the commands that it belongs to. Batches without sessions pass as they
- * are.
+ * Adds client sessions to a state machine. Duplicate commands are filtered out and return their
+ * cached result. Session rows are committed in the same transaction as their commands. Batches
+ * without session entries pass through unchanged.
  *
- * The leader lets the clock of the sessions go on: it measures on its own monotonic clock how much time has
- * passed since it said so last, or since it began to lead while there were sessions, and says it in an
- * entry. Time that nobody measured (while there is no leader, or of an entry that was lost) does not pass:
- * sessions may live longer than they asked, never shorter by more than the resolution of the clock.
+ * While sessions exist, the leader periodically appends the time elapsed on its monotonic clock.
+ * Time without a leader, or in a lost entry, is not counted. A session may therefore outlive its
+ * timeout, but expires early by at most one clock interval.
  *
  * @module
  */
@@ -23,39 +21,42 @@ import type {
 import { SessionCounters, type SessionStatus } from "../contract/status.ts";
 import { SESSION_CLOCK_MS_DEFAULT, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
 import { decodeSessionEntry, encodeSessionEntry } from "./operation.ts";
-import type { KeptResult } from "./session.ts";
+import type { CachedResult } from "./session.ts";
 import { type SessionOutcome, type SessionRejection, SessionTable } from "./table.ts";
 
-/** What sessions need of a state machine. */
-export type SessionKeeper = Pick<DurableStateMachine, "apply" | "sessionRows">;
+/** The state machine methods that sessions use. */
+export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "sessionRows">;
 
 /** The options of a `SessionMachine`. */
 export interface SessionMachineOptions {
-  /** How results are kept. */
+  /** Codec for cached results. */
   readonly resultCodec: ResultCodec;
-  /** How often the leader lets the clock go on while there are sessions, in milliseconds. Default 10,000. */
+  /**
+   * Interval at which the leader advances the session clock, in milliseconds.
+   * @default 10000
+   */
   readonly clockMs?: number;
   /**
-   * Smaller limits, to be the same on every member and for the whole life of the region: for
-   * simulations. Default: those of every node.
+   * Limits for simulations. Must be equal on all members for the region's whole lifetime.
+   * @default SESSION_LIMITS
    */
   readonly limits?: SessionLimits;
 }
 
-/** The result of a command that had been applied before: it is not applied again. */
-export class EarlierResult {
+/** The cached result of a duplicate command, which was not applied again. */
+export class DuplicateResult {
   readonly #index: number;
   readonly #term: number;
   readonly #read: () => unknown;
 
-  /** What was kept at its place in the log. @param read decodes it. */
+  /** Wraps the result cached for the entry at `index` and `term`. `read` decodes it lazily. */
   constructor(index: number, term: number, read: () => unknown) {
     this.#index = index;
     this.#term = term;
     this.#read = read;
   }
 
-  /** Where in the log the command was applied, and what the state machine returned for it then. */
+  /** Returns the log position and result of the command's first application. */
   outcome(): { index: number; term: number; result: unknown } {
     return { index: this.#index, term: this.#term, result: this.#read() };
   }
@@ -63,21 +64,21 @@ export class EarlierResult {
 
 /** Applies each command of a client session to a state machine once. */
 export class SessionMachine {
-  readonly #machine: SessionKeeper;
+  readonly #machine: SessionStateMachine;
   readonly #codec: ResultCodec;
   readonly #clockMs: number;
   readonly #counters: SessionCounters = new SessionCounters();
   readonly #table: SessionTable;
-  /** Since when the time of `#term` is measured. */
+  /** Start of the clock interval being measured in `#term`. */
   #since = 0;
   #term = 0;
 
   /**
-   * Goes on from the sessions that the machine has kept.
+   * Loads the sessions stored in the state machine.
    *
-   * @throws EnvelopeError when they are of a version that this one cannot read.
+   * @throws EnvelopeError if their format version is unsupported.
    */
-  constructor(machine: SessionKeeper, options: SessionMachineOptions) {
+  constructor(machine: SessionStateMachine, options: SessionMachineOptions) {
     this.#machine = machine;
     this.#codec = options.resultCodec;
     this.#clockMs = options.clockMs ?? SESSION_CLOCK_MS_DEFAULT;
@@ -90,33 +91,32 @@ export class SessionMachine {
     return this.#table.wasUsed;
   }
 
-  /** How many sessions there are, what is kept for them, and what was counted. */
+  /** Returns the session count, cached result size and counters. */
   status(): SessionStatus {
     const { size: sessions, resultBytes: sessionResultBytes } = this.#table;
     return { sessions, sessionResultBytes, counters: { ...this.#counters } };
   }
 
-  /** The state machine was restored from a snapshot, and its sessions with it. */
+  /** Reloads the sessions after the state machine was restored from a snapshot. */
   reload(): void {
     this.#table.replace(this.#machine.sessionRows?.() ?? new Map());
   }
 
   /**
-   * Applies a batch as a state machine does. The result of a session's command may be an `EarlierResult`, or a
-   * `SessionError`; that of an opened session is its `SessionKey`.
+   * Applies a batch. A session command may yield an `DuplicateResult` or a `SessionError`. Opening a
+   * session yields its `SessionKey`.
    */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
-    const isOfSessions = batch.commands.some(({ session }) => session !== undefined);
-    return isOfSessions ? this.#applyOnce(batch) : this.#machine.apply(batch);
+    const hasSessionEntries = batch.commands.some(({ session }) => session !== undefined);
+    return hasSessionEntries ? this.#applyOnce(batch) : this.#machine.apply(batch);
   }
 
   /**
-   * A tick has passed.
+   * Measures elapsed time on the leader. A process pause counts for at most two intervals.
    *
-   * @param now the monotonic clock, in milliseconds.
-   * @param term the term in which this replica leads, or 0.
-   * @returns what the leader has to append as `LogCommand.session` now, so that time goes on, if anything. A
-   *   pause of the process counts for two intervals at most.
+   * @param now Monotonic time in milliseconds.
+   * @param term The current term if this replica is the leader, otherwise 0.
+   * @returns The clock operation to append as `LogCommand.session`, if one is due.
    */
   tick(now: number, term: number): Uint8Array | undefined {
     const measuredTerm = this.#table.size > 0 ? term : 0;
@@ -126,8 +126,8 @@ export class SessionMachine {
     this.#term = measuredTerm;
     this.#since = now;
     if (!isMeasured) return undefined;
-    const saidMs = Math.min(Math.floor(elapsedMs), 2 * this.#clockMs);
-    return encodeSessionEntry({ kind: "clock", elapsedMs: saidMs });
+    const cappedMs = Math.min(Math.floor(elapsedMs), 2 * this.#clockMs);
+    return encodeSessionEntry({ kind: "clock", elapsedMs: cappedMs });
   }
 
   #applyOnce({ commands, lastApplied }: ApplyBatch): unknown[] | Promise<unknown[]> {
@@ -138,16 +138,16 @@ export class SessionMachine {
     const applied = commands.filter((_, at) => outcomes[at].type === "apply");
     let isRecorded = false;
     const sessionChanges = (results: readonly unknown[]): SessionRowChanges => {
-      if (isRecorded) throw new StateMachineError("sessionChanges must be called once for a batch");
+      if (isRecorded) throw new StateMachineError("sessionChanges must be called once per batch");
       isRecorded = true;
-      const kept = results.filter((_, at) => applied[at].session !== undefined);
-      return this.#table.record(kept.map((result) => this.#codec.encode(result)));
+      const cached = results.filter((_, at) => applied[at].session !== undefined);
+      return this.#table.record(cached.map((result) => this.#codec.encode(result)));
     };
     const resultsOf = (results: readonly unknown[]): unknown[] => {
       if (!isRecorded) {
         throw new StateMachineError(
-          "the state machine must commit what sessionChanges returns with every batch, as it has a " +
-            "resultCodec: it did not ask for it",
+          "apply() did not call sessionChanges: a state machine with a resultCodec must " +
+            "commit the rows it returns with the batch",
         );
       }
       if (results.length !== applied.length) {
@@ -163,17 +163,17 @@ export class SessionMachine {
   }
 
   #resultOf(outcome: SessionOutcome): unknown {
-    if (outcome.type === "refused") return refusal(outcome.reason);
-    if (outcome.type === "duplicate") return this.#keptResult(outcome.kept);
+    if (outcome.type === "rejected") return rejectionError(outcome.reason);
+    if (outcome.type === "duplicate") return this.#cachedResult(outcome.cached);
     return outcome.type === "opened" ? outcome.session : undefined;
   }
 
-  #keptResult({ index, term, bytes }: KeptResult): EarlierResult | SessionError {
+  #cachedResult({ index, term, bytes }: CachedResult): DuplicateResult | SessionError {
     const text = `the command took effect at index ${index}; its result`;
     if (bytes === undefined) {
-      return new SessionError("RESULT_FORGOTTEN", `${text} was too large to be kept`, true);
+      return new SessionError("RESULT_FORGOTTEN", `${text} was too large to cache`, true);
     }
-    return new EarlierResult(index, term, () => {
+    return new DuplicateResult(index, term, () => {
       try {
         return this.#codec.decode(bytes);
       } catch (cause) {
@@ -184,25 +184,25 @@ export class SessionMachine {
   }
 }
 
-function refusal(reason: SessionRejection): SessionError {
+function rejectionError(reason: SessionRejection): SessionError {
   switch (reason) {
     case "SESSION_EXPIRED":
       return new SessionError(
         reason,
-        "there is no such session: it expired, gave way to others, was closed, or never was",
+        "session not found: it expired, was evicted or closed, or never existed",
         true,
       );
     case "SEQUENCE_PASSED":
       return new SessionError(
         reason,
-        "the session's client had acknowledged this sequence number already, or a higher one",
+        "the client has already acknowledged this sequence number",
         true,
       );
     case "SEQUENCE_AHEAD":
       return new SessionError(
         reason,
-        `the sequence number must be at most ${SESSION_WINDOW} above what the session's client has ` +
-          "acknowledged: it is higher",
+        `the sequence number is more than ${SESSION_WINDOW} above the acknowledged one: ` +
+          "wait for earlier commands to complete",
         false,
       );
   }

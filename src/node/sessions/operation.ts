@@ -2,8 +2,8 @@
  * Client session operations (Raft thesis §6.3) and session IDs. An operation is encoded as a
  * `SessionEntry` (`proto/session_state.proto`) after the proposal ID in an entry's context.
  *
- * Only a command has bytes for the state machine. The leader alone proposes what the clock says; its
- * entry answers nobody and carries a proposal id of zeros.
+ * Only `command` operations carry bytes for the state machine. Clock entries come from the leader,
+ * have no caller, and use an all-zero proposal ID.
  *
  * @module
  */
@@ -15,58 +15,61 @@ import { EnvelopeError } from "../contract/errors.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import { SESSION_TIMEOUT_MS_DEFAULT, SESSION_TIMEOUT_MS_MAX } from "./limits.ts";
 
-/** What a node that can apply these entries names in its `Hello` and `Welcome`. */
+/** The handshake feature that advertises support for session entries. */
 export const SESSIONS_FEATURE = "client-sessions";
 
-/** Names a session of a region, for ever: no other session, past or to come, has the same key. */
+/** Identifies a session within a region. Keys are never reused. */
 export interface SessionKey {
-  /** Where in the log it was opened. */
+  /** Index of the log entry that opened the session. */
   readonly index: number;
   /**
-   * Drawn by who opened it: an integer from 0 to 2^48-1. It tells sessions of the same index apart
-   * that are of different clusters, one restored from a backup of the other.
+   * Random integer from 0 to 2^48-1. Distinguishes sessions opened at the same index in a cluster
+   * and in another restored from its backup.
    */
   readonly nonce: number;
-  /** Who uses it: for all but who opened it there is no such session. Default 0: not looked at. */
+  /**
+   * Client identity. If nonzero, the session is found only if this owner opened it.
+   * @default 0
+   */
   readonly owner?: number;
 }
 
-/** What is asked of a session. */
+/** A client operation on a session. */
 export type SessionOperation =
   /** Opens a session; its result is the `SessionKey`. */
   | {
     readonly kind: "open";
-    /** An integer from 0 to 2^48-1 that nobody can foresee. */
+    /** An unpredictable integer from 0 to 2^48-1. */
     readonly nonce: number;
     /**
-     * Who opens it, an integer from 0 to 2^48-1: where there are too many sessions, one of whoever has
-     * most gives way.
+     * Client identity, from 0 to 2^48-1. When the session table is full, the owner with the most
+     * sessions has one evicted.
      */
     readonly owner: number;
-    /** How long it lives unused, on the clock of the log, in milliseconds. */
+    /** Idle timeout on the replicated session clock, in milliseconds. */
     readonly timeoutMs: number;
   }
-  /** Carries a command that is applied once, however often it is proposed with this number. */
+  /** Applies a command at most once per sequence number. */
   | {
     readonly kind: "command";
     readonly session: SessionKey;
-    /** Numbers the command in its session: an integer from 1, above `acknowledged`. */
+    /** Sequence number: a positive integer greater than `acknowledged`. */
     readonly sequence: number;
     /**
-     * The client waits for no result of a number up to this one: they are forgotten, and commands of
-     * such numbers that come late are not applied. An integer from 0.
+     * Sequence number up to which cached results are dropped and late commands are rejected. A
+     * non-negative integer.
      */
     readonly acknowledged: number;
   }
   /** Keeps an unused session alive. */
   | { readonly kind: "keep-alive"; readonly session: SessionKey }
-  /** Ends a session. To end one that is not there changes nothing. */
+  /** Closes a session. Does nothing if the session does not exist. */
   | { readonly kind: "close"; readonly session: SessionKey };
 
-/** What an entry does to the sessions. */
+/** The session payload of a log entry: a client operation or a clock advance. */
 export type SessionEntry = SessionOperation | {
   readonly kind: "clock";
-  /** Time that has passed since the clock was told last. */
+  /** Time elapsed since the previous clock advance. */
   readonly elapsedMs: number;
 };
 
@@ -76,22 +79,22 @@ export type SessionOpening = SessionOperation & { readonly kind: "open" };
 /** The operation that carries a command. */
 export type SessionCommand = SessionOperation & { readonly kind: "command" };
 
-/** A session's key as text, to be handed to clients: `<index>-<nonce>`, both hexadecimal. */
+/** Formats a session key as a client-facing ID: `<index>-<nonce>`, both hexadecimal. */
 export function formatSessionId({ index, nonce }: SessionKey): string {
   return `${index.toString(16)}-${nonce.toString(16)}`;
 }
 
 /**
- * The key in a text that `formatSessionId` made.
+ * Parses an ID produced by `formatSessionId`.
  *
- * @throws ConfigError when it is no such text.
+ * @throws ConfigError if the ID is malformed.
  */
 export function parseSessionId(id: string): SessionKey {
   const match = typeof id === "string" ? /^([0-9a-f]{1,14})-([0-9a-f]{1,12})$/.exec(id) : null;
   const index = parseInt(match?.[1] ?? "", 16);
   if (match === null || !Number.isSafeInteger(index) || index < 1) {
     throw new ConfigError(
-      "session id must be one that was returned when a session was opened: current value is " +
+      "session ID must be a value returned by opening a session: current value is " +
         `${JSON.stringify(id)}`,
     );
   }
@@ -99,9 +102,9 @@ export function parseSessionId(id: string): SessionKey {
 }
 
 /**
- * Encodes an operation, for `ProposalRequest.session`.
+ * Encodes an operation for `ProposalRequest.session`.
  *
- * @throws ConfigError when a number of it is out of bounds.
+ * @throws ConfigError if a field is out of range.
  */
 export function encodeSessionOperation(operation: SessionOperation): Uint8Array {
   checkOperation(operation);
@@ -123,7 +126,11 @@ function checkOperation(operation: SessionOperation): void {
   checkInteger("session acknowledged", operation.acknowledged, 0, operation.sequence - 1);
 }
 
-/** How long a session lives unused, checked. @throws ConfigError when it is no duration allowed. */
+/**
+ * Validates an idle timeout, or returns the default.
+ *
+ * @throws ConfigError if it is out of range.
+ */
 export function checkSessionTimeout(timeoutMs: number = SESSION_TIMEOUT_MS_DEFAULT): number {
   checkInteger("session timeoutMs", timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
   return timeoutMs;

@@ -19,7 +19,11 @@ export function encodeRows(rows: ReadonlyMap<string, Uint8Array>): Uint8Array {
   return bytes;
 }
 
-/** Takes the rows off the beginning of a snapshot; `state` is the rest. @throws RangeError when it is too short. */
+/**
+ * Splits a snapshot stream into the session rows and the application state.
+ *
+ * @throws RangeError if the rows are truncated.
+ */
 export async function takeRows(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<{ rows: Map<string, Uint8Array>; state: AsyncIterable<Uint8Array> }> {
@@ -28,7 +32,7 @@ export async function takeRows(
   const fill = async (length: number): Promise<void> => {
     while (head.length < length) {
       const { done, value } = await iterator.next();
-      if (done === true) throw new RangeError("the snapshot ends within the rows of its sessions");
+      if (done === true) throw new RangeError("the snapshot's session rows are truncated");
       const joined = new Uint8Array(head.length + value.length);
       joined.set(head);
       joined.set(value, head.length);

@@ -1,6 +1,5 @@
 /**
- * One client session as it is replicated, and the record it is kept as in the node's own part of a state
- * machine, under the key `session/<index>`.
+ * The replicated state of one client session, stored in the row `session/<index>`.
  *
  * @module
  */
@@ -9,33 +8,32 @@ import * as pb from "../../proto/generated/raft.ts";
 import { EnvelopeError } from "../contract/errors.ts";
 import type { SessionLimits } from "./limits.ts";
 
-/** A result of a session. */
-export interface KeptResult {
-  /** Where in the log its command was applied. */
+/** A command result cached for retries. */
+export interface CachedResult {
+  /** Log index at which the command was applied. */
   readonly index: number;
-  /** The term of that entry. */
   readonly term: number;
-  /** The result; undefined when it was too large to be kept, or is not known yet. */
+  /** The encoded result. Undefined if too large to cache or not yet known. */
   bytes: Uint8Array | undefined;
 }
 
-/** A session. */
+/** The replicated state of a client session. */
 export interface Session {
-  /** Where it was opened. */
+  /** Index of the log entry that opened the session. */
   readonly index: number;
   readonly nonce: number;
   readonly timeoutMs: number;
-  /** Who opened it. */
+  /** Identity of the client that opened the session. */
   readonly owner: number;
-  /** The entry that used it last. */
+  /** Index of the last log entry that used the session. */
   usedIndex: number;
-  /** When that was, on the clock of the sessions, in milliseconds. */
+  /** Time of last use, on the session clock. */
   usedMs: number;
-  /** The client waits for no result up to this sequence number. */
+  /** Sequence number up to which the client no longer needs results. */
   acknowledged: number;
-  /** Of the commands that were applied and are not acknowledged, by sequence number. */
-  readonly results: Map<number, KeptResult>;
-  /** Bytes of the results. */
+  /** Results of applied but unacknowledged commands, by sequence number. */
+  readonly results: Map<number, CachedResult>;
+  /** Total size of the cached results. */
   bytes: number;
 }
 
@@ -44,7 +42,7 @@ const VERSION = 1;
 
 const RECORD = pb.SessionRecord.with({ copyBytes: true });
 
-/** Encodes a session: equal ones as equal bytes. */
+/** Encodes a session deterministically. */
 export function encodeSession(session: Session): Uint8Array {
   const results = [...session.results].sort(([a], [b]) => a - b).map(([sequence, result]) => {
     return { ...result, sequence, isKept: result.bytes !== undefined };
@@ -55,40 +53,39 @@ export function encodeSession(session: Session): Uint8Array {
 /**
  * Decodes a session.
  *
- * @param index where it was opened, as its key says.
- * @throws EnvelopeError when the bytes are of a version that this one cannot read.
+ * @param index The index in the session's row key.
+ * @throws EnvelopeError if the record version is unsupported.
  */
 export function decodeSession(index: number, record: Uint8Array): Session {
   const { version, results, ...session } = RECORD.decode(record);
   if (version !== VERSION) {
     throw new EnvelopeError(
-      `session ${index} is kept as ${record.length} bytes of version ${version}, which this ` +
-        "version cannot read: upgrade this node",
+      `session ${index} has a ${record.length}-byte record of unsupported version ${version}: ` +
+        "upgrade this node",
     );
   }
-  const kept = results.map(({ sequence, index, term, isKept, bytes }) =>
+  const cached = results.map(({ sequence, index, term, isKept, bytes }) =>
     [sequence, { index, term, bytes: isKept ? bytes : undefined }] as const
   );
   const bytes = results.reduce((sum, result) => sum + result.bytes.length, 0);
-  return { ...session, index, results: new Map(kept), bytes };
+  return { ...session, index, results: new Map(cached), bytes };
 }
 
-/** What an entry did to the results of a session. */
+/** The effect of one log entry on a session's cached results. */
 export interface SessionChange {
   readonly session: Session;
-  /** Results that are no longer kept. */
-  readonly released: readonly KeptResult[];
-  /** The result of the entry's command, which is to be kept. */
-  readonly added: KeptResult | undefined;
+  /** Results dropped from the cache. */
+  readonly released: readonly CachedResult[];
+  /** The result to cache for the entry's command. */
+  readonly added: CachedResult | undefined;
 }
 
 /**
- * The bytes of results that are kept. Whether a result is kept depends on what is kept at its place in
- * the log, whatever batches the log was applied in: so what a batch did is gone through once more, in
- * order, when its results are known.
+ * Enforces the size limits on cached results. All members must cache the same results however they
+ * batch the log, so a batch's changes are replayed in log order once its results are known.
  */
 export class ResultAccount {
-  /** Of all sessions. */
+  /** Total size of cached results across all sessions. */
   bytes = 0;
   readonly #limits: SessionLimits;
 
@@ -97,9 +94,9 @@ export class ResultAccount {
   }
 
   /**
-   * Takes what a batch did, in the order of the log, with the results of its commands.
+   * Replays a batch's changes and caches the results that fit.
    *
-   * @returns how many results were too large to be kept.
+   * @returns The number of results that did not fit.
    */
   settle(changes: readonly SessionChange[], results: readonly Uint8Array[]): number {
     let next = 0;

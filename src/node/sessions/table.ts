@@ -1,12 +1,10 @@
 /**
- * The client sessions of a region, as its log has made them: equal on every member at equal applied
- * indexes. It is kept in the node's own part of the state machine, which commits every change of it with
- * the commands it belongs to; so a command takes effect once across retries, leaders, crashes, restarts
- * and snapshots, and its result is kept for whoever asks again.
+ * The replicated client session table, identical on all members at the same applied index. The
+ * state machine commits its rows together with the commands, so deduplication and cached results
+ * survive leader changes, crashes and snapshots.
  *
- * Time is a number of the log too: it goes on when the leader says so in an entry (see `machine.ts`), and
- * only then do sessions expire. So a session never expires on one member before another, and not because
- * a cluster was down or a clock was wrong.
+ * Sessions expire only when a log entry advances the session clock (see `machine.ts`). They
+ * therefore expire at the same index on every member, and never because of downtime or clock skew.
  *
  * @module
  */
@@ -18,38 +16,37 @@ import type { SessionCounters } from "../contract/status.ts";
 import { SESSION_LIMITS, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
 import type { SessionCommand, SessionEntry, SessionKey, SessionOpening } from "./operation.ts";
 import {
+  type CachedResult,
   decodeSession,
   encodeSession,
-  type KeptResult,
   ResultAccount,
   type Session,
   type SessionChange,
 } from "./session.ts";
 
-/** Why an entry that names a session has no effect. */
+/** Reasons why a session entry has no effect. */
 export type SessionRejection =
-  /** There is no such session: it expired, was evicted or closed, or never was. */
+  /** The session expired, was evicted or closed, or never existed. */
   | "SESSION_EXPIRED"
-  /** The client has said that it waits for no result of this number. */
+  /** The client has already acknowledged this sequence number. */
   | "SEQUENCE_PASSED"
-  /** The number is too far ahead of what is acknowledged. */
+  /** The sequence number is too far above the acknowledged one. */
   | "SEQUENCE_AHEAD";
 
-/** What an entry does, by the sessions as they are at its place in the log. */
+/** The session table's decision for one log entry. */
 export type SessionOutcome =
-  /** Its command is new: it is applied, and its result is kept. */
+  /** The command is new: apply it and cache its result. */
   | { readonly type: "apply" }
-  /** Its command was applied before: it is not applied again. */
-  | { readonly type: "duplicate"; readonly kept: KeptResult }
-  /** It opened a session. */
+  /** The command was already applied: return the cached result. */
+  | { readonly type: "duplicate"; readonly cached: CachedResult }
+  /** The entry opened a session. */
   | { readonly type: "opened"; readonly session: SessionKey }
-  /** It did what it says, and there is no result. */
+  /** The operation succeeded and has no result. */
   | { readonly type: "done" }
-  /** It has no effect. */
-  | { readonly type: "refused"; readonly reason: SessionRejection };
+  /** The entry has no effect. */
+  | { readonly type: "rejected"; readonly reason: SessionRejection };
 
-/** Where in the log an entry is. */
-type Place = Pick<LogCommand, "index" | "term">;
+type LogPosition = Pick<LogCommand, "index" | "term">;
 
 const SESSION = "session/";
 const CLOCK = "session-clock";
@@ -57,15 +54,15 @@ const CLOCK = "session-clock";
 /** The sessions of a region. */
 export class SessionTable {
   readonly #counters: SessionCounters;
-  /** By index, the least recently used first. */
+  /** Sessions by index, least recently used first. */
   #sessions = new Map<number, Session>();
-  /** How many each owner has. */
+  /** Session count by owner. */
   #owned = new Map<number, number>();
   readonly #limits: SessionLimits;
   #account: ResultAccount;
   #nowMs = 0;
   #wasUsed = false;
-  /** What has changed since the last call of `record`. */
+  /** Changes since the last call to `record`. */
   #changes: SessionChange[] = [];
   #touched = new Set<number>();
   #ended = new Set<number>();
@@ -82,7 +79,7 @@ export class SessionTable {
     this.replace(sessionRows);
   }
 
-  /** How many sessions there are. */
+  /** Number of open sessions. */
   get size(): number {
     return this.#sessions.size;
   }
@@ -92,20 +89,20 @@ export class SessionTable {
     return this.#wasUsed;
   }
 
-  /** The clock of the sessions, in milliseconds. */
+  /** Current time on the replicated session clock. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Bytes of all results that are kept. */
+  /** Total size of cached results. */
   get resultBytes(): number {
     return this.#account.bytes;
   }
 
   /**
-   * Takes over what a state machine keeps: at the start, or after a snapshot has replaced it.
+   * Loads the table from stored rows, at startup or after a snapshot install.
    *
-   * @throws EnvelopeError when it is of a version that this one cannot read.
+   * @throws EnvelopeError if a record version is unsupported.
    */
   replace(sessionRows: ReadonlyMap<string, Uint8Array>): void {
     const sessions: Session[] = [];
@@ -128,8 +125,8 @@ export class SessionTable {
     this.#clockChanged = false;
   }
 
-  /** Decides what an entry does. Called for each in the order of the log, once. */
-  admit(entry: Place, operation: SessionEntry): SessionOutcome {
+  /** Applies an entry's session operation. Must be called once per entry, in log order. */
+  admit(entry: LogPosition, operation: SessionEntry): SessionOutcome {
     switch (operation.kind) {
       case "open":
         return this.#open(entry.index, operation);
@@ -140,7 +137,7 @@ export class SessionTable {
         return this.#command(entry, operation);
       case "keep-alive":
         return this.#find(operation.session, entry.index) === undefined
-          ? this.#refuse("SESSION_EXPIRED")
+          ? this.#reject("SESSION_EXPIRED")
           : { type: "done" };
       case "close":
         if (this.#find(operation.session, entry.index) !== undefined) {
@@ -151,9 +148,9 @@ export class SessionTable {
   }
 
   /**
-   * What to store of all that was admitted since the last call.
+   * Returns the row changes for all entries admitted since the last call.
    *
-   * @param results the encoded results of the commands that were to be applied, in order.
+   * @param results Encoded results of the admitted commands, in order.
    */
   record(results: readonly Uint8Array[]): SessionRowChanges {
     this.#counters.sessionResultsForgotten += this.#account.settle(this.#changes, results);
@@ -173,7 +170,7 @@ export class SessionTable {
 
   #open(index: number, { nonce, timeoutMs, owner }: SessionOpening): SessionOutcome {
     if (this.#sessions.size >= this.#limits.sessionsMax) {
-      this.#end(this.#dispensable());
+      this.#end(this.#evictionCandidate());
       this.#counters.sessionsEvicted++;
     }
     this.#sessions.set(index, {
@@ -195,14 +192,14 @@ export class SessionTable {
     return { type: "opened", session: { index, nonce } };
   }
 
-  /** Of those who have most sessions, the one that was used least recently. */
-  #dispensable(): number {
+  /** Returns the least recently used session among the owners with the most sessions. */
+  #evictionCandidate(): number {
     let most = 0;
     for (const count of this.#owned.values()) most = Math.max(most, count);
     for (const { index, owner } of this.#sessions.values()) {
       if (this.#owned.get(owner) === most) return index;
     }
-    throw new RaftInvariantError("sessions are missing that were counted");
+    throw new RaftInvariantError("the per-owner session counts do not match the session table");
   }
 
   #count(owner: number, change: number): void {
@@ -211,38 +208,38 @@ export class SessionTable {
     else this.#owned.set(owner, count);
   }
 
-  #command(entry: Place, operation: SessionCommand): SessionOutcome {
+  #command(entry: LogPosition, operation: SessionCommand): SessionOutcome {
     const { sequence, acknowledged } = operation;
     const session = this.#find(operation.session, entry.index);
-    if (session === undefined) return this.#refuse("SESSION_EXPIRED");
+    if (session === undefined) return this.#reject("SESSION_EXPIRED");
     this.#acknowledge(session, acknowledged);
-    const kept = session.results.get(sequence);
-    if (kept !== undefined) {
+    const cached = session.results.get(sequence);
+    if (cached !== undefined) {
       this.#counters.sessionDuplicates++;
-      return { type: "duplicate", kept };
+      return { type: "duplicate", cached };
     }
-    if (sequence <= session.acknowledged) return this.#refuse("SEQUENCE_PASSED");
-    if (sequence > session.acknowledged + SESSION_WINDOW) return this.#refuse("SEQUENCE_AHEAD");
-    const added: KeptResult = { index: entry.index, term: entry.term, bytes: undefined };
+    if (sequence <= session.acknowledged) return this.#reject("SEQUENCE_PASSED");
+    if (sequence > session.acknowledged + SESSION_WINDOW) return this.#reject("SEQUENCE_AHEAD");
+    const added: CachedResult = { index: entry.index, term: entry.term, bytes: undefined };
     session.results.set(sequence, added);
     this.#changes.push({ session, released: [], added });
     return { type: "apply" };
   }
 
-  /** Forgets the results that nobody waits for. */
+  /** Drops the cached results that the client has acknowledged. */
   #acknowledge(session: Session, acknowledged: number): void {
     if (acknowledged <= session.acknowledged) return;
-    const released: KeptResult[] = [];
-    for (const [sequence, kept] of session.results) {
+    const released: CachedResult[] = [];
+    for (const [sequence, cached] of session.results) {
       if (sequence > acknowledged) continue;
       session.results.delete(sequence);
-      released.push(kept);
+      released.push(cached);
     }
     session.acknowledged = acknowledged;
     this.#changes.push({ session, released, added: undefined });
   }
 
-  /** The session, used by the entry at `index`. */
+  /** Looks up a session and marks it as used by the entry at `usedIndex`. */
   #find({ index, nonce, owner = 0 }: SessionKey, usedIndex: number): Session | undefined {
     const session = this.#sessions.get(index);
     if (session === undefined || session.nonce !== nonce) return undefined;
@@ -275,9 +272,9 @@ export class SessionTable {
     this.#ended.add(index);
   }
 
-  #refuse(reason: SessionRejection): SessionOutcome {
+  #reject(reason: SessionRejection): SessionOutcome {
     this.#counters.sessionRejections++;
-    return { type: "refused", reason };
+    return { type: "rejected", reason };
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The snapshot store in files of one directory, whose format `snapshot_file.ts` describes.
+ * File-based snapshot store. See `snapshot_file.ts` for the file format.
  *
  * @module
  */
@@ -27,17 +27,17 @@ import {
 const READ_BYTES = 256 * 1024;
 
 /**
- * Bytes after which what was written is synced: so few that the syncs of logs on the same disk, which
- * often wait for this one, wait for little; and that the sync at the end finds little to do.
+ * Bytes written between syncs. Small syncs avoid stalling log fsyncs on the same disk and keep the
+ * final sync short.
  */
 const SYNC_BYTES = 1024 * 1024;
 
-/** Keeps snapshots in files of one directory, which it makes when it is needed. */
+/** Stores snapshots as files in one directory, which is created on demand. */
 export class FileSnapshotStore implements SnapshotStore {
   readonly isDurable = true;
   readonly #directory: string;
   #serial = 0;
-  /** Whether a power cut leaves the directory. */
+  /** Whether the directory's creation has been synced. */
   #directoryIsDurable = false;
 
   constructor(directory: string) {
@@ -46,15 +46,15 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
     const { index } = metadata;
-    // No two snapshots share a name: one that was superseded may still be finishing.
+    // Names must be unique, because a superseded snapshot may still be writing.
     const path = join(this.#directory, `region-${regionId}-${index}-${++this.#serial}`);
-    const what = `keep the snapshot of index ${index} of region ${regionId}`;
+    const operation = `store the snapshot of index ${index} of region ${regionId}`;
     try {
       this.#makeDirectory();
       const handle = await createPrivateFile(path + ARRIVING);
       return new FileWriter(handle, path, { regionId, metadata });
     } catch (cause) {
-      throw fileError(what, cause);
+      throw fileError(operation, cause);
     }
   }
 
@@ -66,30 +66,30 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   async list(regionId: number): Promise<StoredSnapshots> {
-    const sound: StoredSnapshot[] = [];
-    const damaged: { index: number; place: string }[] = [];
+    const valid: StoredSnapshot[] = [];
+    const corrupt: { index: number; location: string }[] = [];
     for (const name of sealedNames(await this.#names(), regionId)) {
-      const place = join(this.#directory, name);
-      const footer = footerOf(place);
+      const location = join(this.#directory, name);
+      const footer = footerOf(location);
       if (footer === "gone") continue;
-      if (footer?.regionId === regionId) sound.push(new FileSnapshot(place, footer));
-      else damaged.push({ index: Number(name.split("-")[2]), place });
+      if (footer?.regionId === regionId) valid.push(new FileSnapshot(location, footer));
+      else corrupt.push({ index: Number(name.split("-")[2]), location });
     }
-    return { sound, damaged };
+    return { valid, corrupt };
   }
 
   async clean(kept: readonly StoredSnapshot[]): Promise<void> {
-    const places = new Set(kept.map(({ place }) => place));
+    const locations = new Set(kept.map(({ location }) => location));
     for (const name of await this.#names()) {
       const path = join(this.#directory, name);
-      if (!places.has(path)) await removeQuietly(path);
+      if (!locations.has(path)) await removeQuietly(path);
     }
   }
 
   async #names(): Promise<string[]> {
     try {
       const names = (await readdir(this.#directory)).filter(isSnapshotName);
-      // Whoever is about to remove one of these must not find another one in its place.
+      // Never reuse an existing name: a pending deletion could remove the new file.
       for (const name of names) this.#serial = Math.max(this.#serial, serialOf(name));
       return names;
     } catch (cause) {
@@ -109,7 +109,7 @@ class FileWriter implements SnapshotWriter {
   #open = true;
   #sealed = false;
 
-  /** @param path of the file, without its ending. */
+  /** `path` excludes the file extension. */
   constructor(
     handle: FileHandle,
     path: string,
@@ -150,11 +150,11 @@ class FileWriter implements SnapshotWriter {
     try {
       if (this.#open) await this.#handle.close();
     } catch {
-      // The file goes either way.
+      // The file is deleted even if closing fails.
     }
     this.#open = false;
     await removeQuietly(this.#path + ARRIVING);
-    // Its name could not be synced; one that was handed on is not this writer's any more.
+    // `seal` may have failed after the rename. A successfully sealed file belongs to the caller.
     if (!this.#sealed) await removeQuietly(this.#path + SEALED);
   }
 
@@ -171,9 +171,9 @@ class FileSnapshot implements StoredSnapshot {
   readonly regionId: number;
   readonly metadata: SnapshotMetadata;
   readonly bytes: number;
-  readonly place: string;
+  readonly location: string;
   readonly #checksum: number;
-  /** How many read it: it goes when the last one has ended. */
+  /** Number of open readers. Deletion is deferred until the last one finishes. */
   #readers = 0;
   #isRemoved = false;
 
@@ -181,7 +181,7 @@ class FileSnapshot implements StoredSnapshot {
     this.regionId = footer.regionId;
     this.metadata = footer.metadata;
     this.bytes = footer.bytes;
-    this.place = path;
+    this.location = path;
     this.#checksum = footer.checksum;
   }
 
@@ -195,13 +195,13 @@ class FileSnapshot implements StoredSnapshot {
     };
   }
 
-  /** @param spare chunks that are read into before new ones are made. */
+  /** Reads and verifies the data, reusing the buffers in `spare` before allocating. */
   async *#chunks(spare: Uint8Array[]): AsyncGenerator<Uint8Array> {
     let handle: FileHandle;
     try {
-      handle = await open(this.place, "r");
+      handle = await open(this.location, "r");
     } catch (cause) {
-      throw fileError(`open ${this.place}`, cause);
+      throw fileError(`open ${this.location}`, cause);
     }
     this.#readers++;
     try {
@@ -213,32 +213,34 @@ class FileSnapshot implements StoredSnapshot {
         checksum = crc32(chunk, checksum);
         position += chunk.length;
         if (position === this.bytes && checksum !== this.#checksum) {
-          throw new SnapshotStoreError(`Cannot read ${this.place} as its checksum does not hold`);
+          throw new SnapshotStoreError(
+            `Cannot read ${this.location} as its checksum does not match`,
+          );
         }
         yield chunk;
       }
     } finally {
       await handle.close();
-      if (--this.#readers === 0 && this.#isRemoved) await removeQuietly(this.place);
+      if (--this.#readers === 0 && this.#isRemoved) await removeQuietly(this.location);
     }
   }
 
   async remove(): Promise<void> {
     this.#isRemoved = true;
-    if (this.#readers === 0) await removeQuietly(this.place);
+    if (this.#readers === 0) await removeQuietly(this.location);
   }
 
   async #fill(handle: FileHandle, into: Uint8Array, position: number): Promise<void> {
     try {
       if (await readAll(handle, into, position)) return;
     } catch (cause) {
-      throw fileError(`read ${this.place}`, cause);
+      throw fileError(`read ${this.location}`, cause);
     }
-    throw new SnapshotStoreError(`Cannot read ${this.place} as it is cut short`);
+    throw new SnapshotStoreError(`Cannot read ${this.location} as it is truncated`);
   }
 }
 
-/** The end of a file, which a node that stopped in this process may be about to remove. */
+/** Reads a footer. Returns "gone" if the file was deleted after it was listed. */
 function footerOf(path: string): Footer | "gone" | undefined {
   try {
     return readFooter(path);
@@ -248,7 +250,7 @@ function footerOf(path: string): Footer | "gone" | undefined {
   }
 }
 
-/** Fills `into`; false when the file ends before. */
+/** Fills `into`. Returns false on a premature end of file. */
 async function readAll(handle: FileHandle, into: Uint8Array, position: number): Promise<boolean> {
   for (let start = 0; start < into.length;) {
     const { bytesRead } = await handle.read(into, start, into.length - start, position + start);
@@ -262,6 +264,6 @@ async function removeQuietly(path: string): Promise<void> {
   try {
     await rm(path, { force: true });
   } catch {
-    // It is removed at the next start.
+    // Leftover files are deleted at the next start.
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The snapshot store of a node without a directory: for tests, and for states that are small.
+ * In-memory snapshot store for nodes without a data directory. Suits tests and small states.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
 
-/** Most bytes of one snapshot in memory: 64 MiB. */
+/** Maximum size of an in-memory snapshot. */
 export const MEMORY_SNAPSHOT_BYTES_MAX: number = 64 * 1024 * 1024;
 
 /** Keeps snapshots in memory. A crash loses them. */
@@ -16,32 +16,32 @@ export class MemorySnapshotStore implements SnapshotStore {
   readonly isDurable: boolean = false;
 
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
-    let parts: Uint8Array[] = [];
+    let chunks: Uint8Array[] = [];
     let bytes = 0;
     return Promise.resolve({
-      write(part) {
-        bytes += part.length;
+      write(chunk) {
+        bytes += chunk.length;
         if (bytes > MEMORY_SNAPSHOT_BYTES_MAX) {
           return Promise.reject(
             new SnapshotStoreError(
-              `a snapshot must have at most ${MEMORY_SNAPSHOT_BYTES_MAX} bytes to be kept in memory: ` +
-                "give the node a directory",
+              `the snapshot exceeds the in-memory limit of ${MEMORY_SNAPSHOT_BYTES_MAX} bytes: ` +
+                "use a storage with a data directory",
             ),
           );
         }
-        parts.push(part.slice());
+        chunks.push(chunk.slice());
         return Promise.resolve();
       },
-      seal: () => Promise.resolve(sealed(regionId, metadata, bytes, parts)),
+      seal: () => Promise.resolve(sealed(regionId, metadata, bytes, chunks)),
       discard() {
-        parts = [];
+        chunks = [];
         return Promise.resolve();
       },
     });
   }
 
   list(): Promise<StoredSnapshots> {
-    return Promise.resolve({ sound: [], damaged: [] });
+    return Promise.resolve({ valid: [], corrupt: [] });
   }
 
   clean(): Promise<void> {
@@ -53,17 +53,17 @@ function sealed(
   regionId: number,
   metadata: SnapshotMetadata,
   bytes: number,
-  parts: Uint8Array[],
+  chunks: Uint8Array[],
 ): StoredSnapshot {
   return {
     regionId,
     metadata,
     bytes,
-    place: "in memory",
+    location: "in memory",
     async *read() {
-      for (const part of parts) yield await Promise.resolve(part);
+      for (const chunk of chunks) yield await Promise.resolve(chunk);
     },
-    // Whoever reads it goes on.
+    // Keep the chunks for open readers; garbage collection frees them.
     remove: () => Promise.resolve(),
   };
 }

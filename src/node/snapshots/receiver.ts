@@ -1,6 +1,6 @@
 /**
- * The snapshots that other nodes stream to this one, until their state has arrived whole. One at a
- * time a region: a newer one takes the place of an older one, and whatever is not wanted is refused.
+ * Receives snapshot streams, one per region at a time. A newer snapshot supersedes an older one,
+ * and obsolete snapshots are rejected.
  *
  * @module
  */
@@ -11,23 +11,22 @@ import { SnapshotStoreError } from "../contract/errors.ts";
 import type { IncomingSnapshotStatus } from "../contract/status.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot } from "./store.ts";
 
-/** What a receiver of snapshots asks of a region. */
+/** The subset of `Region` that the snapshot receiver needs. */
 export interface ReceivingRegion {
   readonly regionId: number;
-  /** What is committed here. */
   readonly commitIndex: number;
   /** Whether a snapshot is being installed. */
   readonly installing: boolean;
-  /** Handles the message of a snapshot that holds nothing new: it is answered. */
+  /** Responds to the Raft message of an obsolete snapshot. */
   respond(message: Message): void;
-  /** Handles the message of a snapshot whose state has arrived. */
+  /** Processes the Raft message of a fully received snapshot. */
   install(message: Message, stored: StoredSnapshot): void;
 }
 
-/** How many bytes arrive between two looks at whether they are still wanted. */
-const LOOK_BYTES = 1024 * 1024;
+/** Bytes received between checks that the snapshot is still needed. */
+const CHECK_INTERVAL_BYTES = 1024 * 1024;
 
-/** The snapshots on their way to a node. */
+/** The incoming snapshots of a node. */
 export class SnapshotReceiver {
   readonly #store: SnapshotStore;
   readonly #logger: Logger;
@@ -38,46 +37,46 @@ export class SnapshotReceiver {
     this.#logger = logger;
   }
 
-  /** Where a snapshot goes, or why it is refused. */
+  /** Returns a sink for an offered snapshot, or the reason for rejecting it. */
   receive(
     region: ReceivingRegion,
     fromNodeId: number,
     { message }: IncomingSnapshot,
   ): SnapshotSink | string {
     const metadata = message.snapshot?.metadata;
-    if (metadata === undefined || metadata.index === 0) return "it stands for nothing";
+    if (metadata === undefined || metadata.index === 0) return "the snapshot has no log index";
     if (metadata.index <= region.commitIndex) {
       region.respond(message);
-      return `everything up to ${region.commitIndex} is here already`;
+      return `the log is already committed up to ${region.commitIndex}`;
     }
     if (region.installing) return "another snapshot is being installed";
     const before = this.#incoming.get(region.regionId);
     if (before !== undefined && !isNewer(message, before.message)) {
-      return `another snapshot is on its way from node ${before.fromNodeId}`;
+      return `another snapshot is being received from node ${before.fromNodeId}`;
     }
-    before?.supersede("a newer one is on its way");
+    before?.supersede("superseded by a newer snapshot");
     const received = new ReceivedSnapshot(this.#store, region, fromNodeId, message, (ended) => {
       if (this.#incoming.get(region.regionId) === ended) this.#incoming.delete(region.regionId);
       if (ended.outcome !== undefined) this.#logger.info(`${ended.name}: ${ended.outcome}`);
     });
     this.#incoming.set(region.regionId, received);
-    this.#logger.info(`${received.name} begins to arrive from node ${fromNodeId}`);
+    this.#logger.info(`${received.name} is being received from node ${fromNodeId}`);
     return received;
   }
 
-  /** What is on its way to a region. */
+  /** Returns the progress of a region's incoming snapshot, if any. */
   status(regionId: number): IncomingSnapshotStatus | undefined {
     return this.#incoming.get(regionId)?.status();
   }
 
-  /** Gives all of them up. */
+  /** Cancels all incoming snapshots. */
   stop(): void {
-    for (const received of this.#incoming.values()) received.supersede("the node stops");
+    for (const received of this.#incoming.values()) received.supersede("the node is stopping");
     this.#incoming.clear();
   }
 }
 
-/** Whether it comes from a later leader, or the same one and stands for more. */
+/** Compares snapshot messages by leader term, then by snapshot index. */
 function isNewer(message: Message, before: Message): boolean {
   if (message.term !== before.term) return message.term > before.term;
   return message.snapshot!.metadata.index > before.snapshot!.metadata.index;
@@ -86,14 +85,14 @@ function isNewer(message: Message, before: Message): boolean {
 class ReceivedSnapshot implements SnapshotSink {
   readonly fromNodeId: number;
   readonly message: Message;
-  /** How it ended. */
+  /** How the transfer ended, for logging. */
   outcome: string | undefined;
   readonly #region: ReceivingRegion;
   readonly #ended: (received: ReceivedSnapshot) => void;
   readonly #writer: Promise<SnapshotWriter>;
   #superseded: string | undefined;
   #bytes = 0;
-  #lookAt = LOOK_BYTES;
+  #nextCheckBytes = CHECK_INTERVAL_BYTES;
 
   constructor(
     store: SnapshotStore,
@@ -107,7 +106,7 @@ class ReceivedSnapshot implements SnapshotSink {
     this.#region = region;
     this.#ended = ended;
     this.#writer = store.create(region.regionId, message.snapshot!.metadata);
-    // Whoever writes is told.
+    // `write` and `finish` report the error.
     this.#writer.catch(() => {});
   }
 
@@ -123,39 +122,39 @@ class ReceivedSnapshot implements SnapshotSink {
     return { fromNodeId: this.fromNodeId, index: this.#index, receivedBytes: this.#bytes };
   }
 
-  /** It is not wanted any more: the next piece of it is refused. */
+  /** Cancels the transfer: the next chunk is rejected with `reason`. */
   supersede(reason: string): void {
     this.#superseded ??= reason;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    this.#expectWanted();
+    this.#throwIfSuperseded();
     await (await this.#writer).write(bytes);
     this.#bytes += bytes.length;
-    if (this.#bytes < this.#lookAt) return;
-    this.#lookAt = this.#bytes + LOOK_BYTES;
-    if (this.#region.commitIndex >= this.#index) this.supersede("it is not needed any more");
+    if (this.#bytes < this.#nextCheckBytes) return;
+    this.#nextCheckBytes = this.#bytes + CHECK_INTERVAL_BYTES;
+    if (this.#region.commitIndex >= this.#index) this.supersede("the snapshot is no longer needed");
   }
 
   async finish(): Promise<void> {
-    this.#expectWanted();
+    this.#throwIfSuperseded();
     const stored = await (await this.#writer).seal();
     if (this.#superseded !== undefined) {
       await stored.remove();
-      this.#expectWanted();
+      this.#throwIfSuperseded();
     }
-    this.outcome = `all ${this.#bytes} bytes have arrived`;
+    this.outcome = `received all ${this.#bytes} bytes`;
     this.#ended(this);
     this.#region.install(this.message, stored);
   }
 
   abort(reason: string): void {
-    this.outcome ??= `given up after ${this.#bytes} bytes: ${this.#superseded ?? reason}`;
+    this.outcome ??= `aborted after ${this.#bytes} bytes: ${this.#superseded ?? reason}`;
     this.#ended(this);
     this.#writer.then((writer) => writer.discard(), () => {});
   }
 
-  #expectWanted(): void {
+  #throwIfSuperseded(): void {
     if (this.#superseded !== undefined) throw new SnapshotStoreError(this.#superseded);
   }
 }

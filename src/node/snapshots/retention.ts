@@ -1,7 +1,7 @@
 /**
- * The newest snapshot of a machine in memory, which the node keeps: made when the log has outgrown the
- * last one, or when a member needs one, and restored at a start. What the log holds up to it may be
- * compacted.
+ * Takes and retains the newest snapshot of an in-memory state machine. A snapshot is taken when the
+ * log outgrows the previous one or a follower needs one. It is restored at startup and lets the log
+ * be compacted up to its index.
  *
  * @module
  */
@@ -11,54 +11,50 @@ import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { SnapshotStore, StoredSnapshot } from "./store.ts";
 
-/** A longer log takes long to apply at a start: then even a large state is written anew. */
+/** Log size that triggers a snapshot even of a larger state, to bound replay time at startup. */
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What the snapshots of one region are made of. */
-export interface KeptSnapshotParts {
+/** Dependencies of `SnapshotRetention`. */
+export interface SnapshotRetentionDeps {
   readonly regionId: number;
   readonly store: SnapshotStore;
   readonly machine: Pick<DurableStateMachine, "lastApplied" | "snapshot">;
-  /** What a snapshot of the state at an index stands for; undefined while that cannot be said. */
+  /** Returns the metadata of a snapshot at `index`, or undefined if temporarily unavailable. */
   readonly describe: (index: number) => SnapshotMetadata | undefined;
   readonly logger: Logger;
-  /** The one that the machine was restored from, if it was. */
+  /** The snapshot restored at startup, if any. */
   readonly newest: StoredSnapshot | undefined;
 }
 
 /** Keeps the newest snapshot of one region. */
-export class KeptSnapshots {
-  readonly #parts: KeptSnapshotParts;
+export class SnapshotRetention {
+  readonly #deps: SnapshotRetentionDeps;
   #newest: StoredSnapshot | undefined;
   #making: Promise<void> | undefined;
   #stopped = false;
 
-  constructor(parts: KeptSnapshotParts) {
-    this.#parts = parts;
-    this.#newest = parts.newest;
+  constructor(deps: SnapshotRetentionDeps) {
+    this.#deps = deps;
+    this.#newest = deps.newest;
   }
 
-  /** The newest one, if there is any. */
   get newest(): StoredSnapshot | undefined {
     return this.#newest;
   }
 
   /** The index up to which the state would survive a crash. */
   durableIndex(): number {
-    return this.#parts.store.isDurable ? this.#newest?.metadata.index ?? 0 : 0;
+    return this.#deps.store.isDurable ? this.#newest?.metadata.index ?? 0 : 0;
   }
 
-  /**
-   * Begins to make a new one when the log since the last one has outgrown it, unless it would not outlive
-   * the process.
-   */
+  /** Starts a snapshot if the store is durable and the log has outgrown the previous snapshot. */
   flush(logBytes: number): void {
-    const { store } = this.#parts;
+    const { store } = this.#deps;
     const enough = Math.min(this.#newest?.bytes ?? 0, LOG_BYTES_MAX);
     if (store.isDurable && logBytes >= enough) this.#make();
   }
 
-  /** The newest one, if it stands for `index` or more; otherwise one is made, and is there later. */
+  /** Opens the newest snapshot if it covers `index`. Otherwise starts one and returns undefined. */
   open(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     const newest = this.#newest;
     if (newest !== undefined && newest.metadata.index >= index) {
@@ -68,13 +64,13 @@ export class KeptSnapshots {
     return undefined;
   }
 
-  /** One that a leader sent was installed: it is the newest now. */
+  /** Makes `stored` the newest snapshot and deletes the previous one. */
   replace(stored: StoredSnapshot): void {
     void this.#newest?.remove();
     this.#newest = stored;
   }
 
-  /** Ends what is being made. Resolves when it has ended. */
+  /** Cancels any snapshot being written and waits for it to end. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#making;
@@ -82,29 +78,29 @@ export class KeptSnapshots {
 
   #make(): void {
     if (this.#making !== undefined || this.#stopped) return;
-    const { regionId, machine, describe, logger } = this.#parts;
+    const { regionId, machine, describe, logger } = this.#deps;
     const metadata = describe(machine.lastApplied());
     if (metadata === undefined) return;
     const name = `region ${regionId}: the snapshot of index ${metadata.index}`;
     this.#making = this.#write(metadata, machine.snapshot()).then(
-      () => logger.debug(`${name} is kept`),
-      // The log keeps what it lacks, and the next attempt comes soon.
-      (error) => logger.warn(`${name} could not be kept: ${error}`),
+      () => logger.debug(`${name} was saved`),
+      // Not fatal: the log retains the entries, and the snapshot is retried soon.
+      (error) => logger.warn(`${name} could not be saved: ${error}`),
     ).finally(() => this.#making = undefined);
   }
 
   async #write(metadata: SnapshotMetadata, chunks: SnapshotChunks): Promise<void> {
-    const { regionId, store } = this.#parts;
+    const { regionId, store } = this.#deps;
     const iterator = chunks[Symbol.asyncIterator]();
     try {
       const writer = await store.create(regionId, metadata);
       try {
         for await (const chunk of { [Symbol.asyncIterator]: () => iterator }) {
-          if (this.#stopped) throw new Error("the node stops");
+          if (this.#stopped) throw new Error("the node is stopping");
           await writer.write(chunk);
         }
         const made = await writer.seal();
-        // A leader may have sent a later one meanwhile.
+        // A newer snapshot from the leader may have been installed in the meantime.
         if ((this.#newest?.metadata.index ?? 0) > metadata.index) await made.remove();
         else this.replace(made);
       } catch (error) {
@@ -112,7 +108,7 @@ export class KeptSnapshots {
         throw error;
       }
     } finally {
-      // Whatever happened, the machine goes on.
+      // Always close the stream, so that the state machine resumes applying.
       await iterator.return?.();
     }
   }

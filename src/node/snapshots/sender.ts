@@ -1,6 +1,6 @@
 /**
- * The snapshots that this node streams to others: a few at a time, each opened when its transfer begins,
- * so that it holds what is applied then and not what was when it was asked for.
+ * Streams snapshots to other nodes with limited concurrency. A queued snapshot is opened only when
+ * its transfer starts, so that it is as recent as possible.
  *
  * @module
  */
@@ -11,24 +11,23 @@ import type { SnapshotChunks, SnapshotTransfer, Transport } from "../../transpor
 import type { OutgoingSnapshotStatus } from "../contract/status.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
-/** What a sender of snapshots asks of a region. */
+/** The subset of `Region` that the snapshot sender needs. */
 export interface SendingRegion {
   readonly regionId: number;
-  /** Whether it leads in this term. */
+  /** Returns whether the local replica is the leader in `term`. */
   leadsIn(term: number): boolean;
-  /** Whether the peer is in its configuration. */
+  /** Returns whether the peer is in the region's configuration. */
   hasPeer(peerId: PeerId): boolean;
-  /** Whether the peer was heard from lately. */
-  hears(peerId: PeerId): boolean;
+  /** Returns whether the peer was recently active. */
+  isActive(peerId: PeerId): boolean;
   /**
-   * A snapshot, and what it stands for, which is `index` or more; undefined while there is none.
-   *
-   * @throws whatever the state machine throws.
+   * Opens a snapshot that covers at least `index`, or returns undefined if none is available yet.
+   * State machine errors are passed on.
    */
   openSnapshot(index: number):
     | { readonly metadata: SnapshotMetadata; readonly chunks: SnapshotChunks }
     | undefined;
-  /** Tells the peer how it ended. */
+  /** Reports the outcome of a transfer to the Raft core. */
   sent(peerId: PeerId, ok: boolean): void;
 }
 
@@ -37,42 +36,42 @@ interface QueuedSnapshot {
   readonly region: SendingRegion;
   readonly message: Message;
   readonly nodeId: number;
-  /** Once it is under way. */
+  /** Set once the transfer has started. */
   transfer: SnapshotTransfer | undefined;
   index: number;
   loggedTicks: number;
 }
 
-/** How a transfer ended, told later. */
-interface LateReport {
+/** A transfer outcome whose report to the Raft core is delayed. */
+interface DelayedReport {
   readonly region: SendingRegion;
   readonly peerId: PeerId;
   readonly ok: boolean;
   ticks: number;
-  /** For how many ticks the peer has been silent. */
+  /** Consecutive ticks for which the recipient has been inactive. */
   silentTicks: number;
 }
 
-/** After how many ticks the progress of a transfer is logged again. */
+/** Ticks between progress log lines. */
 const LOG_TICKS = 50;
 
-/** Most ticks before a failed snapshot is tried again. */
+/** Maximum backoff before retrying a failed snapshot. */
 const RETRY_TICKS_MAX = 64;
 
 /**
- * Bytes that a peer installs in a tick, if it is very slow. It says itself when it is done. Told before
- * that all has arrived, the core would probe it with entries at each of its heartbeats, which it can only
- * keep until then: megabytes, again and again.
+ * Pessimistic install rate, used to delay the success report. The recipient responds by itself when
+ * done. An early report would make the leader probe it after every heartbeat with megabytes of
+ * entries that it can only buffer.
  */
 const INSTALLED_BYTES_PER_TICK = 128 * 1024;
 
-/** Most ticks that it may take: a peer that was started anew meanwhile does not say that it is done. */
+/** Maximum wait for an install. A recipient that restarted never reports completion. */
 const INSTALL_TICKS_MAX = 600;
 
-/** A peer that is silent for so many ticks has perhaps stopped, and will not say that it is done. */
+/** Ticks of inactivity after which the sender stops waiting for the recipient's install. */
 const SILENT_TICKS = 5;
 
-/** The snapshots on their way from a node. */
+/** The outgoing snapshots of a node. */
 export class SnapshotSender {
   readonly #transport: Transport;
   readonly #nodeOf: (regionId: number, peerId: PeerId) => number;
@@ -80,7 +79,7 @@ export class SnapshotSender {
   readonly #logger: Logger;
   readonly #queue = new Map<string, QueuedSnapshot>();
   readonly #failures = new Map<string, number>();
-  #reports: LateReport[] = [];
+  #reports: DelayedReport[] = [];
   #stopped = false;
 
   constructor(
@@ -95,13 +94,13 @@ export class SnapshotSender {
     this.#logger = logger;
   }
 
-  /** A peer needs a snapshot. One on its way to it in the same term is enough. */
+  /** Queues a snapshot for a peer, unless one is already queued or in flight in the same term. */
   request(region: SendingRegion, message: Message): void {
     const key = keyOf(region, message.to);
     const known = this.#queue.get(key);
     if (known?.message.term === message.term) return;
     known?.transfer?.abort("the leader's term has changed");
-    // It is about an earlier one.
+    // Drop any delayed success report, which refers to an earlier snapshot.
     this.#reports = this.#reports.filter((late) =>
       !late.ok || keyOf(late.region, late.peerId) !== key
     );
@@ -117,7 +116,7 @@ export class SnapshotSender {
     this.start();
   }
 
-  /** Starts what waits, as far as the limit allows. */
+  /** Starts queued transfers up to the concurrency limit. */
   start(): void {
     if (this.#queue.size === 0 || this.#stopped) return;
     let inFlight = 0;
@@ -128,14 +127,14 @@ export class SnapshotSender {
     }
   }
 
-  /** A tick has passed: what is no longer wanted ends, how others ended is told, progress is logged. */
+  /** Cancels obsolete transfers, logs progress and delivers delayed reports. */
   tick(): void {
-    for (const queued of this.#queue.values()) this.#look(queued);
-    this.#reports = this.#reports.filter((report) => !this.#tellWhenDue(report));
+    for (const queued of this.#queue.values()) this.#checkTransfer(queued);
+    this.#reports = this.#reports.filter((report) => !this.#reportIfDue(report));
     this.start();
   }
 
-  /** The lowest index that a snapshot on its way from a region stands for; the log behind it is needed. */
+  /** Returns the lowest index of a region's outgoing snapshots. Later entries must be retained. */
   lowestIndex(regionId: number): number {
     let lowest = Infinity;
     for (const { region, index } of this.#queue.values()) {
@@ -144,7 +143,7 @@ export class SnapshotSender {
     return lowest;
   }
 
-  /** What is on its way from a region. */
+  /** Returns the progress of a region's outgoing snapshots. */
   status(regionId: number): OutgoingSnapshotStatus[] {
     return [...this.#queue.values()]
       .filter(({ region }) => region.regionId === regionId)
@@ -158,10 +157,10 @@ export class SnapshotSender {
       }));
   }
 
-  /** Gives all of them up. */
+  /** Cancels all outgoing snapshots. */
   stop(): void {
     this.#stopped = true;
-    for (const { transfer } of this.#queue.values()) transfer?.abort("the node stops");
+    for (const { transfer } of this.#queue.values()) transfer?.abort("the node is stopping");
     this.#queue.clear();
     this.#reports = [];
   }
@@ -169,14 +168,17 @@ export class SnapshotSender {
   #open(queued: QueuedSnapshot): boolean {
     const { region, message, nodeId } = queued;
     if (nodeId === 0) {
-      this.#ended(queued, `the node of peer ${message.to} is not known`);
+      this.#failed(queued, `the node of peer ${message.to} is not known`);
       return false;
     }
     let opened: ReturnType<SendingRegion["openSnapshot"]>;
     try {
       opened = region.openSnapshot(message.snapshot!.metadata.index);
     } catch (error) {
-      this.#ended(queued, `the state machine could not make it: ${errorMessage(error)}`);
+      this.#failed(
+        queued,
+        `the state machine failed to create the snapshot: ${errorMessage(error)}`,
+      );
       return false;
     }
     if (opened === undefined) return false;
@@ -188,16 +190,16 @@ export class SnapshotSender {
       message: createMessage({ ...message, snapshot }),
       chunks,
     });
-    this.#logger.info(`${nameOf(queued)} begins`);
+    this.#logger.info(`${nameOf(queued)} is being sent`);
     void queued.transfer.done.then((outcome) => {
       if (outcome.ok) this.#arrived(queued, outcome.bytes);
-      else this.#ended(queued, outcome.reason);
+      else this.#failed(queued, outcome.reason);
     });
     return true;
   }
 
   #arrived(queued: QueuedSnapshot, bytes: number): void {
-    this.#logger.info(`${nameOf(queued)} has arrived, ${bytes} bytes`);
+    this.#logger.info(`${nameOf(queued)} was delivered (${bytes} bytes)`);
     if (!this.#forget(queued)) return;
     const { region, message: { to: peerId } } = queued;
     this.#failures.delete(keyOf(region, peerId));
@@ -207,7 +209,7 @@ export class SnapshotSender {
     this.start();
   }
 
-  #ended(queued: QueuedSnapshot, reason: string): void {
+  #failed(queued: QueuedSnapshot, reason: string): void {
     this.#logger.warn(`${nameOf(queued)} has failed: ${reason}`);
     if (!this.#forget(queued)) return;
     const { region, message } = queued;
@@ -218,10 +220,10 @@ export class SnapshotSender {
     this.#reports.push({ region, peerId: message.to, ok: false, ticks, silentTicks: 0 });
   }
 
-  /** Whether the peer's region was told. */
-  #tellWhenDue(report: LateReport): boolean {
+  /** Delivers a delayed report if it is due, and returns whether it did. */
+  #reportIfDue(report: DelayedReport): boolean {
     const { region, peerId, ok } = report;
-    report.silentTicks = region.hears(peerId) ? 0 : report.silentTicks + 1;
+    report.silentTicks = region.isActive(peerId) ? 0 : report.silentTicks + 1;
     const isSilent = ok && report.silentTicks >= SILENT_TICKS;
     if (--report.ticks > 0 && !isSilent) return false;
     region.sent(peerId, ok);
@@ -234,20 +236,20 @@ export class SnapshotSender {
       !this.#stopped;
   }
 
-  #look(queued: QueuedSnapshot): void {
+  #checkTransfer(queued: QueuedSnapshot): void {
     const { region, message, transfer } = queued;
-    const unwanted = !region.leadsIn(message.term)
+    const cancelReason = !region.leadsIn(message.term)
       ? "leadership was lost"
       : !region.hasPeer(message.to)
       ? "the peer was removed"
       : undefined;
-    if (unwanted !== undefined) {
-      if (transfer !== undefined) transfer.abort(unwanted);
+    if (cancelReason !== undefined) {
+      if (transfer !== undefined) transfer.abort(cancelReason);
       else this.#forget(queued);
       return;
     }
     if (transfer === undefined || ++queued.loggedTicks % LOG_TICKS !== 0) return;
-    this.#logger.info(`${nameOf(queued)}: ${transfer.progress().storedBytes} bytes are there`);
+    this.#logger.info(`${nameOf(queued)}: ${transfer.progress().storedBytes} bytes acknowledged`);
   }
 }
 

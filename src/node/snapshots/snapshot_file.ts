@@ -1,16 +1,17 @@
 /**
- * The file of a snapshot: `region-<id>-<index>-<serial>.snapshot` once sealed, with another ending before.
- * It is the state as it came, and then what only `seal` writes: the metadata as JSON, and a footer:
+ * Snapshot file format. A file is named `region-<id>-<index>-<serial>.arriving` while it is written
+ * and renamed to `.snapshot` when sealed. It holds the state, followed by the JSON metadata and the
+ * footer that `seal` appends (integers are little-endian):
  *
- * | bytes | what |
+ * | bytes | field |
  * |---|---|
  * | 8 | `flrsnaps` |
- * | 8 | region (integers little-endian) |
+ * | 8 | region ID |
  * | 8 | index |
  * | 8 | term |
- * | 8 | bytes of the state |
+ * | 8 | size of the state |
  * | 4 | CRC-32 of the state |
- * | 4 | CRC-32 of the metadata and the footer before |
+ * | 4 | CRC-32 of the metadata and the preceding footer fields |
  *
  * @module
  */
@@ -21,26 +22,25 @@ import { errorMessage } from "../../base/error_message.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 
-/** The directory of the snapshots in that of the node. */
+/** Name of the snapshot subdirectory of the data directory. */
 export const SNAPSHOT_DIRECTORY = "snapshots";
 
-/** What the name of a file ends with whose state is there, whole. */
+/** Extension of a complete snapshot file. */
 export const SEALED = ".snapshot";
 
-/** What it ends with before. */
+/** Extension of a snapshot file that is still being written. */
 export const ARRIVING = ".arriving";
 
 const FOOTER_BYTES = 48;
 
-/** More than a region of any size has. */
+/** Sanity limit on the metadata size, far above that of any real region. */
 const METADATA_BYTES_MAX = 64 * 1024 * 1024;
 
 const MAGIC = new TextEncoder().encode("flrsnaps");
 
-/** What the end of a file says. */
+/** The decoded metadata and footer of a snapshot file. */
 export interface Footer {
   readonly regionId: number;
-  /** What the snapshot stands for. */
   readonly metadata: SnapshotMetadata;
   /** The length of the state. */
   readonly bytes: number;
@@ -48,17 +48,17 @@ export interface Footer {
   readonly checksum: number;
 }
 
-/** Whether a name is that of a file of a snapshot, sealed or not. */
+/** Returns whether a file name belongs to a snapshot, sealed or not. */
 export function isSnapshotName(name: string): boolean {
   return /^region-\d+-\d+-\d+\.(snapshot|arriving)$/.test(name);
 }
 
-/** The number that tells files of one index apart. */
+/** Returns the serial number that distinguishes snapshot files with the same index. */
 export function serialOf(name: string): number {
   return parseInt(name.split("-")[3]);
 }
 
-/** Of the names in a directory those of the sealed snapshots of a region, the newest first. */
+/** Selects the file names of a region's sealed snapshots, newest first. */
 export function sealedNames(names: readonly string[], regionId: number): string[] {
   const indexOf = (name: string): number => Number(name.split("-")[2]);
   return names
@@ -68,7 +68,7 @@ export function sealedNames(names: readonly string[], regionId: number): string[
     .sort((a, b) => indexOf(b) - indexOf(a) || (a < b ? -1 : 1));
 }
 
-/** The last bytes of a file. */
+/** Encodes the metadata and footer that end a snapshot file. */
 export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): Uint8Array {
   const text = new TextEncoder().encode(JSON.stringify(metadata));
   const end = new Uint8Array(text.length + FOOTER_BYTES);
@@ -84,7 +84,7 @@ export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): U
   return end;
 }
 
-/** What the end of a file says; undefined unless it is sound. @throws what the file system throws. */
+/** Reads a file's footer. Returns undefined if it is corrupt, and throws on I/O errors. */
 export function readFooter(path: string): Footer | undefined {
   const file = openSync(path, "r");
   try {
@@ -118,7 +118,7 @@ function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
   };
 }
 
-/** Why a file of snapshots cannot be used. */
+/** Wraps a file system error in a `SnapshotStoreError`. */
 export function fileError(attempt: string, cause: unknown): SnapshotStoreError {
   return new SnapshotStoreError(`Cannot ${attempt}: ${errorMessage(cause)}`, { cause });
 }

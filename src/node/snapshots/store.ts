@@ -1,7 +1,7 @@
 /**
- * Where a node keeps the states of snapshots: of those that arrive until they are installed, and of the
- * newest one of each machine in memory. In files of its directory, synced and checked, so that a crash at
- * any moment finds them again; or, for nodes without a directory, in memory.
+ * Interface of the snapshot store. It holds received snapshots until they are installed, and the
+ * newest snapshot of each in-memory state machine. Nodes with a data directory use synced,
+ * checksummed files; others use memory.
  *
  * @module
  */
@@ -10,59 +10,63 @@ import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 
 /**
- * What to do about a member whose state machine cannot be restored from its snapshot: the log begins
- * after that, so that no leader sends it again.
+ * Advice for a member whose state cannot be restored. Its log has already moved past the snapshot,
+ * so the leader will not resend it.
  */
-export const REPLACE_ADVICE = "replace this member by a new one with an empty data folder";
+export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
 
-/** A snapshot whose state is here, whole. */
+/** A complete snapshot in the store. */
 export interface StoredSnapshot {
   readonly regionId: number;
-  /** What it stands for. */
   readonly metadata: SnapshotMetadata;
-  /** Bytes of its state. */
+  /** Size of the snapshot data. */
   readonly bytes: number;
-  /** Where it is, for messages. */
-  readonly place: string;
+  /** File path or other location, for log and error messages. */
+  readonly location: string;
   /**
-   * Its state. The last chunk is handed out only when the checksum of all holds; nobody sees the
-   * whole of a damaged one.
+   * Streams the data. The last chunk is yielded only after the checksum is verified, so a corrupt
+   * snapshot is never read in full.
    *
-   * @throws SnapshotStoreError (by rejection) when it is damaged or cannot be read.
+   * @throws SnapshotStoreError if the data is corrupt or unreadable.
    */
   read(): SnapshotChunks;
   /**
-   * Removes it, once nobody reads it any more. Never rejects: what is left is removed at the next start.
+   * Deletes the snapshot once it has no readers. Never rejects: leftovers are deleted at the next
+   * start.
    */
   remove(): Promise<void>;
 }
 
 /** The sealed snapshots of a region. */
 export interface StoredSnapshots {
-  /** Those whose footer is sound, the newest first; their states may be damaged. */
-  readonly sound: readonly StoredSnapshot[];
-  /** The others, by the index that their names say. */
-  readonly damaged: readonly { readonly index: number; readonly place: string }[];
+  /** Snapshots with a valid footer, newest first. Their data has not been verified. */
+  readonly valid: readonly StoredSnapshot[];
+  /** Snapshots with a corrupt footer. `index` comes from the file name. */
+  readonly corrupt: readonly { readonly index: number; readonly location: string }[];
 }
 
-/** Takes the state of one snapshot. Calls do not overlap. */
+/** Writes the data of one snapshot. Calls must not overlap. */
 export interface SnapshotWriter {
-  /** Appends a piece. */
+  /** Appends a chunk. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Makes it durable; what there was of the region before may be gone then. */
+  /** Completes the snapshot and makes it durable. The region's older snapshots may be dropped. */
   seal(): Promise<StoredSnapshot>;
-  /** Forgets it. Never rejects. */
+  /** Deletes the incomplete snapshot. Never rejects. */
   discard(): Promise<void>;
 }
 
 /** The snapshot store of a node. */
 export interface SnapshotStore {
-  /** Whether what is sealed outlives the process. */
+  /** Whether sealed snapshots survive a restart. */
   readonly isDurable: boolean;
-  /** Begins to take a snapshot. */
+  /** Starts writing a snapshot. */
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter>;
-  /** The sealed snapshots of a region. @throws SnapshotStoreError (by rejection) when they cannot be read. */
+  /**
+   * Lists the sealed snapshots of a region.
+   *
+   * @throws SnapshotStoreError if they cannot be read.
+   */
   list(regionId: number): Promise<StoredSnapshots>;
-  /** Removes everything else that was left behind. */
+  /** Deletes all snapshots except those in `kept`. */
   clean(kept: readonly StoredSnapshot[]): Promise<void>;
 }

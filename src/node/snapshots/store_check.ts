@@ -1,6 +1,5 @@
 /**
- * The check of a stored snapshot for the tools, which look at the folder of a stopped node: whether
- * the next start can finish an installation that the end of the process interrupted.
+ * Offline check of whether a stopped node can finish an interrupted snapshot install.
  *
  * @module
  */
@@ -14,13 +13,13 @@ import { fileError, readFooter, sealedNames, SNAPSHOT_DIRECTORY } from "./snapsh
 const READ_BYTES = 256 * 1024;
 
 /**
- * Whether the folder of a stopped node holds a received snapshot of a region, whole and intact, from
- * which the next start restores the state machine. All of it is read.
+ * Returns whether a stopped node has an intact snapshot from which its next start can restore the
+ * state machine. Reads the whole file to verify its checksum.
  *
- * @param directory the `directory` that the node was opened with.
- * @param index what the snapshot stands for.
- * @param term the term of the entry with that index.
- * @throws SnapshotStoreError when there is one, but it is damaged or cannot be read
+ * @param directory The node's data directory.
+ * @param index Last log index included in the snapshot.
+ * @param term Term of the entry at `index`.
+ * @throws SnapshotStoreError if the snapshot exists but is corrupt or unreadable.
  */
 export function checkStoredSnapshot(
   directory: string,
@@ -28,33 +27,33 @@ export function checkStoredSnapshot(
   index: number,
   term: number,
 ): boolean {
-  const folder = join(directory, SNAPSHOT_DIRECTORY);
-  let damaged: string | undefined;
-  const names = sealedNames(namesIn(folder), regionId);
+  const snapshotDirectory = join(directory, SNAPSHOT_DIRECTORY);
+  let corruptPath: string | undefined;
+  const names = sealedNames(namesIn(snapshotDirectory), regionId);
   for (const name of names.filter((name) => name.startsWith(`region-${regionId}-${index}-`))) {
-    const path = join(folder, name);
+    const path = join(snapshotDirectory, name);
     const footer = reading(path, () => readFooter(path));
     if (footer?.regionId !== regionId || footer.metadata.index !== index) {
-      damaged ??= path;
+      corruptPath ??= path;
       continue;
     }
-    // As when the node starts, the first that can be one is the one.
+    // Like startup recovery, consider only the first file with a valid footer.
     if (footer.metadata.term !== term) return false;
     if (reading(path, () => stateChecksum(path, footer.bytes)) === footer.checksum) {
       return true;
     }
-    throw new SnapshotStoreError(`Cannot read ${path} as its checksum does not hold`);
+    throw new SnapshotStoreError(`Cannot read ${path} as its checksum does not match`);
   }
-  if (damaged === undefined) return false;
-  throw new SnapshotStoreError(`Cannot read ${damaged} as its footer is damaged`);
+  if (corruptPath === undefined) return false;
+  throw new SnapshotStoreError(`Cannot read ${corruptPath} as its footer is corrupt`);
 }
 
-function namesIn(folder: string): string[] {
+function namesIn(snapshotDirectory: string): string[] {
   try {
-    return readdirSync(folder);
+    return readdirSync(snapshotDirectory);
   } catch (cause) {
     if ((cause as { code?: string }).code === "ENOENT") return [];
-    throw fileError(`read ${folder}`, cause);
+    throw fileError(`read ${snapshotDirectory}`, cause);
   }
 }
 
@@ -66,7 +65,7 @@ function reading<T>(path: string, read: () => T): T {
   }
 }
 
-/** The CRC-32 of the state; of less than all of it, where the file has become shorter. */
+/** Computes the CRC-32 of the state, or of the remaining part if the file is truncated. */
 function stateChecksum(path: string, stateBytes: number): number {
   const file = openSync(path, "r");
   try {

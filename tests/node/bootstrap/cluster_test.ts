@@ -1,4 +1,4 @@
-/** How nodes found their cluster, and what becomes of those whose disk is lost. */
+/** Cluster bootstrap and disk loss, on full nodes. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,14 +7,14 @@ import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
 
 function wipe(disk: MemoryDisk): void {
-  disk.bootstrap = undefined;
+  disk.bootstrapRecord = undefined;
   disk.identity = undefined;
   disk.regions.clear();
 }
 
-test("a founder takes no part before all others run, and says whom it waits for", async () => {
+test("an initial member waits for all others and reports which are missing", async () => {
   await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
-    const waits = "it waits for all founders to run: node 3";
+    const waits = "waiting for all initial members to start: node 3";
     assert.equal(cluster.node(1).status().waitsFor, waits);
     const cancel = new AbortController();
     const cancelled = cluster.node(2).propose(command("never"), { signal: cancel.signal });
@@ -30,9 +30,11 @@ test("a founder takes no part before all others run, and says whom it waits for"
     cluster.node(1).campaign();
     await cluster.ticks(100);
     assert.equal(cluster.node(1).status().role, "follower");
-    assert.deepEqual(cluster.batches, [], "nothing was sent but questions");
-    const told = cluster.logger.lines.filter((line) => line.includes("takes no part"));
-    assert.equal(told.length, 2, told.join("\n"));
+    assert.deepEqual(cluster.batches, [], "no Raft messages are sent before bootstrap");
+    const warnings = cluster.logger.lines.filter((line) =>
+      line.includes("is not bootstrapped yet")
+    );
+    assert.equal(warnings.length, 2, warnings.join("\n"));
 
     await cluster.start(3);
     await cluster.complete(proposed);
@@ -42,7 +44,7 @@ test("a founder takes no part before all others run, and says whom it waits for"
   });
 });
 
-test("a voter that lost its disk is refused, whoever led, and what it had acknowledged stays", async () => {
+test("a voter that lost its disk is rejected, and acknowledged writes survive", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [voter, absent] = cluster.others(leader);
@@ -52,7 +54,7 @@ test("a voter that lost its disk is refused, whoever led, and what it had acknow
     wipe(cluster.disk(leader));
     cluster.forget(leader);
 
-    // The node that misses the write is there first, and would make a majority with the empty one.
+    // Start the node that lacks the write first: with the wiped node it would form a quorum.
     await cluster.start(absent);
     const { stopped } = await cluster.start(leader);
     const error = await cluster.complete(stopped);
@@ -63,7 +65,7 @@ test("a voter that lost its disk is refused, whoever led, and what it had acknow
   });
 });
 
-test("nodes restart at any moment of the bootstrap, and with lost disks before anyone took part", async () => {
+test("bootstrap tolerates restarts and disk loss before it completes", async () => {
   await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
     await cluster.crash(1);
     wipe(cluster.disk(1));
@@ -77,17 +79,20 @@ test("nodes restart at any moment of the bootstrap, and with lost disks before a
   });
 });
 
-test("two clusters of one name never mix", async () => {
+test("a node rejects requests from another cluster with the same name", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const stranger = await cluster.stranger(9);
     stranger.identify("another");
-    await assert.rejects(stranger.request(1, Uint8Array.of(1), 1_000), /of another cluster/);
+    await assert.rejects(
+      stranger.request(1, Uint8Array.of(1), 1_000),
+      /belongs to another cluster/,
+    );
     await stranger.close();
   });
 });
 
-test("nodes whose regions have different members found one cluster, when they are told all founders", async () => {
-  const founders = [1, 2, 3];
+test("nodes with different regions bootstrap one cluster when given initialNodes", async () => {
+  const initialNodes = [1, 2, 3];
   await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
     const region = (regionId: number, ids: number[]) => ({
       regionId,
@@ -95,21 +100,21 @@ test("nodes whose regions have different members found one cluster, when they ar
       stateMachine: new ListMachine(),
     });
     const [left, right] = [[1, 2], [2, 3]];
-    await cluster.start(1, { founders, regions: [region(1, left)] });
-    await cluster.start(2, { founders, regions: [region(1, left), region(2, right)] });
-    await cluster.start(3, { founders, regions: [region(2, right)] });
+    await cluster.start(1, { initialNodes, regions: [region(1, left)] });
+    await cluster.start(2, { initialNodes, regions: [region(1, left), region(2, right)] });
+    await cluster.start(3, { initialNodes, regions: [region(2, right)] });
     cluster.node(1).addNode(3, "memory:1");
     cluster.node(3).addNode(1, "memory:1");
     await cluster.until(
-      "all take part",
-      () => founders.every((id) => cluster.node(id).status().waitsFor === undefined),
+      "all nodes are bootstrapped",
+      () => initialNodes.every((id) => cluster.node(id).status().waitsFor === undefined),
     );
     await cluster.complete(cluster.node(1).propose(command("a"), { regionId: 1 }));
     await cluster.complete(cluster.node(3).propose(command("b"), { regionId: 2 }));
   });
 });
 
-test("a region with one voter waits for the founders of the others on its node", async () => {
+test("a single-voter region waits for the initial members of the node's other regions", async () => {
   await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
     const region = (regionId: number, ids: number[]) => ({
       regionId,

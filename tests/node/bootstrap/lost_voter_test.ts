@@ -1,4 +1,4 @@
-/** A voter that lost its data takes no part, message by message. */
+/** Message handling on a voter that lost its data. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,8 +12,8 @@ import {
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 
-/** Peer 4, which has nothing, and hears from the leader of term 3. */
-class Empty {
+/** Peer 4 with an empty log, receiving messages from the leader of term 3. */
+class EmptyReplica {
   readonly #storage = new MemoryStorage({ regionId: 1, peerId: 4 });
   readonly peer = new Peer({
     id: 4,
@@ -25,7 +25,7 @@ class Empty {
     random: () => 0,
   });
 
-  hear(fields: Partial<Message> & Pick<Message, "type">): PeerEffects {
+  receive(fields: Partial<Message> & Pick<Message, "type">): PeerEffects {
     const message = createMessage({ from: 1, to: 4, term: 3, ...fields });
     return this.#write(this.peer.handle([{ type: "messages", messages: [message] }], 0));
   }
@@ -39,8 +39,8 @@ class Empty {
   }
 }
 
-function codes({ refused }: PeerEffects): string[] {
-  return refused.map(({ code }) => code);
+function codes({ messageErrors }: PeerEffects): string[] {
+  return messageErrors.map(({ code }) => code);
 }
 
 function snapshot(voters: number[], votersOutgoing: number[] = []): Message {
@@ -51,25 +51,25 @@ function snapshot(voters: number[], votersOutgoing: number[] = []): Message {
   return createMessage({ type: "snapshot", from: 1, to: 4, term: 3, snapshot: { metadata, data } });
 }
 
-test("a replica without a log gives no vote", () => {
+test("a replica without a log does not vote", () => {
   for (const type of ["vote", "pre-vote"] satisfies MessageType[]) {
-    const replica = new Empty();
-    const effects = replica.hear({ type });
+    const replica = new EmptyReplica();
+    const effects = replica.receive({ type });
     assert.deepEqual([codes(effects), effects.messages], [["VOTER_WITHOUT_LOG"], []]);
     assert.equal(replica.peer.term, 0);
   }
 });
 
-test("a replica without a log takes a snapshot as a learner, and none as a voter of either half", () => {
-  const { peer } = new Empty();
+test("a replica without a log accepts a snapshot as a learner, but not as an incoming or outgoing voter", () => {
+  const { peer } = new EmptyReplica();
   assert.equal(peer.rejectionOf(snapshot([1, 2, 3])), undefined);
   assert.equal(peer.rejectionOf(snapshot([1, 2, 4]))?.code, "VOTER_WITHOUT_LOG");
   assert.equal(peer.rejectionOf(snapshot([1, 2], [1, 4]))?.code, "VOTER_WITHOUT_LOG");
 });
 
-test("a replica without a log answers heartbeats, but confirms no reads", () => {
-  const replica = new Empty();
-  const { messages } = replica.hear({ type: "heartbeat", context: Uint8Array.of(1) });
+test("a replica without a log responds to heartbeats but does not confirm reads", () => {
+  const replica = new EmptyReplica();
+  const { messages } = replica.receive({ type: "heartbeat", context: Uint8Array.of(1) });
   messages.push(
     ...replica.peer.handle([{ type: "reads", reads: [new ReadRequest(Infinity)] }], 0).messages,
   );
@@ -79,12 +79,12 @@ test("a replica without a log answers heartbeats, but confirms no reads", () => 
   ]);
 });
 
-test("a replica that gets a log is trusted from then on", () => {
-  const replica = new Empty();
-  replica.hear({ type: "append", entries: [createEntry({ index: 1, term: 3 })] });
+test("a replica votes and confirms reads once it has a log", () => {
+  const replica = new EmptyReplica();
+  replica.receive({ type: "append", entries: [createEntry({ index: 1, term: 3 })] });
   const context = Uint8Array.of(1);
-  assert.deepEqual(replica.hear({ type: "heartbeat", context }).messages[0].context, context);
-  const { messages, refused } = replica.hear({
+  assert.deepEqual(replica.receive({ type: "heartbeat", context }).messages[0].context, context);
+  const { messages, messageErrors } = replica.receive({
     type: "vote",
     from: 2,
     term: 4,
@@ -92,5 +92,5 @@ test("a replica that gets a log is trusted from then on", () => {
     logTerm: 3,
     context: new TextEncoder().encode("CampaignTransfer"),
   });
-  assert.deepEqual([messages.map(({ type }) => type), refused], [["vote-response"], []]);
+  assert.deepEqual([messages.map(({ type }) => type), messageErrors], [["vote-response"], []]);
 });

@@ -1,4 +1,4 @@
-/** The envelopes in the opaque bytes of the core, and the generator of integers. */
+/** Tests for entry and read envelopes, and for the PRNG. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,14 +16,14 @@ import { ConfigError } from "../../../src/raft/mod.ts";
 const uint48 = fc.integer({ min: 0, max: EPOCH_BOUND - 1 });
 const uint53 = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
-test("a proposal id of any numbers is read back as it was", async () => {
+test("proposal IDs round-trip", async () => {
   await fc.assert(fc.property(uint53, uint48, uint48, uint53, (origin, epoch, sequence, term) => {
     const bytes = encodeProposalId(origin, epoch, sequence, term);
     assert.deepEqual(decodeProposalId(bytes), { origin, epoch, sequence, term });
   }));
 });
 
-test("the bytes of a proposal id never change", () => {
+test("the proposal ID encoding is stable", () => {
   const bytes = encodeProposalId(0x01020304050607, 0x111213141516, 0x212223242526, 0x0a);
   assert.equal(
     [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join(" "),
@@ -31,14 +31,14 @@ test("the bytes of a proposal id never change", () => {
   );
 });
 
-test("bytes that are not a proposal id are none", () => {
+test("decodeProposalId() returns undefined for other bytes", () => {
   const bytes = encodeProposalId(1, 2, 3, 4);
   assert.equal(decodeProposalId(undefined), undefined);
   assert.equal(decodeProposalId(bytes.subarray(1)), undefined);
   assert.equal(decodeProposalId(new Uint8Array([2, ...bytes.subarray(1)])), undefined);
 });
 
-test("an envelope that must be understood is refused, any other is not", () => {
+test("an unknown envelope version throws only if its top bit is set", () => {
   for (const context of [undefined, new Uint8Array(0), new Uint8Array([127, 9])]) {
     assert.equal(sessionPartOf(1, context), undefined);
   }
@@ -46,13 +46,13 @@ test("an envelope that must be understood is refused, any other is not", () => {
   assert.throws(() => sessionPartOf(1, new Uint8Array([129])), EnvelopeError);
 });
 
-test("what an entry does to sessions stands behind its proposal id", () => {
+test("a session operation follows the proposal ID", () => {
   const bytes = encodeProposalId(1, 2, 3, 4, Uint8Array.of(5, 6));
   assert.deepEqual(decodeProposalId(bytes), { origin: 1, epoch: 2, sequence: 3, term: 4 });
   assert.deepEqual(sessionPartOf(1, bytes), Uint8Array.of(5, 6));
 });
 
-test("a read round is read back by its own incarnation only", async () => {
+test("a read round decodes only in its own epoch", async () => {
   await fc.assert(
     fc.property(uint48, fc.integer({ min: 1, max: EPOCH_BOUND - 1 }), (epoch, round) => {
       const bytes = encodeReadRound(epoch, round);
@@ -73,7 +73,7 @@ test("equal seeds give equal numbers on every runtime", () => {
   assert.notDeepEqual(numbers, numbers.map(() => high.next()));
 });
 
-test("numbers below a bound are within it and all occur about equally", () => {
+test("Random.below() is uniform within its bound", () => {
   const random = new Random(1);
   const counts = Array(7).fill(0);
   for (let at = 0; at < 70_000; at++) counts[random.below(7)]++;
@@ -81,7 +81,7 @@ test("numbers below a bound are within it and all occur about equally", () => {
   assert.equal(random.below(1), 0);
 });
 
-test("seeds and bounds out of range are refused", () => {
+test("Random rejects out-of-range seeds and bounds", () => {
   for (const seed of [-1, 0.5, NaN, 2 ** 53]) assert.throws(() => new Random(seed), ConfigError);
   for (const bound of [0, -1, 1.5, 2 ** 32 + 1]) {
     assert.throws(() => new Random(0).below(bound), ConfigError);

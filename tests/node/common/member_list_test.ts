@@ -1,4 +1,4 @@
-/** What is recorded of the members as changes take effect. */
+/** Member list updates by configuration changes. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ function after(list: MemberList, ...changes: ConfChangeV2["changes"]): MemberLis
   return afterChange(list, { transition: "auto", changes, context: undefined });
 }
 
-test("who is removed in two steps is known until the second", () => {
+test("a member removed by joint consensus keeps its record until the joint configuration ends", () => {
   const joint = after(
     { records: RECORDS, removed: [] },
     { type: "remove-node", peerId: 3 },
@@ -26,7 +26,7 @@ test("who is removed in two steps is known until the second", () => {
   assert.deepEqual(left, { records: RECORDS.toSpliced(2, 1), removed: [3] });
 });
 
-test("who is removed in one step is forgotten at once", () => {
+test("a member removed by a simple change loses its record immediately", () => {
   const left = after({ records: RECORDS, removed: [] }, { type: "remove-node", peerId: 2 });
   assert.deepEqual(left, { records: RECORDS.toSpliced(1, 1), removed: [2] });
 });

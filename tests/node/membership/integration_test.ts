@@ -1,4 +1,4 @@
-/** Members change on the real parts: SQLite files, gRPC streams, the machine's clock. */
+/** Membership changes with SQLite, gRPC and the system clock. */
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -14,16 +14,9 @@ import {
 } from "../../harness/torture/large_snapshot/member.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import type { MemberStatus } from "../../../src/node/mod.ts";
+import { until } from "../../harness/wait.ts";
 
 const DEADLINE_MS = 60_000;
-
-async function until(what: string, condition: () => boolean): Promise<void> {
-  const end = performance.now() + DEADLINE_MS;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`after ${DEADLINE_MS} ms still not: ${what}`);
-    await new Promise((done) => setTimeout(done, 10));
-  }
-}
 
 class RealCluster {
   readonly running = new Map<number, RunningMember>();
@@ -55,13 +48,13 @@ class RealCluster {
     this.running.delete(peerId);
   }
 
-  /** The leader that all of those that run agree on. */
+  /** Waits until all running nodes agree on a leader. */
   async leader(): Promise<{ id: number; node: RunningMember["node"] }> {
     let id = 0;
     await until("a leader", () => {
       const seen = [...this.running.values()].map(({ node }) => node.status().leaderNodeId);
       id = seen[0];
-      return this.running.has(id) && seen.every((one) => one === id) &&
+      return this.running.has(id) && seen.every((leaderId) => leaderId === id) &&
         this.running.get(id)!.node.status().role === "leader";
     });
     return { id, node: this.running.get(id)!.node };
@@ -71,11 +64,11 @@ class RealCluster {
     const { node } = await this.leader();
     const { index } = await node.read({ deadlineMs: DEADLINE_MS });
     await until(
-      "all have it",
+      "all members have applied the writes",
       () => [...this.running.values()].every(({ store }) => store.lastApplied() >= index),
     );
     const digests = new Set([...this.running.values()].map(({ store }) => digest(store)));
-    assert.equal(digests.size, 1, "all members hold the same");
+    assert.equal(digests.size, 1, "all members have the same data");
   }
 }
 
@@ -84,7 +77,7 @@ function ids(members: readonly MemberStatus[]): string {
 }
 
 test(
-  "members are added by a snapshot, promoted, removed and replaced, and all of it survives a restart",
+  "adding, promoting, removing and replacing members survives a restart",
   { timeout: 300_000 },
   async () => {
     const directory = await mkdtemp(join(tmpdir(), "flaredb-members-"));
@@ -101,7 +94,7 @@ test(
       await until("the fourth has caught up", () => fourth.store.lastApplied() > 256);
       assert.ok(fourth.node.status().firstIndex > 256, "by a snapshot");
       assert.equal(ids(fourth.node.members()), "1 2 3 4?");
-      await until("it is known to have", () => {
+      await until("the leader replicates to the learner", () => {
         const replica = leader.node.status().progress?.get(4);
         return replica?.state === "replicate";
       });

@@ -1,4 +1,4 @@
-/** Members that are added, promoted, removed and replaced while the region serves. */
+/** Adding, promoting, removing and replacing members of a running region. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,14 +23,14 @@ async function write(cluster: TestCluster, nodeId: number, count: number): Promi
   await cluster.complete(Promise.all(proposals));
 }
 
-async function refusal(cluster: TestCluster, promise: Promise<unknown>): Promise<string> {
+async function rejection(cluster: TestCluster, promise: Promise<unknown>): Promise<string> {
   const error = await cluster.complete(promise.then(() => undefined, (error) => error));
   assert.ok(error instanceof MembershipError, `found ${error}`);
   assert.equal(error.mayHaveTakenEffect, false);
   return error.code;
 }
 
-test("a member is added as a learner, catches up by a snapshot, is promoted, and others are removed", async () => {
+test("a learner catches up by snapshot and is promoted, then a voter is removed", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     for (let round = 0; round < 6; round++) await write(cluster, leader, 10);
@@ -42,11 +42,11 @@ test("a member is added as a learner, catches up by a snapshot, is promoted, and
     const member = { peerId: 4, address: "memory:1" };
     const added = await cluster.complete(cluster.node(leader).addLearner(member));
     assert.deepEqual([added.voters, added.learners], [[1, 2, 3], [4]]);
-    assert.equal(await refusal(cluster, cluster.node(leader).promote(4)), "NOT_CAUGHT_UP");
+    assert.equal(await rejection(cluster, cluster.node(leader).promote(4)), "NOT_CAUGHT_UP");
 
     const joined = await join(cluster, member, "added/4");
     await cluster.until(
-      "it has caught up",
+      "the member has caught up",
       () => joined.status().lastApplied >= cluster.node(leader).status().lastApplied - 2,
     );
     assert.equal(machines.get("added/4")!.applied.length, 60);
@@ -65,18 +65,18 @@ test("a member is added as a learner, catches up by a snapshot, is promoted, and
     await cluster.crash(removed);
     await write(cluster, leader, 5);
     await cluster.until(
-      "the new member has it",
+      "the new member has applied all writes",
       () => machines.get("added/4")!.applied.length === 65,
     );
 
     assert.equal(
-      await refusal(cluster, cluster.node(leader).addLearner({ peerId: removed })),
+      await rejection(cluster, cluster.node(leader).addLearner({ peerId: removed })),
       "PEER_ID_USED",
     );
   });
 });
 
-test("the id of a removed member is refused by a leader that joined later, on all disks and after restarts", async () => {
+test("a leader that joined later rejects a removed member's ID, even after a restart", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     await write(cluster, leader, 5);
@@ -86,21 +86,21 @@ test("the id of a removed member is refused by a leader that joined later, on al
     const member = { peerId: 4, address: "memory:1", becomesVoter: true };
     await cluster.complete(cluster.node(leader).addLearner(member));
     const joined = await join(cluster, member, "later/4");
-    await cluster.until("it votes", () => joined.status().voters.includes(4));
+    await cluster.until("the learner is promoted", () => joined.status().voters.includes(4));
     await cluster.complete(joined.transferLeader(4));
     for (const { nodeId } of [...cluster.nodes.values()]) {
       const again = cluster.node(nodeId).addLearner({ peerId: removed, address: "memory:1" });
-      assert.equal(await refusal(cluster, again), "PEER_ID_USED");
+      assert.equal(await rejection(cluster, again), "PEER_ID_USED");
     }
     await cluster.crash(4);
     const restarted = await join(cluster, member, "later/4");
     await cluster.leader();
     await cluster.complete(restarted.transferLeader(4));
     assert.equal(
-      await refusal(cluster, restarted.addLearner({ peerId: removed, address: "memory:1" })),
+      await rejection(cluster, restarted.addLearner({ peerId: removed, address: "memory:1" })),
       "PEER_ID_USED",
     );
-    await cluster.until("all have applied the same", () => {
+    await cluster.until("all members have the same applied index", () => {
       const applied = [...cluster.nodes.values()].map((node) => node.status().lastApplied);
       return applied.every((index) => index === applied[0]);
     });
@@ -109,50 +109,50 @@ test("the id of a removed member is refused by a leader that joined later, on al
   });
 });
 
-test("changes that do not fit are refused with the reason", async () => {
+test("invalid membership changes are rejected with a specific code", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);
     const [other] = cluster.others(leader);
-    assert.equal(await refusal(cluster, node.addLearner({ peerId: other })), "ALREADY_MEMBER");
+    assert.equal(await rejection(cluster, node.addLearner({ peerId: other })), "ALREADY_MEMBER");
     assert.equal(
-      await refusal(cluster, node.addLearner({ peerId: 9, nodeId: other })),
+      await rejection(cluster, node.addLearner({ peerId: 9, nodeId: other })),
       "ALREADY_MEMBER",
     );
-    assert.equal(await refusal(cluster, node.promote(other)), "NOT_A_LEARNER");
-    assert.equal(await refusal(cluster, node.promote(9)), "UNKNOWN_PEER");
-    assert.equal(await refusal(cluster, node.remove(9)), "UNKNOWN_PEER");
-    // It would take nobody's place, and be one voter more.
+    assert.equal(await rejection(cluster, node.promote(other)), "NOT_A_LEARNER");
+    assert.equal(await rejection(cluster, node.promote(9)), "UNKNOWN_PEER");
+    assert.equal(await rejection(cluster, node.remove(9)), "UNKNOWN_PEER");
+    // Replacing an unknown peer would add a voter instead.
     assert.equal(
-      await refusal(cluster, node.addLearner({ peerId: 5, replaces: 9 })),
+      await rejection(cluster, node.addLearner({ peerId: 5, replaces: 9 })),
       "UNKNOWN_PEER",
     );
 
     const first = node.addLearner({ peerId: 7, address: "memory:1" });
-    const second = refusal(cluster, node.addLearner({ peerId: 8, address: "memory:1" }));
-    assert.equal(await second, "CHANGE_UNDER_WAY");
+    const second = rejection(cluster, node.addLearner({ peerId: 8, address: "memory:1" }));
+    assert.equal(await second, "CHANGE_IN_PROGRESS");
     assert.deepEqual((await cluster.complete(first)).learners, [7]);
-    assert.equal(await refusal(cluster, node.replace(9, { peerId: 7 })), "UNKNOWN_PEER");
+    assert.equal(await rejection(cluster, node.replace(9, { peerId: 7 })), "UNKNOWN_PEER");
   });
 });
 
-test("a removal that would leave too few that are alive is refused unless it is forced", async () => {
+test("a removal that would leave no active quorum is rejected", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const [dead, alive] = cluster.others(leader);
     await cluster.crash(dead);
-    await cluster.until("its silence is noticed", () => {
+    await cluster.until("the leader marks the follower inactive", () => {
       const { progress } = cluster.node(leader).status();
       return progress!.get(dead)!.recentActive === false;
     });
     await cluster.ticks(15);
-    assert.equal(await refusal(cluster, cluster.node(leader).remove(alive)), "QUORUM_AT_RISK");
+    assert.equal(await rejection(cluster, cluster.node(leader).remove(alive)), "QUORUM_AT_RISK");
     const left = await cluster.complete(cluster.node(leader).remove(dead));
     assert.equal(left.voters.length, 2);
   });
 });
 
-test("a leader that is removed steps down and the others go on", async () => {
+test("a removed leader steps down and the others elect a new one", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const others = cluster.others(leader);
@@ -165,14 +165,14 @@ test("a leader that is removed steps down and the others go on", async () => {
   });
 });
 
-test("a removed leader votes on until another member knows that it is removed", async () => {
+test("a removed leader keeps voting until another member learns of its removal", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const [last, other] = cluster.others(leader);
     await cluster.complete(cluster.node(leader).remove(other));
     const removed = cluster.node(leader);
     const index = removed.status().lastIndex + 1;
-    cluster.network.setFate(({ fromNodeId, item }) =>
+    cluster.network.setDeliveryPolicy(({ fromNodeId, item }) =>
       fromNodeId === leader && item.message.commit >= index ? [] : [0]
     );
     await cluster.complete(removed.remove(leader));
@@ -184,14 +184,14 @@ test("a removed leader votes on until another member knows that it is removed", 
   });
 });
 
-test("a voter that is replaced takes part until that is done, and is needed where another is down", async () => {
+test("a voter being replaced counts toward the quorum while another voter is down", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const [replaced, dead] = cluster.others(leader);
     const by = { peerId: 4, address: "memory:1" };
     await cluster.complete(cluster.node(leader).addLearner(by));
     await join(cluster, by, "joint/4");
-    await cluster.until("it has caught up", () => {
+    await cluster.until("the member has caught up", () => {
       const { progress, lastIndex } = cluster.node(leader).status();
       return progress?.get(4)?.matchIndex === lastIndex;
     });
@@ -202,7 +202,7 @@ test("a voter that is replaced takes part until that is done, and is needed wher
   });
 });
 
-test("a voter that is being replaced stays a member until that is done, also after restarts", async () => {
+test("a voter being replaced stays a member until joint consensus ends, across restarts", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const [dead, other] = cluster.others(leader);
@@ -236,7 +236,7 @@ test("a voter that is being replaced stays a member until that is done, also aft
   });
 });
 
-test("a voter is replaced in one step, and all of it survives restarts", async () => {
+test("replace() swaps a voter atomically, and the result survives restarts", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
     const [replaced, kept] = cluster.others(leader);
@@ -251,7 +251,7 @@ test("a voter is replaced in one step, and all of it survives restarts", async (
 
     for (const nodeId of [leader, kept, 5]) await cluster.crash(nodeId);
     for (const nodeId of [leader, kept]) await cluster.start(nodeId);
-    // It knows the others from the log alone.
+    // With no configured members, the node must learn them from its log.
     machines.get("replacing/5");
     const again = await cluster.start(5, {
       regions: [{

@@ -1,4 +1,4 @@
-/** How far behind a learner may be that is promoted, told entry by entry. */
+/** The lag limit for learner promotion. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -17,7 +17,7 @@ import { command } from "../support/machines.ts";
 const DEADLINE = 60_000;
 const LEARNER = 2;
 
-/** The one voter of a region, which leads, and what it hears in the name of its learner. */
+/** A single-voter leader with a scripted learner. */
 class Leader {
   readonly #storage: MemoryStorage;
   readonly #peer: Peer;
@@ -43,7 +43,7 @@ class Leader {
     return this.#storage.lastIndex();
   }
 
-  /** Handles an event and all that follows from it at once: writes and applies. */
+  /** Handles an event and completes the resulting writes and applies synchronously. */
   handle(event: PeerEvent): PeerEffects {
     const first = this.#peer.handle([event], 0);
     for (let effects = first; effects.appends.length > 0 || effects.apply !== undefined;) {
@@ -61,14 +61,14 @@ class Leader {
     return first;
   }
 
-  /** The learner says that it has the log up to an index. */
+  /** Delivers the learner's acknowledgement of `index`. */
   acknowledge(index: number): void {
     const term = this.#peer.term;
     const message = createMessage({ type: "append-response", from: LEARNER, to: 1, term, index });
     this.handle({ type: "messages", messages: [message] });
   }
 
-  /** Writes so many entries, of which the learner says nothing. */
+  /** Appends `count` entries that the learner does not acknowledge. */
   propose(count: number): void {
     const proposals = Array.from(
       { length: count },
@@ -77,7 +77,7 @@ class Leader {
     this.handle({ type: "proposals", proposals });
   }
 
-  /** Why the learner is not promoted, or undefined when it is about to be. */
+  /** Requests the promotion and returns the rejection message, if any. */
   promote(): string | undefined {
     const request = new MemberChangeRequest({ kind: "promote", peerId: LEARNER }, [], DEADLINE);
     const { rejected } = this.handle({ type: "change-members", request });
@@ -85,7 +85,7 @@ class Leader {
   }
 }
 
-test("a learner is promoted while it lacks 1,024 entries, and not while it lacks one more", () => {
+test("a learner can be promoted 1,024 entries behind, but not 1,025", () => {
   const leader = new Leader();
   const known = leader.lastIndex;
   leader.acknowledge(known);

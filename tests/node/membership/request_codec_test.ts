@@ -1,4 +1,4 @@
-/** What nodes ask each other about members, as bytes. */
+/** Encoding of membership and bootstrap RPCs. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,12 +12,12 @@ import {
 import {
   decodeChangeOutcome,
   decodeMemberRequest,
-  decodeStanding,
+  decodeMemberRole,
   encodeChangeOutcome,
   encodeMemberRequest,
-  encodeStanding,
+  encodeMemberRole,
   type MemberRequest,
-  type Standing,
+  type MemberRole,
 } from "../../../src/node/membership/request_codec.ts";
 import type { MemberChange } from "../../../src/node/mod.ts";
 import {
@@ -29,7 +29,7 @@ import {
 import { decodeChangeContext, encodeChangeContext } from "../../../src/node/common/member_list.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
 
-test("questions survive the round trip", () => {
+test("membership requests round-trip", () => {
   const member = { peerId: 4, nodeId: 40, address: "a:1", becomesVoter: true, replaces: 2 };
   const changes: MemberChange[] = [
     { kind: "add-learner", member },
@@ -39,31 +39,31 @@ test("questions survive the round trip", () => {
     { kind: "swap", removed: 2, promoted: 4 },
   ];
   const requests: MemberRequest[] = [
-    { ask: "standing", regionId: 7, peerId: 4 },
-    ...changes.map((change) => ({ ask: "change", regionId: 7, change, deadlineMs: 9 }) as const),
+    { kind: "role", regionId: 7, peerId: 4 },
+    ...changes.map((change) => ({ kind: "change", regionId: 7, change, deadlineMs: 9 }) as const),
   ];
   for (const request of requests) {
     assert.deepEqual(decodeMemberRequest(encodeMemberRequest(request)), request);
   }
 });
 
-test("standings survive the round trip", () => {
+test("member role responses round-trip", () => {
   for (const role of ["voter", "learner", "none", "removed"] as const) {
-    const standing: Standing = {
+    const memberRole: MemberRole = {
       role,
       members: [{ peerId: 1, nodeId: 10, address: "a:1" }],
     };
-    assert.deepEqual(decodeStanding(encodeStanding(standing)), standing);
+    assert.deepEqual(decodeMemberRole(encodeMemberRole(memberRole)), memberRole);
   }
 });
 
-test("the outcome of a change survives the round trip, errors with what they say", () => {
+test("membership change results and errors round-trip", () => {
   const result = { index: 8, voters: [1, 2], learners: [4] };
   assert.deepEqual(decodeChangeOutcome(encodeChangeOutcome(result)), result);
   const errors: RequestError[] = [
     new MembershipError("QUORUM_AT_RISK", "too few", false),
     new NotLeaderError(2, 20),
-    new TimedOutError("change of members", true),
+    new TimedOutError("membership change", true),
   ];
   for (const error of errors) {
     assert.throws(
@@ -77,13 +77,13 @@ test("the outcome of a change survives the round trip, errors with what they say
   assert.throws(() => decodeChangeOutcome(encodeChangeOutcome(errors[1])), { leaderNodeId: 20 });
 });
 
-test("no answer about members is longer for what is no address", () => {
+test("an oversized address is dropped from responses and rejected in requests", () => {
   const address = `${"a".repeat(70_000)}:1`;
   const members = [{ peerId: 1, nodeId: 1, address }, { peerId: 2, nodeId: 2, address: "b:1" }];
-  const told = decodeStanding(encodeStanding({ role: "voter", members }));
-  assert.deepEqual(told.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
+  const decoded = decodeMemberRole(encodeMemberRole({ role: "voter", members }));
+  assert.deepEqual(decoded.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
   const change = { kind: "update", member: members[0] } as const;
-  const request = encodeMemberRequest({ ask: "change", regionId: 1, deadlineMs: 1, change });
+  const request = encodeMemberRequest({ kind: "change", regionId: 1, deadlineMs: 1, change });
   assert.throws(() => decodeMemberRequest(request), /addresses must be host:port/);
 });
 
@@ -108,13 +108,13 @@ test("malformed requests and responses throw NodeRequestError", () => {
     assert.throws(() => decodeMemberRequest(bytes), NodeRequestError, JSON.stringify(request));
   }
   for (const response of [{}, { role: 9 }, { role: 1, members: [{}] }]) {
-    assert.throws(() => decodeStanding(pb.MemberRoleResponse.encode(response)), NodeRequestError);
+    assert.throws(() => decodeMemberRole(pb.MemberRoleResponse.encode(response)), NodeRequestError);
   }
   for (const response of [{}, { result: { index: 1 } }, { result: { voters: [1] } }]) {
     const bytes = pb.MemberChangeResponse.encode(response);
     assert.throws(() => decodeChangeOutcome(bytes), NodeRequestError);
   }
-  for (const decode of [decodeMemberRequest, decodeStanding, decodeChangeOutcome]) {
+  for (const decode of [decodeMemberRequest, decodeMemberRole, decodeChangeOutcome]) {
     assert.throws(() => decode(Uint8Array.of(0xff)), NodeRequestError);
   }
 });
@@ -129,14 +129,14 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
   const report = {
     disk,
     origin: "backup",
-    founders: [1],
+    initialNodes: [1],
     disks: [[1, disk]],
     isBootstrapped: true,
   } as const;
   assert.deepEqual(decodeBootstrapRequest(encodeBootstrapRequest(report)), report);
   assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);
   for (
-    const invalid of [{ disk: "A".repeat(32) }, { founders: [0] }, { disks: [] }, {
+    const invalid of [{ disk: "A".repeat(32) }, { initialNodes: [0] }, { disks: [] }, {
       disks: [[0, disk]],
     }, { disks: [[1, "x"]] }] as const
   ) {

@@ -1,4 +1,4 @@
-/** Changes of members that any member is asked for, or that nodes make by themselves. */
+/** Forwarded and automatic membership changes. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -31,55 +31,58 @@ async function write(cluster: TestCluster, nodeId: number, count: number): Promi
   );
 }
 
-/** The members as a node sees them: `1 2 3?`, learners with a question mark. */
+/** Formats a node's member list as `1 2 3?`, where `?` marks a learner. */
 function members(cluster: TestCluster, nodeId: number): string {
   return cluster.node(nodeId).members()
     .map(({ peerId, voter }) => `${peerId}${voter ? "" : "?"}`).join(" ");
 }
 
-test("a member that does not lead takes changes to the leader, which promotes what was added to vote", () =>
+test("a follower forwards changes, and the leader promotes a becomesVoter learner", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const [asked] = cluster.others(leader);
+    const [follower] = cluster.others(leader);
     const member = { peerId: 4, address: "memory:1", becomesVoter: true };
-    const added = await cluster.complete(cluster.node(asked).addLearner(member, LONG));
+    const added = await cluster.complete(cluster.node(follower).addLearner(member, LONG));
     assert.deepEqual([added.voters, added.learners], [[1, 2, 3], [4]]);
-    await join(cluster, member, "asked/4");
-    await cluster.until("it votes", () => members(cluster, 4) === "1 2 3 4");
-    const removed = await cluster.complete(cluster.node(4).remove(asked, LONG));
-    assert.ok(!removed.voters.includes(asked));
+    await join(cluster, member, "forwarded/4");
+    await cluster.until("the learner is promoted", () => members(cluster, 4) === "1 2 3 4");
+    const removed = await cluster.complete(cluster.node(4).remove(follower, LONG));
+    assert.ok(!removed.voters.includes(follower));
     await write(cluster, 4, 3);
   }));
 
-test("a learner that was added as one stays one", () =>
+test("a learner without becomesVoter is not promoted", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const member = { peerId: 4, address: "memory:1" };
     await cluster.complete(cluster.node(leader).addLearner(member));
     const joined = await join(cluster, member, "stays/4");
-    await cluster.until("it has caught up", () => joined.status().lastApplied > 1);
+    await cluster.until("the member has caught up", () => joined.status().lastApplied > 1);
     await cluster.ticks(60);
     assert.equal(members(cluster, leader), "1 2 3 4?");
   }));
 
-test("a change that finds no leader ends with its deadline and has no effect", () =>
+test("a membership change without a leader times out with no effect", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const [asked] = cluster.others(leader);
-    for (const other of cluster.others(asked)) await cluster.crash(other);
-    await cluster.until("none is known", () => cluster.node(asked).status().leaderNodeId === 0);
-    const change = cluster.node(asked).remove(leader, { deadlineMs: 2_000 });
+    const [follower] = cluster.others(leader);
+    for (const other of cluster.others(follower)) await cluster.crash(other);
+    await cluster.until(
+      "no leader is known",
+      () => cluster.node(follower).status().leaderNodeId === 0,
+    );
+    const change = cluster.node(follower).remove(leader, { deadlineMs: 2_000 });
     const error = await cluster.complete(change.catch((error) => error));
     assert.ok(error instanceof TimedOutError, String(error));
     assert.equal(error.mayHaveTakenEffect, false);
-    assert.equal(members(cluster, asked), "1 2 3");
+    assert.equal(members(cluster, follower), "1 2 3");
   }));
 
-test("a change that the leader refuses is refused with the same code wherever it is asked for", () =>
+test("a forwarded change fails with the leader's error code", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const [asked] = cluster.others(leader);
-    const node = cluster.node(asked);
+    const [follower] = cluster.others(leader);
+    const node = cluster.node(follower);
     const cases: [() => Promise<unknown>, string][] = [
       [() => node.promote(9), "UNKNOWN_PEER"],
       [() => node.promote(leader), "NOT_A_LEARNER"],
@@ -92,29 +95,29 @@ test("a change that the leader refuses is refused with the same code wherever it
     }
   }));
 
-test("a dead voter's place is taken by a new member as soon as that has caught up", () =>
+test("a new member replaces a dead voter once it has caught up", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const [dead, asked] = cluster.others(leader);
+    const [dead, follower] = cluster.others(leader);
     await write(cluster, leader, 5);
     await cluster.crash(dead);
     const member = { peerId: 4, address: "memory:1", replaces: dead };
-    await cluster.complete(cluster.node(asked).addLearner(member, LONG));
+    await cluster.complete(cluster.node(follower).addLearner(member, LONG));
     await join(cluster, member, "place/4");
-    const expected = [leader, asked, 4].sort().join(" ");
-    await cluster.until("it has", () => members(cluster, 4) === expected);
+    const expected = [leader, follower, 4].sort().join(" ");
+    await cluster.until("the voter is replaced", () => members(cluster, 4) === expected);
     await write(cluster, 4, 5);
   }));
 
-test("an address that is recorded anew counts on all members, and changes nobody's voice", () =>
+test("an address update reaches all members and preserves voting status", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const [asked, moved] = cluster.others(leader);
+    const [follower, moved] = cluster.others(leader);
     const learner = { peerId: 4, address: "memory:1" };
     await cluster.complete(cluster.node(leader).addLearner(learner));
     for (const peerId of [moved, 4]) {
       const update = { peerId, address: "elsewhere:1", clientAddress: `client-${peerId}:1` };
-      await cluster.complete(cluster.node(asked).updateMember(update, LONG));
+      await cluster.complete(cluster.node(follower).updateMember(update, LONG));
     }
     assert.equal(members(cluster, leader), "1 2 3 4?");
     const known = (nodeId: number, peerId: number) => {
@@ -123,33 +126,33 @@ test("an address that is recorded anew counts on all members, and changes nobody
       return `${address} ${clientAddress}`;
     };
     await cluster.until(
-      "all know it",
+      "all members have the new addresses",
       () =>
-        [leader, asked].every((nodeId) =>
+        [leader, follower].every((nodeId) =>
           [moved, 4].every((peerId) => known(nodeId, peerId) === `elsewhere:1 client-${peerId}:1`)
         ),
     );
   }));
 
-test("an address where a node only listens is refused before anything is asked for", () =>
+test("a wildcard address is rejected before the change is proposed", () =>
   withCluster(async (cluster) => {
     const node = cluster.node(await cluster.leader());
     const anywhere = "0.0.0.0:2380";
-    const refused = {
+    const rejected = {
       code: "INVALID_CONFIG",
-      message: /ddress must say where others reach the node/,
+      message: /ddress must be an address that others can connect to/,
     };
-    await assert.rejects(node.addLearner({ peerId: 4, address: anywhere }), refused);
-    await assert.rejects(node.updateMember({ peerId: 1, clientAddress: anywhere }), refused);
+    await assert.rejects(node.addLearner({ peerId: 4, address: anywhere }), rejected);
+    await assert.rejects(node.updateMember({ peerId: 1, clientAddress: anywhere }), rejected);
     await assert.rejects(
       join(cluster, { peerId: 4 }, "anywhere/4", {
         members: [{ peerId: 1, address: anywhere }],
       }),
-      { ...refused, message: /^members\[\]\.address must say/ },
+      { ...rejected, message: /^members\[\]\.address must be an address that others/ },
     );
   }));
 
-test("an address is recorded for a member whose node nobody knows yet", () =>
+test("updateMember() works for a member whose node is unknown", () =>
   withCluster(async (cluster) => {
     const known = cluster.members.slice(0, 2);
     for (const { peerId } of cluster.members) await cluster.crash(peerId);
@@ -165,59 +168,61 @@ test("an address is recorded for a member whose node nobody knows yet", () =>
     assert.deepEqual([third().nodeId, third().address], [3, "elsewhere:1"]);
   }));
 
-test("a node tells where its clients reach it when something else is recorded", () =>
+test("a node publishes its client address when the replicated one differs", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const member = { peerId: 4, address: "memory:1" };
     await cluster.complete(cluster.node(leader).addLearner(member));
-    await join(cluster, member, "tells/4", {
+    await join(cluster, member, "published/4", {
       members: [...cluster.members, { ...member, clientAddress: "clients:1" }],
     });
     await cluster.until(
-      "the leader knows",
+      "the leader has the client address",
       () =>
         cluster.node(leader).members().some(({ clientAddress }) => clientAddress === "clients:1"),
     );
   }));
 
-test("whoever joins needs to know one member, not the leader", () =>
+test("a joining node needs the address of any one member", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [known] = cluster.others(leader);
     const member = { peerId: 4, address: "memory:1", becomesVoter: true };
     await cluster.complete(cluster.node(leader).addLearner(member));
     await join(cluster, member, "knows/4", { members: [{ peerId: known, address: "memory:1" }] });
-    await cluster.until("it votes", () => members(cluster, leader) === "1 2 3 4");
+    await cluster.until("the learner is promoted", () => members(cluster, leader) === "1 2 3 4");
   }));
 
-test("a node that was removed says so and ends, also when it was down then", () =>
+test("a removed node reports its removal and stops, even if it was down at the time", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
-    const told: number[] = [];
-    const observer = { removed: ({ peerId }: { peerId: number }) => void told.push(peerId) };
+    const removals: number[] = [];
+    const observer = { removed: ({ peerId }: { peerId: number }) => void removals.push(peerId) };
     const ends: Node["stopped"][] = [];
     for (const peerId of [4, 5]) {
       const member = { peerId, address: "memory:1" };
       await cluster.complete(cluster.node(leader).addLearner(member));
-      const joined = await join(cluster, member, `told/${peerId}`, { observer });
+      const joined = await join(cluster, member, `removed/${peerId}`, { observer });
       ends.push(joined.stopped);
-      await cluster.until("it has caught up", () => joined.status().lastApplied > 1);
+      await cluster.until("the member has caught up", () => joined.status().lastApplied > 1);
     }
     await cluster.crash(5);
     await cluster.complete(cluster.node(leader).remove(4));
     await cluster.complete(cluster.node(leader).remove(5));
-    await cluster.until("the one that ran is told", () => told.length === 1);
-    assert.deepEqual(told, [4]);
-    const again = await join(cluster, { peerId: 5, address: "memory:1" }, "told/5", { observer });
-    await cluster.until("the other is told", () => told.length === 2);
-    assert.deepEqual(told, [4, 5]);
+    await cluster.until("the running node reports its removal", () => removals.length === 1);
+    assert.deepEqual(removals, [4]);
+    const again = await join(cluster, { peerId: 5, address: "memory:1" }, "removed/5", {
+      observer,
+    });
+    await cluster.until("the restarted node reports its removal", () => removals.length === 2);
+    assert.deepEqual(removals, [4, 5]);
     for (const ended of [ends[0], again.stopped]) {
       assert.equal((await cluster.complete(ended))?.code, "REMOVED");
     }
     assert.deepEqual(cluster.logger.lines.filter((line) => line.startsWith("error")), []);
   }));
 
-test("a voter that lost its data ends, and the others go on", () =>
+test("a voter that lost its data stops, and the others continue", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [lost, other] = cluster.others(leader);
@@ -234,26 +239,26 @@ test("a voter that lost its data ends, and the others go on", () =>
     });
     await write(cluster, leader, 5);
     assert.equal((await cluster.complete(node.stopped))?.code, "DISK_LOST");
-    // Its voice is needed now, and it is not given.
+    // An election now needs the vote of the wiped node, which must not be granted.
     await cluster.crash(leader);
     await cluster.ticks(100);
-    assert.equal(cluster.node(other).status().leaderNodeId, 0, "it is not elected");
+    assert.equal(cluster.node(other).status().leaderNodeId, 0, "no leader is elected");
   }));
 
-test("a node that is no member cannot change the members", () =>
+test("a non-member cannot change the membership", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const stranger = await cluster.stranger(9);
     const change = { kind: "remove", peerId: leader, force: true } as const;
-    const request = { ask: "change", regionId: 1, change, deadlineMs: 1_000 } as const;
-    const asked = stranger.request(leader, encodeMemberRequest(request), 10_000);
-    const answer = await cluster.complete(asked);
-    assert.throws(() => decodeChangeOutcome(answer), { code: "NOT_TAKEN" });
+    const request = { kind: "change", regionId: 1, change, deadlineMs: 1_000 } as const;
+    const pending = stranger.request(leader, encodeMemberRequest(request), 10_000);
+    const response = await cluster.complete(pending);
+    assert.throws(() => decodeChangeOutcome(response), { code: "NOT_ACCEPTED" });
     assert.equal(members(cluster, leader), "1 2 3");
     await stranger.close();
   }));
 
-test("the next id is one that no member ever had", () =>
+test("nextPeerId() skips the IDs of removed members", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);

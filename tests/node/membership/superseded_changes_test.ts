@@ -1,4 +1,4 @@
-/** Answers to changes of the members that a snapshot of a later leader overtakes, step by step. */
+/** Results of membership changes that a later leader's snapshot supersedes. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,9 +24,9 @@ const ANOTHER = 2;
 const LEARNER = 4;
 const CHANGE_INDEX = 3;
 
-/** Peer 1 of the voters 1, 2 and 3 and the learner 4, which leads, and what it hears from others. */
+/** Peer 1 as leader of voters 1, 2 and 3 and learner 4, with scripted followers. */
 class Leader {
-  /** Whether batches are left with the state machine. */
+  /** Whether apply batches stay in flight until `finishBatch`. */
   holdsBatches = false;
   readonly #storage: MemoryStorage;
   readonly #peer: Peer;
@@ -46,8 +46,8 @@ class Leader {
       random: () => 0,
     });
     this.#handle({ type: "campaign" });
-    this.#hear({ type: "pre-vote-response", from: ANOTHER, term: this.term + 1 });
-    this.#hear({ type: "vote-response", from: ANOTHER });
+    this.#receive({ type: "pre-vote-response", from: ANOTHER, term: this.term + 1 });
+    this.#receive({ type: "vote-response", from: ANOTHER });
     assert.equal(this.#peer.state, "leader");
     this.acknowledge();
   }
@@ -56,20 +56,20 @@ class Leader {
     return this.#peer.term;
   }
 
-  /** Others have all of the log. */
+  /** Delivers acknowledgements of the whole log from one voter and the learner. */
   acknowledge(): PeerEffects[] {
     const index = this.#storage.lastIndex();
     return [ANOTHER, LEARNER]
-      .flatMap((from) => this.#hear({ type: "append-response", from, index }));
+      .flatMap((from) => this.#receive({ type: "append-response", from, index }));
   }
 
-  /** A caller asks for a change, which others then have in their logs. */
+  /** Proposes a change and has the followers acknowledge it. */
   change(change: MemberChange): PeerEffects[] {
     const request = new MemberChangeRequest(change, [], DEADLINE);
     return [...this.#handle({ type: "change-members", request }), ...this.acknowledge()];
   }
 
-  /** The leader of the next term has compacted its log up to `index`, where others are the members. */
+  /** Delivers a snapshot at `index`, with the given members, from the next term's leader. */
   overtake(index: number, voters: readonly PeerId[], learners: readonly PeerId[]): PeerEffects[] {
     const confState = createConfState({ voters, learners });
     const metadata = { index, term: this.term, confState };
@@ -84,10 +84,10 @@ class Leader {
     return this.#handle({ type: "snapshot-received", message });
   }
 
-  /** The leader of this term sends one more entry, committed. */
+  /** Delivers one more committed entry from the current leader. */
   follow(index: number, logTerm: number): PeerEffects[] {
     const entries = [createEntry({ index: index + 1, term: this.term })];
-    return this.#hear({
+    return this.#receive({
       type: "append",
       from: ANOTHER,
       index,
@@ -97,31 +97,31 @@ class Leader {
     });
   }
 
-  /** The state machine is done with the batch that was left with it. */
+  /** Completes the in-flight apply batch. */
   finishBatch(): PeerEffects[] {
     assert.ok(this.#heldBatch !== undefined);
     this.holdsBatches = false;
     return this.#handle(this.#heldBatch);
   }
 
-  #hear(fields: Partial<Message> & Pick<Message, "type">): PeerEffects[] {
+  #receive(fields: Partial<Message> & Pick<Message, "type">): PeerEffects[] {
     const message = createMessage({ to: 1, term: this.term, ...fields });
     return this.#handle({ type: "messages", messages: [message] });
   }
 
-  /** Handles an event and all that follows from it at once; returns all that came out. */
+  /** Handles an event and all resulting completions, and returns every effect. */
   #handle(event: PeerEvent): PeerEffects[] {
     const all: PeerEffects[] = [];
     for (let events = [event]; events.length > 0;) {
       const effects = this.#peer.handle(events, 0);
       assert.equal(effects.failure, undefined);
       all.push(effects);
-      events = this.#carryOut(effects);
+      events = this.#execute(effects);
     }
     return all;
   }
 
-  #carryOut({ appends, apply }: PeerEffects): PeerEvent[] {
+  #execute({ appends, apply }: PeerEffects): PeerEvent[] {
     const events: PeerEvent[] = [];
     for (const { write, id } of appends) {
       void this.#storage.append(write);
@@ -139,29 +139,29 @@ class Leader {
   }
 }
 
-/** What callers are told: where their change is, or why there is none. */
-function answers(all: readonly PeerEffects[]): (number | string)[] {
+/** Returns the log index or error code of each completed change. */
+function responses(all: readonly PeerEffects[]): (number | string)[] {
   return all.flatMap(({ changed, rejected }) => [
     ...changed.map(({ index }) => index),
     ...rejected.map(({ error }) => error.code),
   ]);
 }
 
-test("a change whose second step came in a snapshot took effect, whatever was changed after it", () => {
+test("a joint change succeeds when a snapshot ends the joint configuration", () => {
   const leader = new Leader();
   const { term } = leader;
-  const asked = leader.change({ kind: "swap", removed: 3, promoted: LEARNER });
-  assert.deepEqual(answers(asked), []);
-  // The member that was promoted was removed again.
-  assert.deepEqual(answers(leader.overtake(9, [1, 2], [])), []);
-  assert.deepEqual(answers(leader.follow(9, term)), [CHANGE_INDEX]);
+  const effects = leader.change({ kind: "swap", removed: 3, promoted: LEARNER });
+  assert.deepEqual(responses(effects), []);
+  // In the snapshot, the promoted member has already been removed again.
+  assert.deepEqual(responses(leader.overtake(9, [1, 2], [])), []);
+  assert.deepEqual(responses(leader.follow(9, term)), [CHANGE_INDEX]);
 });
 
-test("a change that is being applied when a snapshot comes took effect, whatever was changed after it", () => {
+test("a change succeeds when a snapshot arrives while it is being applied", () => {
   const leader = new Leader();
   leader.holdsBatches = true;
   const member = { peerId: 5, nodeId: 5 };
-  assert.deepEqual(answers(leader.change({ kind: "add-learner", member })), []);
-  assert.deepEqual(answers(leader.overtake(9, [1, 2, 3], [LEARNER])), []);
-  assert.deepEqual(answers(leader.finishBatch()), [CHANGE_INDEX]);
+  assert.deepEqual(responses(leader.change({ kind: "add-learner", member })), []);
+  assert.deepEqual(responses(leader.overtake(9, [1, 2, 3], [LEARNER])), []);
+  assert.deepEqual(responses(leader.finishBatch()), [CHANGE_INDEX]);
 });

@@ -1,4 +1,4 @@
-/** What a peer keeps from its core although another peer sent it. */
+/** Messages that a peer rejects before they reach the Raft core. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Peer } from "../../../src/node/mod.ts";
@@ -23,7 +23,7 @@ function peer(): Peer {
   return new Peer({ id: 1, nodeId: 1, regionId: 1, storage, lastApplied: 1, epoch: 1, random });
 }
 
-test("answers without a term, which the core would take for its own, are refused", () => {
+test("responses without a term are rejected", () => {
   const types: MessageType[] = [
     "append-response",
     "heartbeat-response",
@@ -33,22 +33,25 @@ test("answers without a term, which the core would take for its own, are refused
   for (const type of types) {
     const subject = peer();
     const message = createMessage({ type, from: 2, to: 1, index: 1 });
-    const { refused, messages } = subject.handle([{ type: "messages", messages: [message] }], 0);
-    assert.deepEqual(refused.map(({ code }) => code), ["TERM_MISSING"], type);
+    const { messageErrors, messages } = subject.handle(
+      [{ type: "messages", messages: [message] }],
+      0,
+    );
+    assert.deepEqual(messageErrors.map(({ code }) => code), ["TERM_MISSING"], type);
     assert.deepEqual([subject.state, messages.length], ["follower", 0], type);
   }
 });
 
-test("an answer from elsewhere in the peer's own name is refused: only its disk may acknowledge", () => {
+test("a network response that names the receiver as its sender is rejected", () => {
   for (const type of ["append-response", "vote-response", "pre-vote-response"] as const) {
     const subject = peer();
     const message = createMessage({ type, from: 1, to: 1, term: 1, index: 1 });
-    const { refused } = subject.handle([{ type: "messages", messages: [message] }], 0);
-    assert.deepEqual(refused.map(({ code }) => code), ["OWN_NAME"], type);
+    const { messageErrors } = subject.handle([{ type: "messages", messages: [message] }], 0);
+    assert.deepEqual(messageErrors.map(({ code }) => code), ["SENDER_IS_RECEIVER"], type);
   }
 });
 
-test("a leader refuses a forwarded change that uses the id of a removed member again", () => {
+test("a leader rejects a forwarded change that reuses a removed member's ID", () => {
   const members = { records: [], removed: [3] };
   const initial = { index: 1, term: 1, confState: createConfState({ voters: [1] }), members };
   const storage = new MemoryStorage({ regionId: 1, peerId: 1, initial });
@@ -70,7 +73,10 @@ test("a leader refuses a forwarded change that uses the id of a removed member a
   const change: ConfChange = { type: "add-learner", peerId: 3, context: undefined };
   const entries = [createEntry({ type: "conf-change", command: encodeConfChange(change) })];
   const forwarded = createMessage({ type: "propose", from: 2, to: 1, entries });
-  const { refused, appends } = subject.handle([{ type: "messages", messages: [forwarded] }], 0);
-  assert.deepEqual(refused.map(({ code }) => code), ["PEER_ID_USED"]);
+  const { messageErrors, appends } = subject.handle(
+    [{ type: "messages", messages: [forwarded] }],
+    0,
+  );
+  assert.deepEqual(messageErrors.map(({ code }) => code), ["PEER_ID_USED"]);
   assert.equal(appends.length, 0);
 });

@@ -1,4 +1,4 @@
-/** The writes of a replica on their way to the disk. */
+/** Ordering and batching of log writes in `AppendQueue`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ function newQueue(): AppendQueue {
   return new AppendQueue(HARD_STATE, new PeerCounters());
 }
 
-test("a vote is answered only when it is durable", () => {
+test("a vote response is sent only after the vote is durable", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   const voted = storageAppend({ term: 4, vote: 2, commit: 5, responses: [VOTE] });
@@ -34,14 +34,14 @@ test("a vote is answered only when it is durable", () => {
   assert.deepEqual(queue.complete(appends[0].id), [VOTE]);
 });
 
-test("a vote in the same term is a write too", () => {
+test("a vote without a term change is written", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   queue.push(storageAppend({ term: 3, vote: 2, commit: 5, responses: [VOTE] }), appends);
   assert.equal(appends.length, 1);
 });
 
-test("a commit index rides with the next entries", () => {
+test("a commit index update is merged into the next write", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   queue.push(storageAppend({ term: 3, vote: 1, commit: 6 }), appends);
@@ -53,7 +53,7 @@ test("a commit index rides with the next entries", () => {
   assert.deepEqual(appends[0].write.hardState, { ...HARD_STATE, commitIndex: 6 });
 });
 
-test("a commit index leaves at a tick when the disk is idle", () => {
+test("a commit index update is written on a tick when the disk is idle", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   queue.push(storageAppend({ entries: [createEntry({ index: 6, term: 3 })] }), appends);
@@ -64,7 +64,7 @@ test("a commit index leaves at a tick when the disk is idle", () => {
   assert.equal(queue.tick(), undefined);
 });
 
-test("an answer without a write waits for the writes before it", () => {
+test("a response without a write waits for earlier writes", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   assert.deepEqual(queue.push(storageAppend({ responses: [ACKNOWLEDGEMENT] }), appends), [
@@ -93,7 +93,7 @@ test("the age of the oldest write is counted in ticks", () => {
   assert.equal(queue.oldestTicks, 0);
 });
 
-test("writes that complete out of order are a bug", () => {
+test("out-of-order write completion throws RaftInvariantError", () => {
   const queue = newQueue();
   const appends: AppendWork[] = [];
   for (const index of [6, 7]) {

@@ -13,20 +13,20 @@ const START = {
   servesSessions: false,
 };
 
-/** Applies everything that waits, where each entry takes so long. Returns the length of each batch. */
+/** Applies all queued entries at a simulated `entryMs` each, and returns the batch sizes. */
 function applyAll(queue: ApplyQueue, entryMs: number): number[] {
   const lengths: number[] = [];
   for (;;) {
     const work = queue.next(() => CONF);
     if (work?.type !== "batch") return lengths;
     const { length } = work.batch.commands;
-    queue.pace(length * entryMs);
+    queue.adaptBatchSize(length * entryMs);
     queue.applied(work.batch.commands.map(() => undefined));
     lengths.push(length);
   }
 }
 
-test("commands that take long are applied a few at a time, and more again once they are fast", () => {
+test("apply batches shrink for slow commands and grow for fast ones", () => {
   const queue = new ApplyQueue(START, new PeerCounters());
   let index = 0;
   const push = (count: number): void => {
@@ -37,13 +37,13 @@ test("commands that take long are applied a few at a time, and more again once t
   };
   push(1_000);
   const [first, ...slow] = applyAll(queue, 4);
-  assert.ok(first < 100, `${first} at once before anything is known`);
+  assert.ok(first < 100, `the first batch has ${first} entries`);
   assert.ok(slow.every((length) => length * 4 <= 20), `${slow}`);
   push(10_000);
   const fast = applyAll(queue, 0.001);
   assert.ok(fast.length < 20 && Math.max(...fast) > 2_000, `${fast}`);
   push(100);
-  assert.equal(applyAll(queue, 1_000).at(-1), 100, "one batch, as nothing told of it");
+  assert.equal(applyAll(queue, 1_000).at(-1), 100, "the slowdown has not been measured yet");
   push(3);
   assert.deepEqual(applyAll(queue, 1_000), [1, 1, 1]);
   assert.equal(queue.lastApplied, index);

@@ -1,8 +1,10 @@
-/** When followers learn what is committed: at once where somebody waits, else with what leaves anyhow. */
+/**
+ * Followers learn of commits immediately if they have waiters, and otherwise with the next message.
+ */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommitNews } from "../../../src/node/peer/commit_notifier.ts";
+import { CommitNotifier } from "../../../src/node/peer/commit_notifier.ts";
 import { createMessage, type Message } from "../../../src/raft/mod.ts";
 import type { RegionMessage } from "../../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
@@ -22,14 +24,14 @@ class WatchedMachine extends ListMachine {
   }
 }
 
-/** What nodes told each other since the last call, such as `append 1`. */
+/** Summarizes the messages sent since the last call, such as `append 1`. */
 function takeMessages(cluster: TestCluster): string[] {
   const describe = ({ message }: RegionMessage): string =>
     message.type === "append" ? `append ${message.entries.length}` : message.type;
   return cluster.batches.splice(0).flatMap(({ batch }) => batch.map(describe)).sort();
 }
 
-test("one write takes four messages where nobody waits on the followers", async () => {
+test("a write takes four messages when no follower has waiters", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.ticks(2);
@@ -49,39 +51,43 @@ test("one write takes four messages where nobody waits on the followers", async 
     assert.deepEqual(
       cluster.machine(follower).texts,
       ["a"],
-      "b is committed, and a was told with it",
+      "the append of b carried the commit of a",
     );
     await cluster.ticks(1);
-    assert.deepEqual(cluster.machine(follower).texts, ["a", "b"], "a heartbeat tells the rest");
+    assert.deepEqual(
+      cluster.machine(follower).texts,
+      ["a", "b"],
+      "a heartbeat carries the last commit",
+    );
   });
 });
 
-const NEWS = { type: "append", to: 2, term: 1 } as const;
+const EMPTY_APPEND = { type: "append", to: 2, term: 1 } as const;
 const RESPONSE = { type: "append-response", from: 2, term: 1 } as const;
 
-/** A leader that has kept two commits from a follower, and what it sends from now on. */
-function holdTwoCommits(): { news: CommitNews; sent: Message[] } {
-  const news = new CommitNews(() => false);
+/** Returns a notifier that has deferred two commit notifications, and its output. */
+function holdTwoCommits(): { notifier: CommitNotifier; sent: Message[] } {
+  const notifier = new CommitNotifier(() => false);
   const sent: Message[] = [];
-  news.heard(createMessage({ ...RESPONSE, context: Uint8Array.of(1) }), sent);
-  for (const commit of [1, 2]) news.send(createMessage({ ...NEWS, commit }), sent);
+  notifier.handleResponse(createMessage({ ...RESPONSE, context: Uint8Array.of(1) }), sent);
+  for (const commit of [1, 2]) notifier.send(createMessage({ ...EMPTY_APPEND, commit }), sent);
   assert.deepEqual(sent, []);
-  return { news, sent };
+  return { notifier, sent };
 }
 
-test("a follower that is not heard from is told of the third commit", () => {
-  const { news, sent } = holdTwoCommits();
-  news.send(createMessage({ ...NEWS, commit: 3 }), sent);
+test("an unresponsive follower is notified of the third commit", () => {
+  const { notifier, sent } = holdTwoCommits();
+  notifier.send(createMessage({ ...EMPTY_APPEND, commit: 3 }), sent);
   assert.deepEqual(sent.map(({ commit }) => commit), [3]);
 });
 
-test("a follower where somebody waits by now is told of the newest commit", () => {
-  const { news, sent } = holdTwoCommits();
-  news.heard(createMessage(RESPONSE), sent);
+test("a follower that gains a waiter is notified of the latest commit", () => {
+  const { notifier, sent } = holdTwoCommits();
+  notifier.handleResponse(createMessage(RESPONSE), sent);
   assert.deepEqual(sent.map(({ commit }) => commit), [2]);
 });
 
-test("a follower with watchers applies at once, without a tick", async () => {
+test("a follower with watchers applies without waiting for a tick", async () => {
   const machine = (state: ListState, nodeId: number) => new WatchedMachine(state, nodeId);
   await withResource(await TestCluster.open({ machine }), async (cluster) => {
     const leader = await cluster.leader();
@@ -96,18 +102,18 @@ test("a follower with watchers applies at once, without a tick", async () => {
   });
 });
 
-test("a write and a read on a follower are answered without a tick", async () => {
+test("a write and a read on a follower complete without a tick", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [writer, reader] = cluster.others(leader);
     await cluster.ticks(2);
-    const answers: string[] = [];
-    void cluster.node(writer).propose(command("a")).then(() => answers.push("written"));
+    const responses: string[] = [];
+    void cluster.node(writer).propose(command("a")).then(() => responses.push("written"));
     await settle();
-    assert.deepEqual(answers, ["written"]);
-    void cluster.node(reader).read().then(() => answers.push("read"));
+    assert.deepEqual(responses, ["written"]);
+    void cluster.node(reader).read().then(() => responses.push("read"));
     await settle();
-    assert.deepEqual(answers, ["written", "read"]);
+    assert.deepEqual(responses, ["written", "read"]);
     assert.deepEqual(cluster.machine(reader).texts, ["a"]);
   });
 });

@@ -4,7 +4,7 @@ import { Peer } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 
-test("a candidate asks for votes once its term and its own vote are durable", () => {
+test("a candidate requests votes only after its term and own vote are durable", () => {
   const confState = createConfState({ voters: [1, 2, 3] });
   const initial = { index: 1, term: 1, confState };
   const storage = new MemoryStorage({ regionId: 1, peerId: 1, initial });
@@ -19,10 +19,10 @@ test("a candidate asks for votes once its term and its own vote are durable", ()
   });
   peer.handle([{ type: "campaign" }], 0);
   const granted = createMessage({ type: "pre-vote-response", from: 2, to: 1, term: 1 });
-  const asked = peer.handle([{ type: "messages", messages: [granted] }], 0);
+  const campaigning = peer.handle([{ type: "messages", messages: [granted] }], 0);
   assert.equal(peer.state, "candidate");
-  assert.deepEqual(asked.messages, []);
-  const [{ id, write }] = asked.appends;
+  assert.deepEqual(campaigning.messages, []);
+  const [{ id, write }] = campaigning.appends;
   assert.deepEqual([write.hardState?.currentTerm, write.hardState?.votedFor], [1, 1]);
   const written = peer.handle([{ type: "appended", id }], 0);
   assert.deepEqual(

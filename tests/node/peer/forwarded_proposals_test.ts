@@ -1,4 +1,4 @@
-/** A leader takes each forwarded proposal once, in the term it is meant for. */
+/** Deduplication of forwarded proposals on the leader. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,27 +18,27 @@ function propose(term: number, sequences: number[], origin = 2, epoch = 77): Mes
   });
 }
 
-test("a fresh message passes as it is, a repeated one does not", () => {
+test("a new message passes unchanged and a duplicate is dropped", () => {
   const forwarded = new ForwardedProposals();
   const message = propose(5, [1, 2, 3]);
   assert.equal(forwarded.filter(message, 5), message);
   assert.equal(forwarded.filter(message, 5), undefined);
 });
 
-test("what is fresh in a message passes without the rest", () => {
+test("duplicate entries are removed from a message", () => {
   const forwarded = new ForwardedProposals();
   forwarded.filter(propose(5, [2]), 5);
   const rest = forwarded.filter(propose(5, [1, 2, 3]), 5)!;
   assert.deepEqual(rest.entries, propose(5, [1, 3]).entries);
 });
 
-test("a proposal for another term does not pass", () => {
+test("a proposal for another term is dropped", () => {
   const forwarded = new ForwardedProposals();
   assert.equal(forwarded.filter(propose(4, [1]), 5), undefined);
   assert.equal(forwarded.filter(propose(6, [1]), 5), undefined);
 });
 
-test("a proposal may be made again for a later term, and by another incarnation or peer", () => {
+test("a sequence number may be reused in a later term or by another incarnation or peer", () => {
   const forwarded = new ForwardedProposals();
   assert.ok(forwarded.filter(propose(5, [1]), 5));
   assert.ok(forwarded.filter(propose(5, [1], 2, 78), 5));
@@ -57,7 +57,7 @@ test("an entry without a proposal id passes", () => {
   assert.equal(forwarded.filter(change, 5), change);
 });
 
-test("a sequence number passes at most once, however they are ordered", () => {
+test("a sequence number passes at most once in any delivery order", () => {
   const forwarded = new ForwardedProposals();
   const random = new Random(1);
   const passed = new Set<number>();

@@ -1,4 +1,4 @@
-/** A member whose disk was put back to an earlier state: it says so, harms nobody, and votes for nobody. */
+/** Detection and isolation of a member whose disk was rolled back. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { MemoryStorage } from "../../../src/storage/memory.ts";
 import { RecordingLogger, TestCluster, withResource } from "../support/cluster.ts";
 import { command, emptyState, ListMachine } from "../support/machines.ts";
 
-test("a member that lost a part of its log says so, as its leader does, and neither is kept busy", () =>
+test("log loss is reported by the member and its leader, without a busy loop", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader);
@@ -18,22 +18,28 @@ test("a member that lost a part of its log says so, as its leader does, and neit
     );
     const write = (nodeId: number) => cluster.complete(cluster.node(nodeId).propose(command("a")));
     for (let count = 0; count < 5; count++) await write(leader);
-    await cluster.until("all have it", () => cluster.node(victim).status().lastApplied >= 7);
+    await cluster.until(
+      "all members have applied the writes",
+      () => cluster.node(victim).status().lastApplied >= 7,
+    );
     await cluster.crash(victim);
     for (const [id, region] of earlier) regions.set(id, region);
     cluster.forget(victim);
     await cluster.start(victim);
     await write(leader);
     const status = () => cluster.node(victim).status();
-    await cluster.until("it knows", () => status().problem !== undefined);
-    assert.match(status().problem!, /part of its log is lost.*cannot catch up\. Remove it/);
+    await cluster.until("the member detects the loss", () => status().problem !== undefined);
+    assert.match(status().problem!, /lost acknowledged log entries.*cannot catch up\. Remove it/);
     const lines = () =>
-      cluster.logger.lines.filter((line) => /it cannot catch up\. Remove/.test(line));
-    await cluster.until("the leader knows", () => lines().length === 2);
-    assert.match(lines()[0], new RegExp(`^error region 1 peer ${victim}: part of its log is lost`));
+      cluster.logger.lines.filter((line) => /and cannot catch up\. Remove/.test(line));
+    await cluster.until("the leader detects the loss", () => lines().length === 2);
+    assert.match(
+      lines()[0],
+      new RegExp(`^error region 1 peer ${victim}: the replica has lost acknowledged`),
+    );
     assert.match(
       lines()[1],
-      new RegExp(`^warn region 1 peer ${leader}: peer ${victim} lacks entries`),
+      new RegExp(`^warn region 1 peer ${leader}: peer ${victim} has lost acknowledged`),
     );
 
     cluster.batches = [];
@@ -44,17 +50,21 @@ test("a member that lost a part of its log says so, as its leader does, and neit
     await cluster.crash(leader);
     await cluster.crash(victim);
     await cluster.start(victim);
-    assert.match(status().problem!, /part of its log is lost/, "a restart forgets nothing");
+    assert.match(
+      status().problem!,
+      /lost acknowledged log entries/,
+      "the loss is remembered across a restart",
+    );
     await cluster.ticks(60);
     assert.equal(cluster.node(other).status().leaderNodeId, 0, "its vote does not count");
     await cluster.start(leader);
     const next = await cluster.leader([leader, other]);
     await write(next);
-    await cluster.until("it has caught up", () => status().lastApplied >= 9);
+    await cluster.until("the member has caught up", () => status().lastApplied >= 9);
     assert.equal(status().problem, undefined);
   }));
 
-test("a learner that comes back without its data says that it cannot catch up", () =>
+test("a learner that restarts without its data reports that it cannot catch up", () =>
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).addLearner({ peerId: 4, address: "memory:1" }));
@@ -67,16 +77,16 @@ test("a learner that comes back without its data says that it cannot catch up", 
     await start();
     const status = () => cluster.node(4).status();
     const { lastApplied } = cluster.node(leader).status();
-    await cluster.until("it has all", () => status().lastApplied === lastApplied);
+    await cluster.until("the learner has caught up", () => status().lastApplied === lastApplied);
     await cluster.crash(4);
     const disk = cluster.disk(4);
     disk.regions.clear();
-    disk.bootstrap = undefined;
+    disk.bootstrapRecord = undefined;
     await start();
-    await cluster.until("it knows", () => status().problem !== undefined);
+    await cluster.until("the learner detects the loss", () => status().problem !== undefined);
   }));
 
-test("a member that gets one append many times, after a partition, has lost nothing", () => {
+test("rejecting a duplicated append many times is not treated as log loss", () => {
   const confState = createConfState({ voters: [1, 2, 3] });
   const storage = new MemoryStorage({
     regionId: 1,
@@ -98,8 +108,8 @@ test("a member that gets one append many times, after a partition, has lost noth
   const messages = Array.from({ length: 20 }, () => append);
   const { appends } = peer.handle([{ type: "messages", messages }], 0);
   const written = appends.map(({ id }) => ({ type: "appended", id }) as const);
-  const refusals = peer.handle(written, 0).messages.filter(({ reject }) => reject);
-  assert.equal(refusals.length, 20);
+  const rejections = peer.handle(written, 0).messages.filter(({ reject }) => reject);
+  assert.equal(rejections.length, 20);
   assert.equal(peer.status().problem, undefined);
   assert.deepEqual(logger.lines.filter((line) => /lost/.test(line)), []);
 });

@@ -1,11 +1,11 @@
-/** `Peer` in a world of seeded faults: safe whatever happens, live when it stops, always the same. */
+/** Safety, liveness and determinism of `Peer` under seeded faults. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { World, type WorldOptions } from "../support/peer_world.ts";
 
 const STEPS = 2_500;
-/** On a busy machine; usually about a second. */
+/** Allows for a loaded machine. Each test usually takes about a second. */
 const LONG = { timeout: 300_000 };
 
 async function run(options: WorldOptions): Promise<World> {
@@ -15,15 +15,15 @@ async function run(options: WorldOptions): Promise<World> {
   return world;
 }
 
-/** Runs many seeds; a failure names its seed. Returns what happened in all of them. */
+/** Runs a range of seeds and returns their total event counts. A failure names its seed. */
 async function sweep(seeds: number, options: Omit<WorldOptions, "seed">) {
   const counts: Record<string, number> = { acknowledged: 0 };
   for (let seed = 0; seed < seeds; seed++) {
     try {
       const world = await run({ seed, ...options });
       counts.acknowledged += world.acknowledged.size;
-      for (const [what, count] of Object.entries(world.counts)) {
-        counts[what] = (counts[what] ?? 0) + count;
+      for (const [event, count] of Object.entries(world.counts)) {
+        counts[event] = (counts[event] ?? 0) + count;
       }
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error });
@@ -38,7 +38,7 @@ function assertReached(counts: Record<string, number>, events: readonly string[]
   }
 }
 
-test("without faults every proposal is acknowledged and every read answered", LONG, async () => {
+test("proposals and reads complete without faults", LONG, async () => {
   const world = await run({ seed: 1 });
   assertReached({ ...world.counts, acknowledged: world.acknowledged.size }, [
     "acknowledged",
@@ -46,12 +46,12 @@ test("without faults every proposal is acknowledged and every read answered", LO
   ]);
 });
 
-test("lost, repeated and reordered messages break nothing", LONG, async () => {
+test("invariants hold under message loss, duplication and reordering", LONG, async () => {
   const counts = await sweep(15, { lose: 100, repeat: 100 });
   assertReached(counts, ["acknowledged", "reads", "repeatedProposals", "TIMED_OUT", "lost"]);
 });
 
-test("crashes at any step break nothing", LONG, async () => {
+test("invariants hold under crashes at any step", LONG, async () => {
   const counts = await sweep(15, { lose: 30, repeat: 50, crash: 6 });
   assertReached(counts, ["acknowledged", "reads", "STOPPED", "crashes", "repeatedProposals"]);
 });
@@ -67,7 +67,7 @@ test("configuration changes are stored before any state machine passes them", LO
   assertReached(counts, ["acknowledged", "configurations", "crashes"]);
 });
 
-test("the same seed makes the same run", LONG, async () => {
+test("the same seed produces the same trace", LONG, async () => {
   const options = { seed: 7, lose: 50, repeat: 50, crash: 4, changeConfiguration: true };
   const first = await run(options);
   const second = await run(options);

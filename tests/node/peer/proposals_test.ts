@@ -1,4 +1,4 @@
-/** How proposals and reads end when things go wrong, and what their errors promise. */
+/** Failure outcomes of proposals and reads, including `mayHaveTakenEffect`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,17 +15,17 @@ import { ConfigError } from "../../../src/raft/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command } from "../support/machines.ts";
 
-/** The error a promise rejects with, after as many ticks as that takes. */
+/** Ticks until the promise rejects, and returns the error. */
 async function failure(cluster: TestCluster, promise: Promise<unknown>): Promise<RequestError> {
   try {
     await cluster.complete(promise);
   } catch (error) {
     return error as RequestError;
   }
-  throw new Error("it did not fail");
+  throw new Error("expected the promise to reject");
 }
 
-/** Makes node `old`, which leads, append a proposal that is never committed; others elect a leader. */
+/** Has an isolated leader append a proposal that a new leader then overwrites. */
 async function overwritten(cluster: TestCluster) {
   const old = await cluster.leader();
   await cluster.complete(cluster.node(old).propose(command("before")));
@@ -45,14 +45,14 @@ test("an uncommitted proposal that was overwritten is proposed again and applied
     const done = await cluster.complete(lost);
     assert.equal(done.result, 3);
     assert.deepEqual(cluster.machine(old).texts, ["before", "new", "lost"]);
-    assert.equal(cluster.node(old).status().counters.proposalsRepeated, 1);
+    assert.equal(cluster.node(old).status().counters.proposalsRetried, 1);
   });
 });
 
-test("a forwarded proposal that was lost on the way has an unknown outcome at its deadline", async () => {
+test("a lost forwarded proposal times out with an unknown outcome", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
-    cluster.network.setFate(({ item }) => item.message.type === "propose" ? [] : [0]);
+    cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
     const pending = cluster.node(follower).propose(command("lost"), { deadlineMs: 500 });
     const error = await failure(cluster, pending);
     assert.ok(error instanceof TimedOutError);
@@ -61,34 +61,36 @@ test("a forwarded proposal that was lost on the way has an unknown outcome at it
   });
 });
 
-test("a proposal for a leader that is gone never left, and so has no effect at its deadline", async () => {
+test("a proposal never sent to a stopped leader times out with no effect", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.others(leader);
     await cluster.crash(leader);
-    const asked = cluster.node(follower).propose(command("late"), { deadlineMs: 300 });
-    const error = await failure(cluster, asked);
+    const pending = cluster.node(follower).propose(command("late"), { deadlineMs: 300 });
+    const error = await failure(cluster, pending);
     assert.ok(error instanceof TimedOutError);
     assert.equal(error.mayHaveTakenEffect, false);
   });
 });
 
-test("a forwarded proposal that was lost on the way takes effect once the leader changes", async () => {
+test("a lost forwarded proposal is retried after a leader change", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const [first, second] = cluster.others(await cluster.leader());
-    cluster.network.setFate(({ item }) => item.message.type === "propose" ? [] : [0]);
+    cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
     const pending = cluster.node(first).propose(command("lost"), { deadlineMs: 60_000 });
     await cluster.ticks(5);
-    cluster.network.setFate(() => [0]);
+    cluster.network.setDeliveryPolicy(() => [0]);
     await cluster.complete(cluster.node(first).transferLeader(second));
     await cluster.complete(pending);
     assert.deepEqual(cluster.machine(first).texts, ["lost"]);
   });
 });
 
-test("proposals are applied once although the network repeats every message", async () => {
+test("proposals are applied once when the network duplicates every message", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
-    cluster.network.setFate(({ item }) => item.message.type === "propose" ? [0, 1, 7] : [0, 2]);
+    cluster.network.setDeliveryPolicy(({ item }) =>
+      item.message.type === "propose" ? [0, 1, 7] : [0, 2]
+    );
     const leader = await cluster.leader();
     const texts: string[] = [];
     for (let round = 0; round < 5; round++) {
@@ -100,7 +102,7 @@ test("proposals are applied once although the network repeats every message", as
     await cluster.ticks(5);
     for (const id of [1, 2, 3]) assert.deepEqual(cluster.machine(id).texts, texts);
     assert.ok(cluster.node(leader).status().counters.messagesRejected >= 20);
-    const logged = cluster.logger.lines.filter((line) => line.includes("was repeated"));
+    const logged = cluster.logger.lines.filter((line) => line.includes("is a duplicate"));
     assert.equal(logged.length, 1);
   });
 });
@@ -108,7 +110,7 @@ test("proposals are applied once although the network repeats every message", as
 test("acknowledged proposals survive a network that loses a fifth of all messages", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     let count = 0;
-    cluster.network.setFate(() => count++ % 5 === 0 ? [] : [count % 3]);
+    cluster.network.setDeliveryPolicy(() => count++ % 5 === 0 ? [] : [count % 3]);
     const proposals: Promise<string>[] = [];
     for (let at = 0; at < 60; at++) {
       const node = cluster.node(at % 3 + 1);
@@ -118,7 +120,7 @@ test("acknowledged proposals survive a network that loses a fifth of all message
       await cluster.ticks(1);
     }
     const acknowledged = (await cluster.complete(Promise.all(proposals))).filter((text) => text);
-    cluster.network.setFate(() => [0]);
+    cluster.network.setDeliveryPolicy(() => [0]);
     for (const id of [1, 2, 3]) {
       await cluster.complete(cluster.node(id).read());
       const { texts } = cluster.machine(id);
@@ -135,7 +137,7 @@ test("a proposal that finds no leader times out without effect", async () => {
     const [node, other] = cluster.others(old);
     await cluster.crash(old);
     await cluster.crash(other);
-    await cluster.until("it knows no leader", () => cluster.node(node).status().leaderNodeId === 0);
+    await cluster.until("no leader is known", () => cluster.node(node).status().leaderNodeId === 0);
     const error = await failure(
       cluster,
       cluster.node(node).propose(command("a"), { deadlineMs: 300 }),
@@ -160,7 +162,7 @@ test("a leader without a quorum leaves the outcome of a proposal unknown", async
   });
 });
 
-test("too many proposals at once are refused and none of the others is harmed", async () => {
+test("proposals beyond the pending limits are rejected without affecting the others", async () => {
   await withResource(
     await TestCluster.open({
       node: { limits: { pendingProposalsMax: 10, pendingProposalBytesMax: 100 } },
@@ -174,9 +176,9 @@ test("too many proposals at once are refused and none of the others is harmed", 
       };
       for (const [bytes, count, taken] of [[1, 25, 10], [30, 5, 3], [99, 2, 1]]) {
         const outcomes = await attempt(bytes, count);
-        const refused = outcomes.filter((outcome) => outcome.status === "rejected");
-        assert.equal(refused.length, count - taken);
-        for (const { reason } of refused) {
+        const rejected = outcomes.filter((outcome) => outcome.status === "rejected");
+        assert.equal(rejected.length, count - taken);
+        for (const { reason } of rejected) {
           assert.ok(reason instanceof OverloadedError);
           assert.equal(reason.mayHaveTakenEffect, false);
         }
@@ -187,7 +189,7 @@ test("too many proposals at once are refused and none of the others is harmed", 
   );
 });
 
-test("too many reads at once are refused", async () => {
+test("reads beyond pendingReadsMax are rejected", async () => {
   await withResource(
     await TestCluster.open({ node: { limits: { pendingReadsMax: 4 } } }),
     async (cluster) => {
@@ -204,7 +206,7 @@ test("too many reads at once are refused", async () => {
   );
 });
 
-test("a command beyond the limit is refused", async () => {
+test("a command larger than commandBytesMax is rejected", async () => {
   await withResource(
     await TestCluster.open({ node: { limits: { commandBytesMax: 10 } } }),
     async (cluster) => {
@@ -216,7 +218,7 @@ test("a command beyond the limit is refused", async () => {
   );
 });
 
-test("proposals beyond the size of one message leave in several", async () => {
+test("proposals are split across messages at the size limits", async () => {
   await withResource(
     await TestCluster.open({
       node: { limits: { proposalEntriesMax: 10, proposalBytesMax: 64 } },
@@ -234,7 +236,7 @@ test("proposals beyond the size of one message leave in several", async () => {
   );
 });
 
-test("a cancelled proposal says whether it may take effect", async () => {
+test("a cancelled proposal reports whether it may take effect", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     const early = new AbortController();
@@ -249,10 +251,10 @@ test("a cancelled proposal says whether it may take effect", async () => {
     const leader = await cluster.leader();
     cluster.isolate(leader);
     const late = new AbortController();
-    const handedOut = cluster.node(leader).propose(command("b"), { signal: late.signal });
+    const submitted = cluster.node(leader).propose(command("b"), { signal: late.signal });
     await settle();
     late.abort();
-    const unknown = await failure(cluster, handedOut);
+    const unknown = await failure(cluster, submitted);
     assert.ok(unknown instanceof CancelledError);
     assert.equal(unknown.mayHaveTakenEffect, true);
 
@@ -271,7 +273,7 @@ test("a cancelled proposal says whether it may take effect", async () => {
   });
 });
 
-test("cancelling in the same turn as asking is not lost", async () => {
+test("a request can be cancelled in the event-loop tick that submitted it", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     const controller = new AbortController();
@@ -285,7 +287,7 @@ test("cancelling in the same turn as asking is not lost", async () => {
   });
 });
 
-test("stopping rejects what is pending and what comes later", async () => {
+test("stop() rejects pending and later requests", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const waiting = cluster.node(1).propose(command("a"));
     const reading = cluster.node(1).read();
@@ -308,7 +310,7 @@ test("stopping rejects what is pending and what comes later", async () => {
   });
 });
 
-test("stopping a leader that has handed a proposal out says its outcome is unknown", async () => {
+test("stopping a leader leaves the outcome of a submitted proposal unknown", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader);
@@ -319,7 +321,7 @@ test("stopping a leader that has handed a proposal out says its outcome is unkno
   });
 });
 
-test("calls that make no sense are refused", async () => {
+test("requests with invalid arguments are rejected", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     assert.ok(await failure(cluster, node.read({ regionId: 9 })) instanceof UnknownRegionError);
@@ -330,7 +332,7 @@ test("calls that make no sense are refused", async () => {
   });
 });
 
-test("a transfer to a peer that does not exist times out and the leader goes on", async () => {
+test("a transfer to an unknown peer times out and the leader keeps serving", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const transfer = cluster.node(leader).transferLeader(9, { deadlineMs: 500 });

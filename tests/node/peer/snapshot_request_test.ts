@@ -1,4 +1,4 @@
-/** A replica whose state is gone gets another one, also where its leader needs its voice for that. */
+/** Recovery of a replica that lost its state, including when the quorum depends on it. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ import { MemoryStorage } from "../../../src/storage/mod.ts";
 
 const ELECTION_TICK = 10;
 
-/** Peer 2 of three, whose log goes on after a state that is gone. */
+/** Peer 2 of three, which kept its log but lost its state. */
 class Replica {
   readonly storage = new MemoryStorage({
     regionId: 1,
@@ -38,7 +38,7 @@ class Replica {
     });
   }
 
-  /** Handles an event and what follows from it at once; what it sends. */
+  /** Handles an event, completes its writes, and returns the messages sent. */
   handle(event: PeerEvent): Message[] {
     const sent: Message[] = [];
     for (let events = [event]; events.length > 0;) {
@@ -51,21 +51,21 @@ class Replica {
     return sent;
   }
 
-  hear(fields: Partial<Message> & Pick<Message, "type">): Message[] {
+  receive(fields: Partial<Message> & Pick<Message, "type">): Message[] {
     const message = createMessage({ from: 1, to: 2, term: 2, ...fields });
     return this.handle({ type: "messages", messages: [message] });
   }
 }
 
-test("it acknowledges entries between its requests while its leader has not committed its log", () => {
+test("a replica without state alternates snapshot requests and acknowledgements until its log commits", () => {
   const replica = new Replica();
   let requests = 0;
   let acknowledgements = 0;
   for (let tick = 0; tick < 4 * ELECTION_TICK; tick++) {
-    replica.hear({ type: "heartbeat", commit: 50 });
+    replica.receive({ type: "heartbeat", commit: 50 });
     replica.handle({ type: "tick" });
     for (
-      const { reject, requestSnapshot, index } of replica.hear({
+      const { reject, requestSnapshot, index } of replica.receive({
         type: "append",
         index: 52,
         logTerm: 2,
@@ -78,27 +78,27 @@ test("it acknowledges entries between its requests while its leader has not comm
   }
   assert.ok(requests > ELECTION_TICK, `${requests} requests`);
   assert.ok(acknowledgements > ELECTION_TICK, `${acknowledgements} acknowledgements`);
-  replica.hear({ type: "append", index: 52, logTerm: 2, commit: 52 });
-  replica.hear({ type: "heartbeat", commit: 52 });
+  replica.receive({ type: "append", index: 52, logTerm: 2, commit: 52 });
+  replica.receive({ type: "heartbeat", commit: 52 });
   for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
     replica.handle({ type: "tick" });
-    const [answer] = replica.hear({ type: "heartbeat", commit: 52 });
-    assert.equal(answer.requestSnapshot, 52);
+    const [response] = replica.receive({ type: "heartbeat", commit: 52 });
+    assert.equal(response.requestSnapshot, 52);
   }
 });
 
-test("it votes for another leader once its own is gone, and never campaigns itself", () => {
+test("a replica without state votes once its leader is gone, but never campaigns", () => {
   const replica = new Replica();
-  replica.hear({ type: "heartbeat", commit: 52 });
-  const ask = (): Message | undefined =>
-    replica.hear({ type: "pre-vote", from: 3, term: 3, index: 52, logTerm: 2 })[0];
-  assert.equal(ask(), undefined, "its leader is alive");
+  replica.receive({ type: "heartbeat", commit: 52 });
+  const requestVote = (): Message | undefined =>
+    replica.receive({ type: "pre-vote", from: 3, term: 3, index: 52, logTerm: 2 })[0];
+  assert.equal(requestVote(), undefined, "its leader is alive");
   for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
     const sent = replica.handle({ type: "tick" });
     assert.ok(sent.every(({ requestSnapshot }) => requestSnapshot === 52));
   }
-  assert.deepEqual([ask()?.type, ask()?.reject], ["pre-vote-response", false]);
-  assert.deepEqual(replica.hear({ type: "timeout-now" }), []);
+  assert.deepEqual([requestVote()?.type, requestVote()?.reject], ["pre-vote-response", false]);
+  assert.deepEqual(replica.receive({ type: "timeout-now" }), []);
   assert.deepEqual(replica.handle({ type: "campaign" }), []);
   assert.equal(replica.peer.state, "follower");
 });

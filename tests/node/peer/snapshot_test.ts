@@ -12,7 +12,7 @@ import { MemoryStorage } from "../../../src/storage/memory.ts";
 
 const CONF = createConfState({ voters: [1, 2, 3] });
 
-/** A follower whose writes and applies are answered by hand. */
+/** A follower whose writes and applies the test completes manually. */
 class Follower {
   readonly storage = new MemoryStorage({
     regionId: 1,
@@ -76,11 +76,12 @@ function snapshot(index: number): Message {
   return createMessage({ type: "snapshot", from: 2, to: 1, term: 2, snapshot: { metadata, data } });
 }
 
-test("a snapshot replaces what waits to be applied, after the batch under way", () => {
+test("a snapshot supersedes queued entries after the in-flight batch", () => {
   const follower = new Follower();
   const first = follower.written(follower.receive(append(1, 2, 3)));
   assert.equal(first.apply?.type, "batch");
-  // Committed while the first batch is being applied: it waits, and the snapshot stands for it.
+  // These entries commit during the first batch, so they are still queued when the snapshot
+  // arrives.
   follower.written(follower.receive(append(3, 2, 5)));
   const installing = follower.install(snapshot(9));
   assert.deepEqual(installing.appends.map(({ write }) => write.snapshot?.metadata.index), [9]);
@@ -98,7 +99,7 @@ test("a snapshot replaces what waits to be applied, after the batch under way", 
   assert.deepEqual(next.apply.batch.commands.map(({ index }) => index), [10]);
 });
 
-test("a batch that ends after the snapshot was installed does not take the applied index back", () => {
+test("a batch that completes after a snapshot install does not lower the applied index", () => {
   const follower = new Follower();
   follower.written(follower.receive(append(1, 2, 3)));
   follower.written(follower.install(snapshot(9)));
@@ -129,9 +130,9 @@ test("a configuration change that a snapshot includes is not applied to the core
   assert.deepEqual(follower.peer.status().voters, [1, 2, 3]);
 });
 
-test("a snapshot that comes as a message is refused: its state comes by a call of its own", () => {
+test("a snapshot message outside a snapshot stream is rejected", () => {
   const follower = new Follower();
-  const { refused, appends } = follower.receive(snapshot(9));
-  assert.deepEqual(refused.map(({ code }) => code), ["SNAPSHOT_UNSUPPORTED"]);
+  const { messageErrors, appends } = follower.receive(snapshot(9));
+  assert.deepEqual(messageErrors.map(({ code }) => code), ["SNAPSHOT_UNSUPPORTED"]);
   assert.deepEqual(appends.filter(({ write }) => write.snapshot !== undefined), []);
 });

@@ -1,4 +1,4 @@
-/** State machines of three methods: the node keeps their snapshots, and restores from them. */
+/** In-memory state machines: snapshots, recovery and error handling. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -27,7 +27,7 @@ import { settle, TestCluster, withResource } from "../support/cluster.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };
 
-/** Adds numbers up. Its snapshot is written when it is read, as a generator is. */
+/** A running total whose snapshot is generated lazily. */
 class Sum implements StateMachine<number, number> {
   value = 0;
   apply(added: number): number {
@@ -44,7 +44,7 @@ class Sum implements StateMachine<number, number> {
   }
 }
 
-/** A cluster of sums, the newest machine of each node, and what its nodes are called with. */
+/** Runs `body` with a cluster of `Sum` machines, their directory, and options for joining nodes. */
 async function withSums(
   body: (
     cluster: TestCluster,
@@ -75,7 +75,7 @@ function on(cluster: TestCluster, nodeId: number): Node<number, number> {
   return cluster.node(nodeId) as unknown as Node<number, number>;
 }
 
-/** Adds ones, so many at a time. */
+/** Proposes `count` concurrent increments. */
 async function add(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
   const node = on(cluster, nodeId);
   await cluster.complete(Promise.all(Array.from({ length: count }, () => node.propose(1))));
@@ -88,7 +88,7 @@ async function untilEqual(cluster: TestCluster, sums: Map<number, Sum>, value: n
   );
 }
 
-/** What all have once nothing is under way any more. */
+/** Returns the total that all members reach after in-flight proposals finish. */
 async function finalSum(cluster: TestCluster, sums: Map<number, Sum>): Promise<number> {
   await cluster.ticks(5);
   const [first] = cluster.nodes.keys();
@@ -97,7 +97,7 @@ async function finalSum(cluster: TestCluster, sums: Map<number, Sum>): Promise<n
   return value;
 }
 
-test("a member that joins while others write has the same sum, although the snapshot is written late", () =>
+test("a member that joins during writes converges even with a lazily generated snapshot", () =>
   withSums(async (cluster, sums, _directory, joining) => {
     const leader = await cluster.leader();
     let added = 0;
@@ -113,7 +113,7 @@ test("a member that joins while others write has the same sum, although the snap
     await untilEqual(cluster, sums, 320);
   }));
 
-test("a replica without a state keeps its commands back: a snapshot might hold them, and not the results", () => {
+test("a replica without state delays its proposals", () => {
   const storage = new MemoryStorage({ regionId: 1, peerId: 4 });
   const random = () => 0;
   const peer = new Peer({
@@ -135,7 +135,7 @@ test("a replica without a state keeps its commands back: a snapshot might hold t
   assert.deepEqual(messages.map(({ type }) => type), []);
 });
 
-test("a member that joined later starts again from the snapshot that its node keeps", () =>
+test("a member that joined later restarts from its stored snapshot", () =>
   withSums(async (cluster, sums, _directory, joining) => {
     const leader = await cluster.leader();
     await add(cluster, leader, 10);
@@ -150,7 +150,7 @@ test("a member that joined later starts again from the snapshot that its node ke
     await untilEqual(cluster, sums, 13);
   }));
 
-test("the log is compacted behind the snapshots, and all members start again at once", () =>
+test("all members restart from snapshots after log compaction", () =>
   withSums(async (cluster, sums) => {
     const leader = await cluster.leader();
     await cluster.until("the logs are compacted", () => {
@@ -164,37 +164,37 @@ test("the log is compacted behind the snapshots, and all members start again at 
     await untilEqual(cluster, sums, value);
   }));
 
-test("a damaged snapshot costs a member the right to lead, until its leader has sent another", () =>
+test("a member with a corrupt snapshot cannot lead until it receives a new one", () =>
   withSums(async (cluster, sums, directory) => {
     const leader = await cluster.leader();
-    const [damaged, other] = cluster.others(leader);
+    const [corrupted, other] = cluster.others(leader);
     await cluster.until("the log is compacted", () => {
       on(cluster, leader).propose(1).catch(() => {});
-      return cluster.node(damaged).status().firstIndex > 20;
+      return cluster.node(corrupted).status().firstIndex > 20;
     });
     const value = await finalSum(cluster, sums);
     for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
-    const folder = join(directory, `${damaged}`, "snapshots");
-    for (const name of await readdir(folder)) {
-      const bytes = await readFile(join(folder, name));
+    const snapshotDirectory = join(directory, `${corrupted}`, "snapshots");
+    for (const name of await readdir(snapshotDirectory)) {
+      const bytes = await readFile(join(snapshotDirectory, name));
       bytes[5] ^= 1;
-      await writeFile(join(folder, name), bytes);
+      await writeFile(join(snapshotDirectory, name), bytes);
     }
-    const node = await cluster.start(damaged);
+    const node = await cluster.start(corrupted);
     node.campaign();
     await cluster.ticks(40);
     assert.deepEqual([node.status().role, node.status().lastApplied], ["follower", 0]);
-    assert.equal(sums.get(damaged)!.value, 0);
-    // Its vote counts: without it the other could not lead.
+    assert.equal(sums.get(corrupted)!.value, 0);
+    // The election needs the vote of the member with the corrupt snapshot.
     await cluster.start(other);
     await cluster.until("the other leads", () => cluster.node(other).status().role === "leader");
     await untilEqual(cluster, sums, value);
-    await add(cluster, damaged, 2);
-    await cluster.complete(node.transferLeader(damaged));
-    assert.equal(sums.get(damaged)!.value, value + 2);
+    await add(cluster, corrupted, 2);
+    await cluster.complete(node.transferLeader(corrupted));
+    assert.equal(sums.get(corrupted)!.value, value + 2);
   }));
 
-test("the log is never applied to a part of a damaged snapshot", async () => {
+test("a corrupt snapshot is not partially restored before a log replay", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-sums-"));
   try {
     const confState = createConfState({ voters: [1] });
@@ -204,10 +204,10 @@ test("the log is never applied to a part of a damaged snapshot", async () => {
     const snapshots = new FileSnapshotStore(directory);
     const writer = await snapshots.create(1, { index: 2, term: 2, confState });
     await writer.write(new Uint8Array(1_000_000));
-    const { place } = await writer.seal();
-    const bytes = await readFile(place);
+    const { location } = await writer.seal();
+    const bytes = await readFile(location);
     bytes[999_999] ^= 1;
-    await writeFile(place, bytes);
+    await writeFile(location, bytes);
     let restored = 0;
     const machine = {
       async restore(chunks: AsyncIterable<Uint8Array>) {
@@ -221,7 +221,7 @@ test("the log is never applied to a part of a damaged snapshot", async () => {
   }
 });
 
-test("a command that apply refuses by throwing fails for its caller, on all members alike", () =>
+test("an exception from apply() rejects the proposal on every member", () =>
   withSums(async (cluster, sums) => {
     await cluster.leader();
     for (const nodeId of [1, 2, 3]) {
@@ -235,7 +235,7 @@ test("a command that apply refuses by throwing fails for its caller, on all memb
     await untilEqual(cluster, sums, 1);
   }));
 
-test("members get equal commands, whatever kind of bytes was proposed and is done with them", async () => {
+test("members receive identical commands even if a Buffer is proposed or apply() mutates it", async () => {
   const texts = new Map<number, string[]>();
   const memory = (nodeId: number) => {
     const found: string[] = [];
@@ -252,14 +252,17 @@ test("members get equal commands, whatever kind of bytes was proposed and is don
     await cluster.crash(away);
     await cluster.complete(cluster.node(leader).propose(Buffer.from("ab")));
     await cluster.start(away);
-    await cluster.until("all have it", () => [...texts.values()].every(({ length }) => length > 0));
+    await cluster.until(
+      "all members have applied the writes",
+      () => [...texts.values()].every(({ length }) => length > 0),
+    );
     for (const nodeId of [leader, follower, away]) {
       assert.deepEqual(texts.get(nodeId), ["97 98,97"], `node ${nodeId}`);
     }
   });
 });
 
-test("a member stops at a command that its program does not know, and goes on once a newer one runs", async () => {
+test("a member stops at a command it cannot decode and continues after an upgrade", async () => {
   const known = new Map([[1, 9], [2, 9], [3, 5]]);
   const sums = new Map<number, Sum>();
   const memory = (nodeId: number) => {
@@ -273,7 +276,7 @@ test("a member stops at a command that its program does not know, and goes on on
   };
   await withResource(await TestCluster.open({ memory }), async (cluster) => {
     await cluster.complete(on(cluster, 1).propose(1));
-    // Whoever proposes must be able to read it: else it would end all members.
+    // The proposer checks that the command decodes, since it could otherwise stop every member.
     await assert.rejects(on(cluster, 3).propose(7), /^RangeError: 7 is not known/);
     await cluster.complete(on(cluster, 1).propose(7));
     const error = await cluster.complete(cluster.node(3).stopped);
@@ -286,7 +289,7 @@ test("a member stops at a command that its program does not know, and goes on on
   });
 });
 
-test("whatever an application throws by its own rules ends no member", () =>
+test("application errors from apply() do not stop any member", () =>
   withSums(async (cluster, sums) => {
     const errors = [
       Object.assign(new Error("the voucher has expired"), { code: "EXPIRED" }),
@@ -313,7 +316,7 @@ test("whatever an application throws by its own rules ends no member", () =>
     }
   }));
 
-test("a result that its codec cannot encode ends no member, and is missed by who asks again", () =>
+test("a result that cannot be encoded fails retries but stops no member", () =>
   withSums(async (cluster, sums) => {
     const leader = await cluster.leader();
     for (const sum of sums.values()) sum.apply = () => 5n as unknown as number;
@@ -324,12 +327,12 @@ test("a result that its codec cannot encode ends no member, and is missed by who
     await cluster.complete(
       assert.rejects(propose(), {
         code: "APPLY",
-        message: /took effect, and its result cannot be/,
+        message: /took effect, but its result cannot be/,
       }),
     );
   }));
 
-test("a kept result that its codec cannot decode is missed by who asks again, and ends no member", async () => {
+test("a cached result that cannot be decoded fails retries but stops no member", async () => {
   const decode = () => {
     throw new TypeError("an old form");
   };
@@ -347,7 +350,7 @@ test("a kept result that its codec cannot decode is missed by who asks again, an
   });
 });
 
-test("an error of the disk, of memory or of the stack stops the member that has it, and no other", async () => {
+test("a disk, memory or stack error stops only the affected member", async () => {
   const errors = [
     Object.assign(new Error("no space left on device"), { code: "ENOSPC" }),
     new RangeError("Maximum call stack size exceeded"),
@@ -369,19 +372,19 @@ test("an error of the disk, of memory or of the stack stops the member that has 
   }
 });
 
-test("a command of a session takes effect once across a restart from a snapshot, and a refusal stays one", () =>
+test("cached session results and errors survive a restart from a snapshot", () =>
   withSums(async (cluster, sums) => {
     const leader = await cluster.leader();
     const id = await cluster.complete(on(cluster, leader).openSessionId());
     const first = { session: { id, sequence: 1, acknowledged: 0 } };
-    const refused = { session: { id, sequence: 2, acknowledged: 0 } };
+    const rejected = { session: { id, sequence: 2, acknowledged: 0 } };
     const { index } = await cluster.complete(on(cluster, leader).propose(5, first));
-    const refusal = () =>
+    const rejection = () =>
       cluster.complete(assert.rejects(
-        on(cluster, leader).propose(-7, refused),
+        on(cluster, leader).propose(-7, rejected),
         { code: "APPLY", message: /-7 is below 0/ },
       ));
-    await refusal();
+    await rejection();
     await cluster.until("the log is compacted", () => {
       on(cluster, leader).propose(0).catch(() => {});
       return [...cluster.nodes.values()].every((node) => node.status().firstIndex > index + 5);
@@ -391,6 +394,6 @@ test("a command of a session takes effect once across a restart from a snapshot,
     await cluster.leader();
     const again = await cluster.complete(on(cluster, leader).propose(5, first));
     assert.deepEqual([again.index, again.result], [index, 5]);
-    await refusal();
+    await rejection();
     await untilEqual(cluster, sums, 5);
   }));

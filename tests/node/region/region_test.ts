@@ -12,7 +12,7 @@ import { Region } from "../../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 
-test("writes are told in order, also when the first of them waited for an installation", async () => {
+test("writes complete in order when one waits for a snapshot install", async () => {
   const confState = createConfState({ voters: [1, 2] });
   const metadata = { index: 5, term: 2, confState };
   const snapshot = { metadata, data: new Uint8Array() };
@@ -42,11 +42,11 @@ test("writes are told in order, also when the first of them waited for an instal
       lastApplied: () => 5,
       durableIndex: () => 5,
       apply: () => [],
-      snapshot: () => assert.fail("nobody needs one"),
+      snapshot: () => assert.fail("unexpected snapshot"),
       restore: () => new Promise((resolve) => restored = resolve),
     },
     sessions: undefined,
-    kept: undefined,
+    retention: undefined,
     commands: undefined,
     compaction: checkCompaction({}),
     logger: SILENT_LOGGER,
@@ -55,7 +55,7 @@ test("writes are told in order, also when the first of them waited for an instal
     fail: (error) => assert.fail(error),
   });
   const stored = {
-    ...{ regionId: 1, metadata, bytes: 0, place: "a test" },
+    ...{ regionId: 1, metadata, bytes: 0, location: "a test" },
     read: () => (async function* () {})(),
     remove: () => Promise.resolve(),
   };
@@ -70,6 +70,6 @@ test("writes are told in order, also when the first of them waited for an instal
   for (const written of writes) written();
   await setImmediate();
   region.handle(0);
-  const told = events.flatMap((event) => event.type === "appended" ? [event.id] : []);
-  assert.deepEqual(told, [1, 2, 3, 4]);
+  const completed = events.flatMap((event) => event.type === "appended" ? [event.id] : []);
+  assert.deepEqual(completed, [1, 2, 3, 4]);
 });

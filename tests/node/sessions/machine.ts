@@ -1,6 +1,6 @@
 /**
- * A state machine that supports client sessions: the list of `../support/machines.ts` with the node's own state
- * beside it, both in one object, so that they last or are lost together.
+ * A list state machine with session support. The list and the session rows share one object, so
+ * they survive or are lost together.
  *
  * @module
  */
@@ -11,13 +11,13 @@ import type { ListState } from "../support/machines.ts";
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
-/** Numbers as text. */
+/** Encodes numbers as decimal text. */
 export const NUMBER_CODEC: ResultCodec<number> = {
   encode: (result) => encoder.encode(String(result)),
   decode: (bytes) => Number(decoder.decode(bytes)),
 };
 
-/** What the machine keeps. */
+/** The persistent state of a `SessionListMachine`. */
 export interface SessionListState extends ListState {
   sessionRows?: Map<string, Uint8Array>;
 }

@@ -1,4 +1,4 @@
-/** Client sessions through whole nodes: a command takes effect once, whatever happens to its answers. */
+/** Client sessions on full nodes: commands are applied once despite retries and lost responses. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -49,7 +49,7 @@ async function openId(cluster: TestCluster, node: Node): Promise<string> {
   return await cluster.complete(node.openSessionId());
 }
 
-test("no session is opened while a member has no codec for results, as its entry would end that one", () => {
+test("a session cannot be opened while a member has no result codec", () => {
   const stateMachine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
   const results = { encode: () => new Uint8Array(), decode: () => 1 };
   const memory = (nodeId: number) => nodeId === 3 ? { stateMachine } : { stateMachine, results };
@@ -109,7 +109,7 @@ test("a region that has used sessions opens them while a member is down, even af
     assert.equal(cluster.node(1).status().sessions, 1);
   }));
 
-test("a command that is repeated takes effect once, with the same result, on every member", () =>
+test("a retried command is applied once and returns the same result on every member", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
@@ -132,7 +132,7 @@ test("a command that is repeated takes effect once, with the same result, on eve
     }
   }));
 
-test("duplicates that are proposed at once take effect once", () =>
+test("concurrent duplicates are applied once", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -147,7 +147,7 @@ test("duplicates that are proposed at once take effect once", () =>
     assert.deepEqual(cluster.machine(1).texts, ["a", "b"]);
   }));
 
-test("results outlive a restart of all members", () =>
+test("cached results survive a restart of all members", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
@@ -164,7 +164,7 @@ test("results outlive a restart of all members", () =>
     for (const nodeId of [1, 2, 3]) assert.deepEqual(cluster.machine(nodeId).texts, ["a"]);
   }));
 
-test("state machines that lost everything in a crash have the same sessions again", () =>
+test("volatile state machines rebuild their sessions from the log", () =>
   withCluster({ volatile: true }, async (cluster) => {
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
@@ -177,7 +177,7 @@ test("state machines that lost everything in a crash have the same sessions agai
     assert.deepEqual(cluster.machine(next).texts, ["a"]);
   }));
 
-test("a snapshot carries the sessions: its receiver answers duplicates", () =>
+test("a member restored from a snapshot deduplicates commands", () =>
   withCluster(
     { node: { compaction: { entriesMax: 20, keepEntries: 0, laggingEntriesMax: 20 } } },
     async (cluster) => {
@@ -209,13 +209,13 @@ test("a snapshot carries the sessions: its receiver answers duplicates", () =>
     },
   ));
 
-test("a session tries again at another leader what the first one took and could not answer", () =>
+test("a session retries a command after a leader change", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const other = cluster.others(leader)[0];
     const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 500 }));
     await cluster.complete(session.propose(command("before")));
-    // The request reaches the leader, which is cut off at once: what it appends is lost.
+    // The leader is isolated just after receiving the request, so its entry is lost.
     const proposed = session.propose<number>(command("a"), { deadlineMs: 20_000 });
     await settle(1);
     cluster.isolate(leader);
@@ -229,14 +229,17 @@ test("a session tries again at another leader what the first one took and could 
     }
   }));
 
-test("an answer that was lost with the member that proposed is had from another", () =>
+test("another member returns the result after the proposer crashes", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [proposer, other] = cluster.others(leader);
     const id = await openId(cluster, cluster.node(proposer));
     const lost = cluster.node(proposer).propose(command("a"), at(id, 1));
     lost.catch(() => {});
-    await cluster.until("it is committed", () => cluster.machine(leader).texts.length === 1);
+    await cluster.until(
+      "the command is committed",
+      () => cluster.machine(leader).texts.length === 1,
+    );
     await cluster.crash(proposer);
     const again = await cluster.complete(
       cluster.node(other).propose<number>(command("a"), at(id, 1)),
@@ -245,7 +248,7 @@ test("an answer that was lost with the member that proposed is had from another"
     assert.deepEqual(cluster.machine(leader).texts, ["a"]);
   }));
 
-test("what is acknowledged is forgotten, and an attempt of it that comes late has no effect", () =>
+test("acknowledged results are dropped, and late attempts have no effect", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -264,7 +267,7 @@ test("what is acknowledged is forgotten, and an attempt of it that comes late ha
     assert.deepEqual(cluster.machine(1).texts, ["a", "c"]);
   }));
 
-test("a number too far ahead of what is acknowledged has no effect", () =>
+test("a sequence number beyond the session window has no effect", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -278,7 +281,7 @@ test("a number too far ahead of what is acknowledged has no effect", () =>
     assert.deepEqual(cluster.machine(1).texts, ["b"]);
   }));
 
-test("a session that is not used expires on all members by the leader's clock", () =>
+test("an idle session expires on all members by the leader's clock", () =>
   withCluster({ node: { sessionClockMs: 500 } }, async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);
@@ -301,10 +304,10 @@ test("a session that is not used expires on all members by the leader's clock", 
     assert.equal(node.status().sessions, 0);
     const entries = node.status().lastIndex;
     await cluster.ticks(30);
-    assert.equal(node.status().lastIndex, entries, "a clock without sessions goes on");
+    assert.equal(node.status().lastIndex, entries, "the clock must not advance without sessions");
   }));
 
-test("a session that has expired says so, that nothing took effect, and stays ended", () =>
+test("an expired session rejects every command with no effect", () =>
   withCluster({ nodes: 1, node: { sessionClockMs: 200 } }, async (cluster) => {
     await cluster.leader();
     const session = await cluster.complete(
@@ -322,7 +325,7 @@ test("a session that has expired says so, that nothing took effect, and stays en
     assert.deepEqual(cluster.machine(1).texts, []);
   }));
 
-test("a session that is closed takes no command, and closing again does nothing", () =>
+test("a closed session rejects commands, and close() is idempotent", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -354,7 +357,7 @@ test("a session of another cluster is unknown, even at the same index of the log
     );
   }));
 
-test("a command that ran out of time is in doubt, and cannot take effect after a later one has", () =>
+test("a timed-out command has an unknown outcome but cannot be applied after a later one", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const other = cluster.others(leader)[0];
@@ -374,7 +377,7 @@ test("a command that ran out of time is in doubt, and cannot take effect after a
     assert.equal(cluster.machine(other).texts.at(-1), "b");
   }));
 
-test("many commands of one session are under way at once, each once, on a network that loses", () =>
+test("concurrent session commands are each applied once across partitions", () =>
   withCluster({}, async (cluster) => {
     await cluster.leader();
     const sessions: ClientSession[] = [];
@@ -403,7 +406,7 @@ test("many commands of one session are under way at once, each once, on a networ
     }
   }));
 
-test("a state machine without a codec of results refuses sessions and nothing else", () =>
+test("a state machine without a result codec rejects sessions but accepts proposals", () =>
   withCluster({ nodes: 1, machine: (state) => new ListMachine(state) }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -415,9 +418,9 @@ test("a state machine without a codec of results refuses sessions and nothing el
     await cluster.complete(node.propose(command("a")));
   }));
 
-test("no session is opened while a member would not understand it", () =>
+test("a session cannot be opened while a member does not advertise support", () =>
   withCluster({ started: [1, 2] }, async (cluster) => {
-    // Such as one that is written in another language.
+    // Simulates another implementation of the peer protocol.
     const transport = cluster.network.transport(3);
     const start = transport.start.bind(transport);
     transport.start = (handler) => start(Object.assign(handler, { features: [] }));
@@ -429,7 +432,7 @@ test("no session is opened while a member would not understand it", () =>
     await cluster.complete(cluster.node(1).propose(command("a")));
   }));
 
-test("a state machine that does not commit the sessions' changes ends the node", () => {
+test("a state machine that ignores sessionChanges stops the node", () => {
   class Forgetful extends ListMachine {
     readonly resultCodec = { encode: () => Buffer.alloc(0), decode: () => 0 };
   }
@@ -444,7 +447,7 @@ test("a state machine that does not commit the sessions' changes ends the node",
   );
 });
 
-test("malformed places in a session are refused with what they must be", () =>
+test("invalid session positions and timeouts are rejected", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await cluster.leader();
     const node = cluster.node(1);
@@ -471,7 +474,7 @@ test("malformed places in a session are refused with what they must be", () =>
     await cluster.complete(node.openSession({ timeoutMs }));
   }));
 
-test("a batch without sessions reaches the state machine as it is", () => {
+test("a batch without session entries reaches the state machine unchanged", () => {
   const seen: ApplyBatch[] = [];
   const keeper = { apply: (batch: ApplyBatch) => (seen.push(batch), ["first", "second"]) };
   const machine = new SessionMachine(keeper, { resultCodec: NUMBER_CODEC });

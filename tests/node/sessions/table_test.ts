@@ -1,4 +1,4 @@
-/** The table of client sessions by itself, and against a model that knows every entry by heart. */
+/** Unit tests of the session table, and property tests against a reference model. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,20 +23,20 @@ import { type SessionOutcome, SessionTable } from "../../../src/node/sessions/ta
 const LIMITS: SessionLimits = { sessionsMax: 3, sessionResultBytesMax: 40, resultBytesMax: 70 };
 const PROPERTY_RUNS = 400;
 
-/** What an entry of a test does, without its place in the log. */
+/** A generated session operation, before it is assigned a log index. */
 type Step =
   | { kind: "open"; owner: number; timeoutMs: number }
-  /** `session`: which of those ever opened; `wrong`: with another's nonce. */
+  /** `session` selects a previously opened session. `wrong` uses an incorrect nonce. */
   | { kind: "command"; session: number; sequence: number; acknowledged: number; wrong: boolean }
   | { kind: "keep-alive" | "close"; session: number }
   | { kind: "clock"; elapsedMs: number };
 
-/** A result that says which entry made it, of a size that depends on it. */
+/** Returns a result whose content and size depend on the log index. */
 function resultOf(index: number): Uint8Array {
   return new Uint8Array((index * 7) % 23).fill(index);
 }
 
-/** One replica's table, with what its state machine has committed. */
+/** A session table with its stored rows. */
 class Replica {
   readonly stored = new Map<string, Uint8Array>();
   table: SessionTable;
@@ -47,7 +47,7 @@ class Replica {
     this.table = this.#load();
   }
 
-  /** A restart, or the installation of a snapshot of this state. */
+  /** Reloads the table from its rows, as after a restart or snapshot install. */
   reload(): void {
     this.table = this.#load();
   }
@@ -74,14 +74,14 @@ class Replica {
   }
 }
 
-/** An outcome as text, once its batch is recorded. */
+/** Formats an outcome. Its batch must already be recorded. */
 function describe(outcome: SessionOutcome): string {
   switch (outcome.type) {
     case "duplicate":
-      return `duplicate of ${outcome.kept.index}: ${outcome.kept.bytes}`;
+      return `duplicate of ${outcome.cached.index}: ${outcome.cached.bytes}`;
     case "opened":
       return `opened ${outcome.session.index}`;
-    case "refused":
+    case "rejected":
       return outcome.reason;
     default:
       return outcome.type;
@@ -95,10 +95,10 @@ interface ModelSession {
   usedMs: number;
   usedIndex: number;
   acknowledged: number;
-  applied: { sequence: number; index: number; kept: Uint8Array | undefined }[];
+  applied: { sequence: number; index: number; cached: Uint8Array | undefined }[];
 }
 
-/** The rules, said as plainly as possible: lists, searched from end to end, one entry at a time. */
+/** A naive reference model that uses linear searches and applies one entry at a time. */
 class Model {
   sessions: ModelSession[] = [];
   nowMs = 0;
@@ -106,15 +106,15 @@ class Model {
   step(index: number, entry: SessionEntry, rightNonce: boolean): string {
     if (entry.kind === "clock") {
       this.nowMs += entry.elapsedMs;
-      this.sessions = this.sessions.filter((one) => this.nowMs - one.usedMs < one.timeoutMs);
+      this.sessions = this.sessions.filter((item) => this.nowMs - item.usedMs < item.timeoutMs);
       return "done";
     }
     if (entry.kind === "open") {
       if (this.sessions.length === LIMITS.sessionsMax) {
         const countOf = ({ owner }: ModelSession) =>
-          this.sessions.filter((one) => one.owner === owner).length;
+          this.sessions.filter((item) => item.owner === owner).length;
         const most = Math.max(...this.sessions.map(countOf));
-        const candidates = this.sessions.filter((one) => countOf(one) === most);
+        const candidates = this.sessions.filter((item) => countOf(item) === most);
         const oldest = Math.min(...candidates.map(({ usedIndex }) => usedIndex));
         this.sessions = this.sessions.filter(({ usedIndex }) => usedIndex !== oldest);
       }
@@ -132,34 +132,34 @@ class Model {
       return `opened ${index}`;
     }
     const session = rightNonce
-      ? this.sessions.find((one) => one.index === entry.session.index)
+      ? this.sessions.find((item) => item.index === entry.session.index)
       : undefined;
     if (session === undefined) return entry.kind === "close" ? "done" : "SESSION_EXPIRED";
     session.usedMs = this.nowMs;
     session.usedIndex = index;
-    if (entry.kind === "close") this.sessions = this.sessions.filter((one) => one !== session);
+    if (entry.kind === "close") this.sessions = this.sessions.filter((item) => item !== session);
     if (entry.kind !== "command") return "done";
     return this.#command(session, index, entry.sequence, entry.acknowledged);
   }
 
   #command(session: ModelSession, index: number, sequence: number, acknowledged: number): string {
     session.acknowledged = Math.max(session.acknowledged, acknowledged);
-    session.applied = session.applied.filter((one) => one.sequence > session.acknowledged);
-    const before = session.applied.find((one) => one.sequence === sequence);
-    if (before !== undefined) return `duplicate of ${before.index}: ${before.kept}`;
+    session.applied = session.applied.filter((item) => item.sequence > session.acknowledged);
+    const before = session.applied.find((item) => item.sequence === sequence);
+    if (before !== undefined) return `duplicate of ${before.index}: ${before.cached}`;
     if (sequence <= session.acknowledged) return "SEQUENCE_PASSED";
     if (sequence > session.acknowledged + SESSION_WINDOW) return "SEQUENCE_AHEAD";
     const result = resultOf(index);
     const fits = bytesOf([session]) + result.length <= LIMITS.sessionResultBytesMax &&
       bytesOf(this.sessions) + result.length <= LIMITS.resultBytesMax;
-    session.applied.push({ sequence, index, kept: fits ? result : undefined });
+    session.applied.push({ sequence, index, cached: fits ? result : undefined });
     return "apply";
   }
 }
 
 function bytesOf(sessions: readonly ModelSession[]): number {
   return sessions.flatMap(({ applied }) => applied)
-    .reduce((sum, { kept }) => sum + (kept?.length ?? 0), 0);
+    .reduce((sum, { cached }) => sum + (cached?.length ?? 0), 0);
 }
 
 const STEPS: fc.Arbitrary<Step[]> = fc.array(
@@ -191,7 +191,7 @@ const STEPS: fc.Arbitrary<Step[]> = fc.array(
   { minLength: 1, maxLength: 60 },
 ) as fc.Arbitrary<Step[]>;
 
-/** The entries of steps, whose sessions are those that the steps before opened, in turn. */
+/** Converts steps to log entries, resolving references to previously opened sessions. */
 function toEntries(steps: readonly Step[]) {
   const opened: number[] = [];
   return steps.map((step, position) => {
@@ -214,7 +214,7 @@ function toEntries(steps: readonly Step[]) {
   });
 }
 
-test("property: the table does what the model does, in any batches, across restarts", async () => {
+test("property: the table matches the model for any batching and restarts", async () => {
   await fc.assert(
     fc.property(STEPS, fc.array(fc.tuple(fc.integer({ min: 1, max: 9 }), fc.boolean())), (
       steps,
@@ -269,7 +269,7 @@ test("property: no command of a session is applied twice, and none after it was 
   );
 });
 
-test("property: what an entry does to sessions survives its encoding", async () => {
+test("property: session entries round-trip", async () => {
   const bits48 = fc.nat({ max: 2 ** 31 - 1 }).chain((high) =>
     fc.constantFrom(0, 1, high, 2 ** 48 - 1, 2 ** 47 + high)
   );
@@ -292,15 +292,18 @@ test("property: what an entry does to sessions survives its encoding", async () 
     }),
     fc.record({ kind: fc.constantFrom("keep-alive" as const, "close" as const), session: key }),
   );
-  await fc.assert(fc.property(operation, (asked) => {
+  await fc.assert(fc.property(operation, (original) => {
     // Without fast-check's null prototypes.
-    assert.deepEqual(decodeSessionEntry(9, encodeSessionEntry(asked)), structuredClone(asked));
+    assert.deepEqual(
+      decodeSessionEntry(9, encodeSessionEntry(original)),
+      structuredClone(original),
+    );
   }));
   const clock = { kind: "clock", elapsedMs: 12_345 } as const;
   assert.deepEqual(decodeSessionEntry(9, encodeSessionEntry(clock)), clock);
 });
 
-/** Opens a session at `index` in a table with the limits of every node. */
+/** Opens a session at `index`. */
 function openAt(table: SessionTable, index: number, owner = 0): void {
   const operation = { kind: "open", nonce: index, owner, timeoutMs: 1_000 } as const;
   assert.equal(table.admit(createEntry({ index, term: 1 }), operation).type, "opened");
@@ -312,7 +315,7 @@ function command(table: SessionTable, index: number, session: number, sequence: 
   return table.admit(entry, { kind: "command", session: key, sequence, acknowledged: 0 });
 }
 
-test("one session too many ends the one that was used least recently", () => {
+test("a full table evicts the least recently used session", () => {
   const counters = new SessionCounters();
   const table = new SessionTable(new Map(), counters);
   for (let index = 1; index <= SESSIONS_MAX; index++) openAt(table, index);
@@ -323,12 +326,12 @@ test("one session too many ends the one that was used least recently", () => {
   assert.equal(counters.sessionsEvicted, 1);
   assert.equal(command(table, SESSIONS_MAX + 3, 1, 1).type, "duplicate");
   assert.deepEqual(command(table, SESSIONS_MAX + 4, 2, 1), {
-    type: "refused",
+    type: "rejected",
     reason: "SESSION_EXPIRED",
   });
 });
 
-test("who opens session after session ends none but its own", () => {
+test("an owner that opens many sessions evicts only its own", () => {
   const table = new SessionTable(new Map(), new SessionCounters());
   openAt(table, 1, 7);
   for (let index = 2; index <= 2 * SESSIONS_MAX; index++) openAt(table, index, 8);
@@ -336,7 +339,7 @@ test("who opens session after session ends none but its own", () => {
   assert.equal(command(table, 2 * SESSIONS_MAX + 1, 1, 1).type, "apply");
 });
 
-test("a session keeps results up to its bytes, and a command beyond takes effect once all the same", () => {
+test("a result beyond the session's byte limit is not cached but is still deduplicated", () => {
   const counters = new SessionCounters();
   const table = new SessionTable(new Map(), counters);
   openAt(table, 1);
@@ -346,12 +349,12 @@ test("a session keeps results up to its bytes, and a command beyond takes effect
   assert.equal(table.resultBytes, SESSION_RESULT_BYTES_MAX);
   assert.equal(counters.sessionResultsForgotten, 1);
   const again = command(table, 9, 1, 3);
-  assert.ok(again.type === "duplicate" && again.kept.bytes === undefined);
-  const kept = command(table, 10, 1, 2);
-  assert.ok(kept.type === "duplicate" && kept.kept.bytes?.length === 1);
+  assert.ok(again.type === "duplicate" && again.cached.bytes === undefined);
+  const cached = command(table, 10, 1, 2);
+  assert.ok(cached.type === "duplicate" && cached.cached.bytes?.length === 1);
 });
 
-test("the sessions of a region keep results up to their bytes", () => {
+test("cached results are limited per region", () => {
   const counters = new SessionCounters();
   const table = new SessionTable(new Map(), counters);
   const result = new Uint8Array(SESSION_RESULT_BYTES_MAX);
@@ -375,7 +378,7 @@ test("an operation of a later version stops the replica instead of being skipped
   assert.throws(() => decodeSessionEntry(9, bytes), { code: "ENVELOPE" });
 });
 
-test("sessions that were kept by a later version stop the replica", () => {
+test("a session record of a later version stops the replica", () => {
   const sessionRows = new Map([[
     "session/5",
     pb.SessionRecord.encode({ version: 2 }),
@@ -383,7 +386,7 @@ test("sessions that were kept by a later version stop the replica", () => {
   assert.throws(() => new SessionTable(sessionRows, new SessionCounters()), { code: "ENVELOPE" });
 });
 
-test("a node's own state without sessions is an empty table", () => {
+test("rows without sessions load as an empty table", () => {
   const sessionRows = new Map([["member/1", new Uint8Array(3)]]);
   const table = new SessionTable(sessionRows, new SessionCounters());
   assert.equal(table.size, 0);

@@ -1,4 +1,4 @@
-/** When a leader's core learns that a streamed snapshot has arrived. */
+/** Timing of snapshot delivery reports to the leader's Raft core. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,16 +26,16 @@ const REQUEST = createMessage({
   snapshot: { metadata: METADATA, data: new Uint8Array(0) },
 });
 
-/** A region whose peer 2 gets a snapshot of `bytes` at once. */
-function sendTo(hears: () => boolean, bytes: number) {
-  const told: boolean[] = [];
+/** Sends peer 2 a snapshot of `bytes` over a transport that completes immediately. */
+function sendTo(isActive: () => boolean, bytes: number) {
+  const reports: boolean[] = [];
   const region: SendingRegion = {
     regionId: 1,
     leadsIn: () => true,
     hasPeer: () => true,
-    hears,
+    isActive,
     openSnapshot: () => ({ metadata: METADATA, chunks: (async function* () {})() }),
-    sent: (_peerId, ok) => void told.push(ok),
+    sent: (_peerId, ok) => void reports.push(ok),
   };
   const outcome: SnapshotOutcome = { ok: true, bytes };
   const transport = {
@@ -47,50 +47,50 @@ function sendTo(hears: () => boolean, bytes: number) {
   } as unknown as Transport;
   const sender = new SnapshotSender(transport, () => 2, 1, SILENT_LOGGER);
   sender.request(region, REQUEST);
-  return { sender, region, told };
+  return { sender, region, reports };
 }
 
-test("a small snapshot has arrived at once", async () => {
-  const { told } = sendTo(() => true, 1000);
+test("a small snapshot is reported immediately", async () => {
+  const { reports } = sendTo(() => true, 1000);
   await Promise.resolve();
-  assert.deepEqual(told, [true]);
+  assert.deepEqual(reports, [true]);
 });
 
-test("a large snapshot is not told to have arrived while its peer installs it", async () => {
-  const { sender, told } = sendTo(() => true, 4 * MIB);
+test("a large snapshot is not reported while the peer may be installing it", async () => {
+  const { sender, reports } = sendTo(() => true, 4 * MIB);
   await Promise.resolve();
   for (let tick = 0; tick < 31; tick++) sender.tick();
-  assert.deepEqual(told, []);
+  assert.deepEqual(reports, []);
   sender.tick();
-  assert.deepEqual(told, [true], "in the end, as a peer that was started anew says nothing");
+  assert.deepEqual(reports, [true], "reported eventually, in case the peer restarted");
 });
 
-test("the largest snapshot is told to have arrived after 600 ticks", async () => {
-  const { sender, told } = sendTo(() => true, 4096 * MIB);
+test("a snapshot report is delayed by at most 600 ticks", async () => {
+  const { sender, reports } = sendTo(() => true, 4096 * MIB);
   await Promise.resolve();
   for (let tick = 0; tick < 599; tick++) sender.tick();
-  assert.deepEqual(told, []);
+  assert.deepEqual(reports, []);
   sender.tick();
-  assert.deepEqual(told, [true]);
+  assert.deepEqual(reports, [true]);
 });
 
-test("a large snapshot has arrived once its peer falls silent", async () => {
-  const { sender, told } = sendTo(() => false, 64 * MIB);
+test("a large snapshot is reported once the peer becomes inactive", async () => {
+  const { sender, reports } = sendTo(() => false, 64 * MIB);
   await Promise.resolve();
   for (let tick = 0; tick < 4; tick++) sender.tick();
-  assert.deepEqual(told, []);
+  assert.deepEqual(reports, []);
   sender.tick();
-  assert.deepEqual(told, [true]);
+  assert.deepEqual(reports, [true]);
 });
 
-test("a new snapshot for the peer takes the place of what is to be told of the last", async () => {
-  const { sender, region, told } = sendTo(() => true, 4 * MIB);
+test("a new snapshot cancels the delayed report of the previous one", async () => {
+  const { sender, region, reports } = sendTo(() => true, 4 * MIB);
   await Promise.resolve();
   sender.tick();
   sender.request(region, createMessage({ ...REQUEST, term: 3 }));
   await Promise.resolve();
   for (let tick = 0; tick < 31; tick++) sender.tick();
-  assert.deepEqual(told, [], "the time of the second began anew");
+  assert.deepEqual(reports, [], "the delay restarts for the second snapshot");
   sender.tick();
-  assert.deepEqual(told, [true]);
+  assert.deepEqual(reports, [true]);
 });

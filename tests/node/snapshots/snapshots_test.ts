@@ -1,4 +1,4 @@
-/** Snapshots and compaction on nodes in one process: what is sent, when, and what a crash leaves. */
+/** Log compaction, snapshot transfer and crashes during a snapshot install. */
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
@@ -25,7 +25,7 @@ function isEmpty(directory: string): boolean {
   return readdirSync(directory).length === 0;
 }
 
-function same(cluster: TestCluster): boolean {
+function converged(cluster: TestCluster): boolean {
   const [first, ...others] = [...cluster.nodes.keys()].map((id) => cluster.machine(id).texts);
   return others.every((texts) => texts.join() === first.join());
 }
@@ -43,7 +43,7 @@ test("a log is compacted by count, and keeps its newest entries", async () => {
         }));
       const { firstIndex, lastApplied } = cluster.node(leader).status();
       assert.ok(lastApplied - firstIndex + 1 >= 5, "the newest five stay");
-      assert.ok(same(cluster));
+      assert.ok(converged(cluster));
     },
   );
 });
@@ -86,7 +86,7 @@ test("a log is never compacted past what the state machine has made durable", as
       const machine = cluster.machine(1) as Lazy;
       await cluster.ticks(3);
       assert.equal(cluster.node(1).status().firstIndex, 8);
-      assert.equal(machine.flushes, 1, "it was asked once");
+      assert.equal(machine.flushes, 1, "flush() was called once");
       machine.durable = machine.lastApplied();
       await cluster.ticks(3);
       assert.ok(cluster.node(1).status().firstIndex > 40);
@@ -94,12 +94,12 @@ test("a log is never compacted past what the state machine has made durable", as
   );
 });
 
-test("what a follower that is alive lacks is kept up to the limit; beyond it gets a snapshot", async () => {
+test("the log is retained for an active follower up to the limit, then a snapshot is sent", async () => {
   const compaction = { ...COMPACTION, laggingEntriesMax: 60 };
   await withResource(await TestCluster.open({ node: { compaction } }), async (cluster) => {
     const leader = await cluster.leader();
     const [behind] = cluster.others(leader);
-    cluster.network.setFate(({ toNodeId, item }) =>
+    cluster.network.setDeliveryPolicy(({ toNodeId, item }) =>
       toNodeId === behind && item.message.type === "append" ? [] : [0]
     );
     for (let round = 0; round < 4; round++) await write(cluster, leader, 10);
@@ -114,22 +114,22 @@ test("what a follower that is alive lacks is kept up to the limit; beyond it get
     );
     const { lastApplied } = cluster.node(leader).status();
     assert.ok(cluster.node(leader).status().firstIndex <= lastApplied - 30);
-    cluster.network.setFate(() => [0]);
+    cluster.network.setDeliveryPolicy(() => [0]);
     await cluster.until(
-      "it has caught up",
+      "the member has caught up",
       () => cluster.node(behind).status().lastApplied >= lastApplied,
     );
-    assert.ok(same(cluster));
+    assert.ok(converged(cluster));
     assert.ok(
-      cluster.logger.lines.some((line) => line.includes("has arrived")),
+      cluster.logger.lines.some((line) => line.includes("was delivered")),
       "a snapshot was sent",
     );
     await write(cluster, behind, 5);
-    await cluster.until("all are the same", () => same(cluster));
+    await cluster.until("all are the same", () => converged(cluster));
   });
 });
 
-test("a snapshot holds what is applied when its turn comes, and reads stay linearizable", async () => {
+test("reads stay linearizable on a follower that catches up by snapshot", async () => {
   await withResource(
     await TestCluster.open({ node: { compaction: COMPACTION, snapshotSendsMax: 1 } }),
     async (cluster) => {
@@ -138,7 +138,7 @@ test("a snapshot holds what is applied when its turn comes, and reads stay linea
       cluster.isolate(behind);
       for (let round = 0; round < 8; round++) await write(cluster, leader, 10);
       await cluster.until(
-        "its entries are gone",
+        "the follower's entries are compacted",
         () =>
           cluster.node(leader).status().firstIndex > cluster.node(behind).status().lastIndex + 1,
       );
@@ -151,22 +151,22 @@ test("a snapshot holds what is applied when its turn comes, and reads stay linea
   );
 });
 
-/** Cuts an isolated follower so far off that only a snapshot helps, and returns it. */
+/** Isolates a follower until the entries it needs are compacted. */
 async function leaveBehind(cluster: TestCluster): Promise<{ leader: number; behind: number }> {
   const leader = await cluster.leader();
   const [behind] = cluster.others(leader);
   await write(cluster, leader, 3);
-  await cluster.until("all have it", () => same(cluster));
+  await cluster.until("all members have applied the writes", () => converged(cluster));
   cluster.isolate(behind);
   for (let round = 0; round < 6; round++) await write(cluster, leader, 10);
   await cluster.until(
-    "its entries are gone",
+    "the follower's entries are compacted",
     () => cluster.node(leader).status().firstIndex > cluster.node(behind).status().lastIndex + 1,
   );
   return { leader, behind };
 }
 
-test("a transfer that is cut off is tried again, and nothing of it is left", async () => {
+test("an interrupted transfer is retried and leaves no files behind", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshots-"));
   await withResource(
     await TestCluster.open({ directory, node: { compaction: COMPACTION } }),
@@ -175,7 +175,7 @@ test("a transfer that is cut off is tried again, and nothing of it is left", asy
       for (let times = 0; times < 3; times++) {
         cluster.network.heal();
         await cluster.until(
-          "some has arrived",
+          "the transfer has started",
           () =>
             (cluster.node(behind).status().incomingSnapshot?.receivedBytes ?? 0) > 0 ||
             cluster.node(behind).status().lastApplied > 40,
@@ -184,9 +184,9 @@ test("a transfer that is cut off is tried again, and nothing of it is left", asy
         await cluster.ticks(2);
       }
       cluster.network.heal();
-      await cluster.until("it has caught up", () => same(cluster));
+      await cluster.until("the member has caught up", () => converged(cluster));
       await cluster.until(
-        "nothing is left",
+        "no snapshot files remain",
         () => isEmpty(join(directory, `${behind}`, "snapshots")),
       );
     },
@@ -194,7 +194,7 @@ test("a transfer that is cut off is tried again, and nothing of it is left", asy
   await rm(directory, { recursive: true });
 });
 
-test("an older or a repeated snapshot is refused, and a newer one takes the place of one on its way", async () => {
+test("an older or duplicate snapshot is rejected, and a newer one supersedes the current transfer", async () => {
   await withResource(
     await TestCluster.open({ node: { compaction: COMPACTION } }),
     async (cluster) => {
@@ -218,16 +218,22 @@ test("an older or a repeated snapshot is refused, and a newer one takes the plac
       const first = send(30, status.term);
       await settle();
       assert.equal(cluster.node(behind).status().incomingSnapshot?.index, 30);
-      assert.match(reasonOf(await send(30, status.term).done), /another snapshot is on its way/);
-      assert.match(reasonOf(await send(29, status.term).done), /another snapshot is on its way/);
+      assert.match(
+        reasonOf(await send(30, status.term).done),
+        /another snapshot is being received/,
+      );
+      assert.match(
+        reasonOf(await send(29, status.term).done),
+        /another snapshot is being received/,
+      );
       const newer = send(31, status.term);
       await settle();
       assert.equal(cluster.node(behind).status().incomingSnapshot?.index, 31);
       cluster.batches = [];
       const stale = await send(status.commitIndex, status.term).done;
-      assert.match(reasonOf(stale), /is here already/);
+      assert.match(reasonOf(stale), /is already committed/);
       await settle();
-      // Its sender would send it for ever if it were not told.
+      // Without an acknowledgement, the leader would resend the snapshot forever.
       const acknowledged = cluster.batches
         .filter(({ from, to }) => from === behind && to === leader)
         .flatMap(({ batch }) => batch.map(({ message }) => [message.type, message.index]));
@@ -238,7 +244,7 @@ test("an older or a repeated snapshot is refused, and a newer one takes the plac
       assert.equal(cluster.node(behind).status().incomingSnapshot, undefined);
       await sender.close();
       await cluster.start(leader);
-      await cluster.until("it has caught up", () => same(cluster));
+      await cluster.until("the member has caught up", () => converged(cluster));
     },
   );
 });
@@ -248,7 +254,7 @@ function reasonOf(outcome: { ok: boolean; reason?: string }): string {
   return outcome.reason!;
 }
 
-/** Where the process "dies" while a snapshot is installed. */
+/** Crash points during a snapshot install. */
 const STEPS = [
   "before the log is written",
   "before the state is restored",
@@ -264,7 +270,7 @@ for (const step of STEPS) {
     const die = (): Promise<never> => {
       dies = undefined;
       died++;
-      return Promise.reject(new Error("the process dies here"));
+      return Promise.reject(new Error("simulated crash"));
     };
     const storage = (inner: NodeStorage): NodeStorage => {
       const region = inner.region.bind(inner);
@@ -278,7 +284,7 @@ for (const step of STEPS) {
       };
       return inner;
     };
-    class Mortal extends ListMachine {
+    class CrashingMachine extends ListMachine {
       override async restore(chunks: AsyncIterable<Uint8Array>, lastApplied: number) {
         if (dies === STEPS[1]) await die();
         if (dies === STEPS[2]) {
@@ -294,18 +300,18 @@ for (const step of STEPS) {
         directory,
         node: { compaction: COMPACTION },
         storage,
-        machine: (state) => new Mortal(state),
+        machine: (state) => new CrashingMachine(state),
       }),
       async (cluster) => {
         const { behind } = await leaveBehind(cluster);
-        // The storages of nodes that were created, not opened, are wrapped from their next start on.
+        // The wrapper affects only existing regions, so restart the node to activate it.
         await cluster.crash(behind);
         await cluster.start(behind);
         const before = cluster.machine(behind).texts.join();
         cluster.network.heal();
         let stopped: unknown;
         void cluster.node(behind).stopped.then((error) => stopped = error);
-        await cluster.until("it dies", () => stopped !== undefined);
+        await cluster.until("the node crashes", () => stopped !== undefined);
         assert.equal(died, 1);
         const after = cluster.machine(behind).texts.join();
         const newest = cluster.machine(cluster.others(behind)[0]).texts.join();
@@ -319,9 +325,9 @@ for (const step of STEPS) {
             "the installation is finished",
           );
         }
-        await cluster.until("it has caught up", () => same(cluster));
+        await cluster.until("the member has caught up", () => converged(cluster));
         await cluster.until(
-          "nothing is left",
+          "no snapshot files remain",
           () => isEmpty(join(directory, `${behind}`, "snapshots")),
         );
       },

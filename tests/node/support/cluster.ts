@@ -1,6 +1,5 @@
 /**
- * A cluster of real `Node`s in one process, over storage and network in memory and a clock that the
- * test moves: a tick passes only when the test says so.
+ * An in-process cluster of real `Node`s with in-memory storage and network, and a manual clock.
  *
  * @module
  */
@@ -24,10 +23,10 @@ import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/
 import { MemoryNetwork, type RegionMessage, type Transport } from "../../../src/transport/mod.ts";
 import { emptyState, ListMachine, type ListState } from "./machines.ts";
 
-/** What `saveBootstrap` takes on the disk of a node whose cluster was founded by these nodes. */
-export function bootstrappedBy(nodeId: number, founders: readonly number[]): string {
+/** Encodes the completed bootstrap record of `nodeId` for the given initial members. */
+export function bootstrappedBy(nodeId: number, initialNodes: readonly number[]): string {
   const diskOf = (id: number): string => id.toString(16).padStart(32, "0");
-  const disks = founders.map((id) => [id, diskOf(id)] as const);
+  const disks = initialNodes.map((id) => [id, diskOf(id)] as const);
   return encodeBootstrapRecord({ disk: diskOf(nodeId), origin: "", disks, isBootstrapped: true });
 }
 
@@ -65,7 +64,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Keeps what was logged. */
+/** A logger that records its lines for assertions. */
 export class RecordingLogger implements Logger {
   readonly lines: string[] = [];
   debug(): void {}
@@ -80,49 +79,61 @@ export class RecordingLogger implements Logger {
   }
 }
 
-/** What a test may change about a cluster. */
+/** Options for a `TestCluster`. */
 export interface ClusterOptions {
-  /** Number of nodes, with ids from 1; peer ids are the same. Default 3. */
+  /**
+   * Number of nodes. Node IDs start at 1 and equal peer IDs.
+   * @default 3
+   */
   readonly nodes?: number;
-  /** The nodes that are started at first. Default: all of them, as a new cluster needs. */
+  /**
+   * Nodes to start initially.
+   * @default all nodes
+   */
   readonly started?: readonly number[];
-  /** The regions each node hosts. Default: region 1 only. */
+  /**
+   * Regions that each node hosts.
+   * @default [1]
+   */
   readonly regionIds?: readonly number[];
-  /** A folder for the snapshots of all nodes. */
+  /** Parent directory for the snapshot files of all nodes. */
   readonly directory?: string;
   /** Options of every node. */
   readonly node?: Partial<NodeOptions>;
   /** Wraps the storage of a node. */
   readonly storage?: (storage: NodeStorage, nodeId: number) => NodeStorage;
-  /** Makes the state machine of a region on a node from what it kept. */
+  /** Creates a durable state machine from its saved state. */
   readonly machine?: (state: ListState, nodeId: number, regionId: number) => ListMachine;
-  /** A region whose state is in memory, made anew at each start, instead. */
+  /** Creates an in-memory state machine at each start. Overrides `machine`. */
   readonly memory?: (
     nodeId: number,
   ) => Pick<RegionOptions, "stateMachine" | "commands" | "results">;
-  /** Whether state machines lose everything in a crash. Default false. */
+  /**
+   * Whether state machines lose their state in a crash.
+   * @default false
+   */
   readonly volatile?: boolean;
   /** Observes every node. */
   readonly observer?: Observer;
 }
 
-/** Ticks of the event loop in which everything under way comes to rest. */
+/** Event-loop turns that are enough for in-flight work to finish. */
 const SETTLE_TURNS = 40;
 const TICKS_MAX = 600;
 
-/** Lets everything under way come to rest, without any time passing. */
+/** Lets in-flight work finish without advancing the clock. */
 export async function settle(turns: number = SETTLE_TURNS): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise<void>((done) => setImmediate(done));
 }
 
-/** A cluster of a test. Close it at the end. */
+/** An in-process test cluster. Must be disposed. */
 export class TestCluster implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork();
   /** Batches that nodes handed to their transports. */
   batches: { from: number; to: number; batch: readonly RegionMessage[] }[] = [];
   readonly logger = new RecordingLogger();
-  /** The nodes that run. */
+  /** Running nodes by ID. */
   readonly nodes = new Map<number, Node>();
   readonly #options: ClusterOptions;
   readonly #disks = new Map<number, MemoryDisk>();
@@ -133,7 +144,7 @@ export class TestCluster implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** Opens all nodes, which found their cluster; no tick has passed. */
+  /** Starts the nodes and lets them bootstrap, without advancing the clock. */
   static async open(options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     const started = options.started ?? cluster.members.map(({ peerId }) => peerId);
@@ -150,7 +161,7 @@ export class TestCluster implements AsyncDisposable {
     }));
   }
 
-  /** Starts a node that does not run, on its old disk. */
+  /** Starts a node, reusing its disk if it ran before. */
   async start(nodeId: number, more: Partial<NodeOptions> = {}): Promise<Node> {
     const { regionIds = [1], storage = (same: NodeStorage) => same } = this.#options;
     const disk = this.#disks.get(nodeId) ?? new MemoryDisk();
@@ -181,20 +192,20 @@ export class TestCluster implements AsyncDisposable {
     return node;
   }
 
-  /** Ends a node: nothing it has not written survives. */
+  /** Stops a node without a leadership transfer. */
   async crash(nodeId: number): Promise<void> {
     await this.node(nodeId).stop({ handoverMs: 0 });
     this.nodes.delete(nodeId);
   }
 
-  /** The state machines of a node that does not run are lost. */
+  /** Discards the state machine data of a stopped node. */
   forget(nodeId: number): void {
     for (const regionId of this.#options.regionIds ?? [1]) {
       this.#states.delete(`${nodeId}/${regionId}`);
     }
   }
 
-  /** Loses all messages from and to a node until `network.heal()`. */
+  /** Drops all messages to and from a node until `network.heal()`. */
   isolate(nodeId: number): void {
     this.network.partition(
       [nodeId],
@@ -202,53 +213,52 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
-  /** A node that runs. */
+  /** Returns a running node. */
   node(nodeId: number): Node {
     const node = this.nodes.get(nodeId);
-    if (node === undefined) throw new Error(`node ${nodeId} does not run`);
+    if (node === undefined) throw new Error(`node ${nodeId} is not running`);
     return node;
   }
 
-  /** The newest state machine of a region on a node. */
+  /** Returns a node's most recently created state machine for a region. */
   machine(nodeId: number, regionId = 1): ListMachine {
     return this.#machines.get(`${nodeId}/${regionId}`)!;
   }
 
-  /** The disk of a node. */
   disk(nodeId: number): MemoryDisk {
     return this.#disks.get(nodeId)!;
   }
 
-  /** A transport of the same cluster that no node of it uses, which knows where all of them are. */
+  /** Creates a transport with the cluster's identity and addresses, but no node behind it. */
   async stranger(nodeId: number): Promise<Transport> {
     const transport = this.network.transport(nodeId);
     await transport.start({ receive() {}, unreachable() {} });
     const [disk] = this.#disks.values();
-    transport.identify(identityOf(decodeBootstrapRecord(disk.bootstrap!).disks));
+    transport.identify(identityOf(decodeBootstrapRecord(disk.bootstrapRecord!).disks));
     for (const { peerId } of this.members) transport.addNode(peerId, "memory:1");
     return transport;
   }
 
-  /** Lets ticks pass, everything coming to rest after each. */
+  /** Advances the clock by `count` ticks, letting in-flight work finish after each. */
   async ticks(count: number): Promise<void> {
     for (let tick = 0; tick < count; tick++) {
       this.clock.advance(100);
       await settle();
-      // Files take time that no clock of a test lets pass.
+      // File I/O needs real time, which the manual clock does not provide.
       if (this.#options.directory !== undefined) await new Promise((done) => setTimeout(done, 2));
     }
   }
 
-  /** Lets ticks pass until `condition` holds. */
-  async until(what: string, condition: () => boolean): Promise<void> {
+  /** Ticks until `condition` holds. */
+  async until(description: string, condition: () => boolean): Promise<void> {
     for (let tick = 0; tick < TICKS_MAX; tick++) {
       if (condition()) return;
       await this.ticks(1);
     }
-    throw new Error(`after ${TICKS_MAX} ticks still not: ${what}`);
+    throw new Error(`timed out after ${TICKS_MAX} ticks waiting until ${description}`);
   }
 
-  /** Lets ticks pass until `promise` is settled. */
+  /** Ticks until `promise` settles. */
   async complete<Value>(promise: Promise<Value>): Promise<Value> {
     let settled = false;
     promise.then(() => settled = true, () => settled = true);
@@ -256,7 +266,7 @@ export class TestCluster implements AsyncDisposable {
     return await promise;
   }
 
-  /** Lets ticks pass until the nodes named (all that run by default) agree on a leader among them. */
+  /** Ticks until the given nodes agree that one of them is the leader. */
   async leader(among: readonly number[] = [...this.nodes.keys()], regionId = 1): Promise<number> {
     let leader = 0;
     await this.until("the nodes agree on a leader", () => {
@@ -268,7 +278,7 @@ export class TestCluster implements AsyncDisposable {
     return leader;
   }
 
-  /** The nodes that run and are not `nodeId`. */
+  /** Returns the IDs of all running nodes except `nodeId`. */
   others(nodeId: number): number[] {
     return [...this.nodes.keys()].filter((id) => id !== nodeId);
   }
@@ -300,7 +310,7 @@ export class TestCluster implements AsyncDisposable {
   }
 }
 
-/** Runs the body and disposes of the resource however it ends: Node 22 does not know `await using`. */
+/** Runs `body` and then disposes of the resource. Node 22 does not support `await using`. */
 export async function withResource<T extends AsyncDisposable>(
   resource: T,
   body: (resource: T) => void | Promise<void>,

@@ -1,16 +1,16 @@
 /**
- * A storage whose writes can be held back, as a disk that hangs would, or made to fail.
+ * A storage wrapper that can stall or fail writes.
  *
  * @module
  */
 
 import type { LogWrite, NodeStorage, RaftStorage } from "../../../src/storage/contract.ts";
 
-/** Holds writes back while closed; they take effect in order when it opens. */
+/** Blocks writes while closed, and releases them in order. */
 export class Gate {
   #open = true;
   #waiting: (() => void)[] = [];
-  /** When set, every further write fails with it. */
+  /** If set, all further writes fail with this error. */
   failure: Error | undefined = undefined;
 
   hang(): void {
@@ -28,7 +28,7 @@ export class Gate {
   }
 }
 
-/** `inner`, with its writes through `gate`; `writes` sees each one as it is handed over. */
+/** Routes the writes of `inner` through `gate`. `writes` is called as each append is issued. */
 export function gated(
   inner: NodeStorage,
   gate: Gate,
@@ -66,8 +66,8 @@ export function gated(
   };
   return {
     identity: inner.identity,
-    bootstrap: () => inner.bootstrap(),
-    saveBootstrap: (bootstrap) => inner.saveBootstrap(bootstrap),
+    bootstrapRecord: () => inner.bootstrapRecord(),
+    saveBootstrapRecord: (bootstrap) => inner.saveBootstrapRecord(bootstrap),
     regionIds: () => inner.regionIds(),
     region: (regionId) => {
       const region = inner.region(regionId);

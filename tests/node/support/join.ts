@@ -1,10 +1,10 @@
-/** Nodes that join a cluster of a test. */
+/** Helper for joining nodes to a test cluster. */
 
 import type { Member, Node, Observer } from "../../../src/node/mod.ts";
 import type { TestCluster } from "./cluster.ts";
 import { emptyState, ListMachine } from "./machines.ts";
 
-/** What the machines of those that joined have kept, by key. */
+/** Saved state of joined nodes, by key. */
 export const machines = new Map<string, ReturnType<typeof emptyState>>();
 
 /** Starts a node that joins; its state survives restarts under `key`. */

@@ -14,19 +14,19 @@ export function command(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** What a machine keeps across restarts when it is handed on. */
+/** The persistent state of a `ListMachine`. */
 export interface ListState {
   lastApplied: number;
   readonly applied: { readonly index: number; readonly term: number; readonly text: string }[];
 }
 
-/** An empty state. */
+/** Creates an empty list state. */
 export function emptyState(): ListState {
   return { lastApplied: 0, applied: [] };
 }
 
-/** Cut small, so that a transfer has many steps. */
-async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+/** Yields small chunks, so that a transfer takes many steps. */
+async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let start = 0; start < bytes.length; start += 100) {
     yield await Promise.resolve(bytes.slice(start, start + 100));
   }
@@ -35,7 +35,7 @@ async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 /** Appends each command to a list; the result is the length of the list. */
 export class ListMachine implements DurableStateMachine<number> {
   readonly state: ListState;
-  /** The batches as they came, in this machine's life. */
+  /** All batches passed to this instance. */
   readonly batches: ApplyBatch[] = [];
   closed = false;
 
@@ -66,14 +66,16 @@ export class ListMachine implements DurableStateMachine<number> {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    return piecesOf(encoder.encode(JSON.stringify(this.state)));
+    return chunksOf(encoder.encode(JSON.stringify(this.state)));
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>, lastApplied: number): Promise<void> {
     const parts: number[] = [];
     for await (const chunk of chunks) parts.push(...chunk);
     const state: ListState = JSON.parse(decoder.decode(Uint8Array.from(parts)));
-    if (state.lastApplied !== lastApplied) throw new Error(`a snapshot of ${state.lastApplied}`);
+    if (state.lastApplied !== lastApplied) {
+      throw new Error(`unexpected snapshot index ${state.lastApplied}`);
+    }
     this.state.lastApplied = state.lastApplied;
     this.state.applied.splice(0, this.state.applied.length, ...state.applied);
   }

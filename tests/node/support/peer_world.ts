@@ -1,8 +1,8 @@
 /**
- * A small world for `Peer`s without promises or timers: messages, writes and applies wait in lists,
- * and a seeded generator decides what happens next. Everything is checked as it happens: equal
- * entries at equal indexes, no command twice, nothing acknowledged is missing, reads are not stale,
- * the stored configuration is never behind a state machine.
+ * A small synchronous simulator for `Peer`. Messages, writes and applies are queued, and a seeded
+ * PRNG picks the next step. It checks that replicas apply the same entries, no command is applied
+ * twice, no acknowledged write is lost, reads are not stale, and the stored configuration is never
+ * behind the state machine.
  *
  * @module
  */
@@ -32,7 +32,7 @@ import {
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 import { command, ListMachine, type ListState } from "./machines.ts";
 
-/** How likely each kind of event is, in parts of a thousand a step. */
+/** Simulation options. Fault probabilities are per thousand. */
 export interface WorldOptions {
   readonly seed: number;
   readonly peers?: number;
@@ -51,7 +51,7 @@ class Request extends ProposalRequest {
 }
 
 class Read extends ReadRequest {
-  /** The highest index that was acknowledged when it was asked for. */
+  /** The highest acknowledged index when the read began. */
   readonly acknowledged: number;
   constructor(deadline: number, acknowledged: number) {
     super(deadline);
@@ -60,7 +60,7 @@ class Read extends ReadRequest {
 }
 
 /** A replica, its disk and its state machine. */
-interface Place {
+interface Replica {
   readonly id: number;
   readonly storage: MemoryStorage;
   machine: ListMachine;
@@ -73,28 +73,28 @@ function machineOf(bytes: Uint8Array): ListMachine {
   return new ListMachine(JSON.parse(new TextDecoder().decode(bytes)) as ListState);
 }
 
-/** A snapshot has travelled with its state, apart from messages. */
+/** Converts a message to its delivery event. Snapshots arrive together with their data. */
 function arrivalOf(message: Message): PeerEvent {
   return message.type === "snapshot"
     ? { type: "snapshot-received", message }
     : { type: "messages", messages: [message] };
 }
 
-/** Peers, and what is under way between them and their disks. */
+/** Simulated peers with their in-flight messages and disk operations. */
 export class World {
   now = 0;
-  readonly places: Place[] = [];
+  readonly replicas: Replica[] = [];
   readonly acknowledged = new Map<string, number>();
-  /** Texts whose error said that they never take effect. */
+  /** Commands that failed with `mayHaveTakenEffect` false. */
   readonly withoutEffect = new Set<string>();
   readonly counts: Record<string, number> = {};
-  /** A hash of everything that came out of the peers. */
+  /** Hash of all peer effects, for checking determinism. */
   trace = 0;
   readonly #options: WorldOptions;
   readonly #random: Random;
   readonly #committed = new Map<number, string>();
   #network: Message[] = [];
-  /** Messages that were delivered and may come again much later. */
+  /** Delivered messages that may be duplicated much later. */
   readonly #old: Message[] = [];
   #cut = 0;
   #texts = 0;
@@ -112,140 +112,140 @@ export class World {
       const hardState = { currentTerm: INITIAL_TERM, votedFor: 0, commitIndex: 1 };
       storage.append({ hardState }).catch((error) => this.#storageErrors.push(error));
       const machine = new ListMachine();
-      this.places.push({ id, storage, machine, peer: undefined, appends: [], apply: undefined });
-      this.start(this.places[id - 1]);
+      this.replicas.push({ id, storage, machine, peer: undefined, appends: [], apply: undefined });
+      this.start(this.replicas[id - 1]);
     }
   }
 
-  /** Starts a replica from what its disk and its state machine kept. */
-  start(place: Place): void {
-    const { storage } = place;
-    if (place.machine.lastApplied() < storage.firstIndex() - 1 && storage.firstIndex() > 2) {
-      place.machine = machineOf(storage.snapshot().data);
+  /** Starts a replica from its stored log and state. */
+  start(replica: Replica): void {
+    const { storage } = replica;
+    if (replica.machine.lastApplied() < storage.firstIndex() - 1 && storage.firstIndex() > 2) {
+      replica.machine = machineOf(storage.snapshot().data);
     }
-    place.peer = new Peer({
-      id: place.id,
-      nodeId: place.id,
+    replica.peer = new Peer({
+      id: replica.id,
+      nodeId: replica.id,
       regionId: 1,
-      storage: place.storage,
-      lastApplied: recoverLastApplied(place.storage, place.machine),
+      storage: replica.storage,
+      lastApplied: recoverLastApplied(replica.storage, replica.machine),
       epoch: this.#random.below(2 ** 32),
       random: (bound) => this.#random.below(bound),
     });
   }
 
-  /** Ends a replica at once; what was not written is lost. */
-  crash(place: Place): void {
-    const effects = place.peer!.handle([{ type: "stop" }], this.now);
+  /** Crashes a replica, losing its in-flight writes. */
+  crash(replica: Replica): void {
+    const effects = replica.peer!.handle([{ type: "stop" }], this.now);
     this.#settle(effects);
-    place.peer = undefined;
-    place.appends = [];
-    place.apply = undefined;
-    if (this.#random.below(2) === 0) place.machine = new ListMachine();
+    replica.peer = undefined;
+    replica.appends = [];
+    replica.apply = undefined;
+    if (this.#random.below(2) === 0) replica.machine = new ListMachine();
   }
 
-  /** Does something at random. */
+  /** Runs one random step. */
   step(): void {
     const { lose = 0, repeat = 0, crash = 0 } = this.#options;
-    const place = this.#pick(this.places);
-    const dice = this.#random.below(1000);
-    if (place.peer === undefined) {
-      if (dice < 60) this.start(place);
-    } else if (dice < crash) {
+    const replica = this.#pick(this.replicas);
+    const roll = this.#random.below(1000);
+    if (replica.peer === undefined) {
+      if (roll < 60) this.start(replica);
+    } else if (roll < crash) {
       this.#count("crashes");
-      this.crash(place);
-    } else if (dice < 60) {
+      this.crash(replica);
+    } else if (roll < 60) {
       this.tickAll();
-    } else if (dice < 90) {
-      this.propose(place);
-    } else if (dice < 110) {
-      this.#ask(place);
-    } else if (dice < 112) {
-      this.#cut = this.#random.below(this.places.length + 1);
-    } else if (dice < 113 && this.#options.changeConfiguration) {
-      this.#changeConfiguration(place);
-    } else if (dice < 116) {
-      this.#handle(place, [{ type: "campaign" }]);
-    } else if (dice < 119) {
-      this.#handle(place, [{ type: "transfer-leader", to: this.#pick(this.places).id }]);
-    } else if (dice < 350) {
-      this.completeAppend(place);
-    } else if (dice < 500) {
-      this.completeApply(place);
+    } else if (roll < 90) {
+      this.propose(replica);
+    } else if (roll < 110) {
+      this.#read(replica);
+    } else if (roll < 112) {
+      this.#cut = this.#random.below(this.replicas.length + 1);
+    } else if (roll < 113 && this.#options.changeConfiguration) {
+      this.#changeConfiguration(replica);
+    } else if (roll < 116) {
+      this.#handle(replica, [{ type: "campaign" }]);
+    } else if (roll < 119) {
+      this.#handle(replica, [{ type: "transfer-leader", to: this.#pick(this.replicas).id }]);
+    } else if (roll < 350) {
+      this.completeAppend(replica);
+    } else if (roll < 500) {
+      this.completeApply(replica);
     } else {
       this.#deliver(lose, repeat);
     }
   }
 
-  /** One tick at every replica. */
+  /** Ticks every replica once. */
   tickAll(): void {
     this.now += 100;
-    for (const place of this.places) this.#handle(place, [{ type: "tick" }]);
+    for (const replica of this.replicas) this.#handle(replica, [{ type: "tick" }]);
   }
 
-  /** A caller proposes a new text. */
-  propose(place: Place): void {
+  /** Proposes one to three unique commands. */
+  propose(replica: Replica): void {
     const proposals = Array.from(
       { length: 1 + this.#random.below(3) },
       () => new Request(`${++this.#texts}`, this.now + 3_000),
     );
     this.#open += proposals.length;
-    this.#handle(place, [{ type: "proposals", proposals }]);
+    this.#handle(replica, [{ type: "proposals", proposals }]);
   }
 
-  #ask(place: Place): void {
+  #read(replica: Replica): void {
     this.#open++;
     const read = new Read(this.now + 3_000, this.#acknowledgedIndex);
-    this.#handle(place, [{ type: "reads", reads: [read] }]);
+    this.#handle(replica, [{ type: "reads", reads: [read] }]);
   }
 
-  /** The last replica becomes a learner, or a voter again. */
-  #changeConfiguration(place: Place): void {
-    const peerId = this.places.length;
+  /** Proposes to demote or promote the last replica. */
+  #changeConfiguration(replica: Replica): void {
+    const peerId = this.replicas.length;
     const type = this.#random.below(2) === 0 ? "add-learner" : "add-node";
     const change: ConfChange = { type, peerId, context: undefined };
     const entries = [createEntry({ type: "conf-change", command: encodeConfChange(change) })];
-    const message = createMessage({ type: "propose", to: place.id, entries });
-    this.#handle(place, [{ type: "messages", messages: [message] }]);
+    const message = createMessage({ type: "propose", to: replica.id, entries });
+    this.#handle(replica, [{ type: "messages", messages: [message] }]);
   }
 
-  completeAppend(place: Place): void {
-    const work = place.appends.shift();
+  completeAppend(replica: Replica): void {
+    const work = replica.appends.shift();
     if (work === undefined) return;
     const { snapshot } = work.write;
-    // The batch under way comes before the state that stands for it.
-    if (snapshot !== undefined) this.completeApply(place);
-    place.storage.append(work.write).catch((error) => this.#storageErrors.push(error));
+    // The in-flight batch must complete before the snapshot replaces the state.
+    if (snapshot !== undefined) this.completeApply(replica);
+    replica.storage.append(work.write).catch((error) => this.#storageErrors.push(error));
     if (snapshot !== undefined) {
       this.#count("snapshots");
-      place.machine = machineOf(snapshot.data);
+      replica.machine = machineOf(snapshot.data);
     }
-    this.#handle(place, [{ type: "appended", id: work.id }]);
+    this.#handle(replica, [{ type: "appended", id: work.id }]);
   }
 
-  completeApply(place: Place): void {
-    const work = place.apply;
+  completeApply(replica: Replica): void {
+    const work = replica.apply;
     if (work === undefined) return;
-    place.apply = undefined;
+    replica.apply = undefined;
     if (work.type === "configuration") {
       this.#count("configurations");
-      place.storage.saveConfState(work.confState, work.index, work.members)
+      replica.storage.saveConfState(work.confState, work.index, work.members)
         .catch((error) => this.#storageErrors.push(error));
-      return this.#handle(place, [{ type: "configuration-saved" }]);
+      return this.#handle(replica, [{ type: "configuration-saved" }]);
     }
-    const from = place.machine.lastApplied() + 1;
-    const results = place.machine.apply(work.batch) as number[];
-    for (const { index, text } of place.machine.state.applied) {
+    const from = replica.machine.lastApplied() + 1;
+    const results = replica.machine.apply(work.batch) as number[];
+    for (const { index, text } of replica.machine.state.applied) {
       if (index < from) continue;
       assert.equal(this.#committed.get(index) ?? text, text, `index ${index} differs`);
       this.#committed.set(index, text);
     }
-    this.#checkConfiguration(place, Math.max(from, place.storage.firstIndex()));
-    this.#handle(place, [{ type: "applied", results }]);
+    this.#checkConfiguration(replica, Math.max(from, replica.storage.firstIndex()));
+    this.#handle(replica, [{ type: "applied", results }]);
   }
 
-  #checkConfiguration(place: Place, from: number): void {
-    const { storage, machine } = place;
+  #checkConfiguration(replica: Replica, from: number): void {
+    const { storage, machine } = replica;
     for (const { index, type } of storage.entries(from, machine.lastApplied() + 1, Infinity)) {
       if (type !== "normal") assert.ok(storage.confStateIndex() >= index);
     }
@@ -255,23 +255,23 @@ export class World {
     if (this.#network.length === 0) return;
     const at = this.#random.below(Math.min(this.#network.length, 8));
     const message = this.#network[at];
-    const dice = this.#random.below(1000);
-    if (dice < repeat) this.#repeatLater(message);
+    const roll = this.#random.below(1000);
+    if (roll < repeat) this.#repeatLater(message);
     this.#network.splice(at, 1);
     const cut = this.#cut !== 0 && (message.to === this.#cut) !== (message.from === this.#cut);
-    if (cut || dice > 1000 - lose) return this.#count("lost");
-    this.#handle(this.places[message.to - 1], [arrivalOf(message)]);
+    if (cut || roll > 1000 - lose) return this.#count("lost");
+    this.#handle(this.replicas[message.to - 1], [arrivalOf(message)]);
   }
 
-  /** Sends the state as it is now, which the core is told about at once. */
-  #sendSnapshot(place: Place, request: Message): void {
-    const metadata = place.peer!.snapshotMetadata(place.machine.lastApplied());
+  /** Sends a snapshot of the current state and reports an outcome to the core immediately. */
+  #sendSnapshot(replica: Replica, request: Message): void {
+    const metadata = replica.peer!.snapshotMetadata(replica.machine.lastApplied());
     if (metadata !== undefined) {
-      const data = command(JSON.stringify(place.machine.state));
+      const data = command(JSON.stringify(replica.machine.state));
       this.#network.push(createMessage({ ...request, snapshot: { metadata, data } }));
     }
     const ok = metadata !== undefined && this.#random.below(2) === 0;
-    this.#handle(place, [{ type: "snapshot-sent", peerId: request.to, ok }]);
+    this.#handle(replica, [{ type: "snapshot-sent", peerId: request.to, ok }]);
   }
 
   #repeatLater(message: Message): void {
@@ -281,27 +281,27 @@ export class World {
     this.#network.push(this.#pick(this.#old));
   }
 
-  #handle(place: Place, events: PeerEvent[]): void {
-    if (place.peer === undefined) {
+  #handle(replica: Replica, events: PeerEvent[]): void {
+    if (replica.peer === undefined) {
       for (const event of events) {
         if (event.type === "proposals") this.#open -= event.proposals.length;
         if (event.type === "reads") this.#open--;
       }
       return;
     }
-    const effects = place.peer.handle(events, this.now);
+    const effects = replica.peer.handle(events, this.now);
     if (effects.failure !== undefined) throw effects.failure;
-    for (const { index } of effects.readable) assert.ok(place.machine.lastApplied() >= index);
-    this.#record(place, effects);
+    for (const { index } of effects.readable) assert.ok(replica.machine.lastApplied() >= index);
+    this.#record(replica, effects);
     this.#network.push(...effects.messages);
-    for (const request of effects.snapshots) this.#sendSnapshot(place, request);
-    place.appends.push(...effects.appends);
+    for (const request of effects.snapshots) this.#sendSnapshot(replica, request);
+    replica.appends.push(...effects.appends);
     if (effects.apply !== undefined) {
-      assert.equal(place.apply, undefined);
-      place.apply = effects.apply;
+      assert.equal(replica.apply, undefined);
+      replica.apply = effects.apply;
     }
     this.#settle(effects);
-    assert.ok(place.peer.lastApplied <= place.peer.commitIndex);
+    assert.ok(replica.peer.lastApplied <= replica.peer.commitIndex);
   }
 
   #settle(effects: PeerEffects): void {
@@ -323,13 +323,13 @@ export class World {
         this.withoutEffect.add(request.text);
       }
     }
-    for (const error of effects.refused) this.#count(error.code);
+    for (const error of effects.messageErrors) this.#count(error.code);
   }
 
-  /** Ends all faults, lets everything come to rest and checks what is left. */
+  /** Heals all faults, runs until idle, and checks the final state. */
   async finish(): Promise<void> {
     this.#cut = 0;
-    for (const place of this.places) if (place.peer === undefined) this.start(place);
+    for (const replica of this.replicas) if (replica.peer === undefined) this.start(replica);
     for (let tick = 0; tick < 200 && !(tick > 60 && this.#atRest()); tick++) {
       this.tickAll();
       for (let pass = 0; pass < 12; pass++) this.#drain();
@@ -337,34 +337,34 @@ export class World {
     await Promise.resolve();
     assert.deepEqual(this.#storageErrors, []);
     assert.equal(this.#open, 0, "every request is settled");
-    const [first, ...others] = this.places.map(({ machine }) => machine.texts);
+    const [first, ...others] = this.replicas.map(({ machine }) => machine.texts);
     for (const texts of others) assert.deepEqual(texts, first);
     assert.equal(new Set(first).size, first.length, "a command was applied twice");
     for (const text of this.acknowledged.keys()) assert.ok(first.includes(text));
     for (const text of this.withoutEffect) assert.ok(!first.includes(text), `${text} took effect`);
-    this.counts.repeatedProposals = this.places
-      .reduce((sum, { peer }) => sum + peer!.counters.proposalsRepeated, 0);
+    this.counts.repeatedProposals = this.replicas
+      .reduce((sum, { peer }) => sum + peer!.counters.proposalsRetried, 0);
   }
 
   #atRest(): boolean {
-    const applied = this.places.map(({ peer }) => peer!.lastApplied);
+    const applied = this.replicas.map(({ peer }) => peer!.lastApplied);
     return this.#open === 0 && applied.every((index) => index === applied[0]);
   }
 
   #drain(): void {
     for (const message of this.#network.splice(0)) {
-      this.#handle(this.places[message.to - 1], [arrivalOf(message)]);
+      this.#handle(this.replicas[message.to - 1], [arrivalOf(message)]);
     }
-    for (const place of this.places) {
-      while (place.appends.length > 0) this.completeAppend(place);
-      while (place.apply !== undefined) this.completeApply(place);
+    for (const replica of this.replicas) {
+      while (replica.appends.length > 0) this.completeAppend(replica);
+      while (replica.apply !== undefined) this.completeApply(replica);
     }
   }
 
-  #record(place: Place, effects: PeerEffects): void {
+  #record(replica: Replica, effects: PeerEffects): void {
     const { messages, appends, apply, applied, readable, rejected, leaderState } = effects;
-    const told = [
-      place.id,
+    const summary = [
+      replica.id,
       messages.map(({ type, to, term, index, commit }) => [type, to, term, index, commit]),
       appends.map(({ id, write }) => [id, write.hardState, write.entries?.length]),
       apply?.type,
@@ -373,7 +373,7 @@ export class World {
       rejected.map(({ error }) => error.code),
       leaderState,
     ];
-    for (const char of JSON.stringify(told)) {
+    for (const char of JSON.stringify(summary)) {
       this.trace = Math.imul(this.trace ^ char.charCodeAt(0), 0x01000193) >>> 0;
     }
   }
@@ -382,7 +382,7 @@ export class World {
     return items[this.#random.below(items.length)];
   }
 
-  #count(what: string): void {
-    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  #count(event: string): void {
+    this.counts[event] = (this.counts[event] ?? 0) + 1;
   }
 }

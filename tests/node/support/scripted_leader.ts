@@ -1,4 +1,4 @@
-/** The leader of three, whose writes, applies and messages a test answers by hand. */
+/** A leader of three peers whose writes, applies and messages the test drives manually. */
 
 import assert from "node:assert/strict";
 import { Peer, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
@@ -8,7 +8,7 @@ import { MemoryStorage } from "../../../src/storage/memory.ts";
 export const ELECTION_TICK = 4;
 const TERM = 1;
 
-/** Peer 1 of three; it leads, and all has completed so far. */
+/** Peer 1 of three, elected leader and with no pending work. */
 export class ScriptedLeader {
   readonly storage = new MemoryStorage({
     regionId: 1,
@@ -48,7 +48,7 @@ export class ScriptedLeader {
     return this.handle({ type: "messages", messages });
   }
 
-  /** Everything that is asked for completes. */
+  /** Completes all writes and applies in `effects`, recursively. */
   finish(effects: PeerEffects): PeerEffects {
     let last = effects;
     for (const { id } of effects.appends) last = this.finish(this.handle({ type: "appended", id }));

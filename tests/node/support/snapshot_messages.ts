@@ -1,8 +1,8 @@
-/** Messages that only tests send. */
+/** Snapshot message fixtures. */
 
 import { createConfState, createMessage, type Message } from "../../../src/raft/mod.ts";
 
-/** A snapshot message that nobody asked for. */
+/** Creates a snapshot message without data for voters 1, 2 and 3. */
 export function snapshotMessage(
   fields: { from: number; to: number; index: number; term: number },
 ): Message {
