@@ -12,7 +12,7 @@ trap 'kill -9 $member 2> /dev/null || true; wait 2> /dev/null; rm -rf "$folder"'
 client=127.0.0.1:23791
 
 ctl() { etcdctl --endpoints "$client" --command-timeout 30s "$@"; }
-start() { # data folder, further options
+start() { # DATA_DIR [FLAGS...]
   etcd --data-dir "$1" "${@:2}" --log-level error --listen-peer-urls http://127.0.0.1:23792 \
     --listen-client-urls "http://$client" --advertise-client-urls "http://$client" 2> /dev/null &
   member=$!

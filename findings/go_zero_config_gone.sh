@@ -63,7 +63,7 @@ func main() {
 		must(subscriber.NewEtcdSubscriber(subscriber.EtcdConf{Hosts: hosts, Key: "settings"})),
 	))
 	billing := must(discov.NewSubscriber(hosts, "billing"))
-	// service returns what it uses, once that is what was written, or after ten seconds.
+	// service returns the value in use, waiting up to ten seconds for the expected one.
 	service := func(limit int) string {
 		wanted := fmt.Sprintf("{%d} <nil> [10.0.0.%d:80]", limit, limit)
 		for end := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {

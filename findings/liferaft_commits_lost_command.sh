@@ -17,7 +17,7 @@ import Log from "@markwylde/liferaft/log.js";
 
 let cutOff;
 const nodes = {};
-// A leader may tell of one command twice.
+// A leader may report the same commit twice.
 const committed = { old: new Set(), next: new Set(), third: new Set() };
 const patience = { old: "100 ms", next: "1 s", third: "1 minute" };
 for (const name in patience) {

@@ -117,7 +117,7 @@ fn main() {
                 .start(woken, submitted)
         });
     };
-    // A replica asks for votes as soon as it starts, unless somebody has asked for its own.
+    // A replica campaigns at startup unless it has already received a vote request.
     start(0);
     start(2);
     wait("requests for votes", || {

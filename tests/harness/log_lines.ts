@@ -1,6 +1,5 @@
 /**
- * What the sources write to the log: the level and the fixed words of every call of a logger, so that
- * the page for operators can be held to explain them.
+ * Extracts log messages from the sources, so that a test can check that each is documented.
  *
  * @module
  */
@@ -8,18 +7,18 @@
 import ts from "typescript";
 import { readSource, sourceFiles } from "../../scripts/project_files.ts";
 
-/** One call of a logger. */
+/** A logger call in the sources. */
 export interface LogLine {
   readonly level: string;
-  /** Its fixed parts that hold a word, in order; empty when the whole line is made elsewhere. */
+  /** Literal fragments of the message, in order. Empty if the message is built elsewhere. */
   readonly parts: readonly string[];
-  /** Where it stands, `path:line`. */
+  /** Source location, as `path:line`. */
   readonly place: string;
 }
 
 const LEVELS: readonly string[] = ["info", "warn", "error"];
 
-/** Every call of a logger in the sources, but those for debugging. */
+/** Returns all logger calls above debug level. */
 export function logLines(): LogLine[] {
   return sourceFiles("src").flatMap((path) => {
     const file = ts.createSourceFile(path, readSource(path), ts.ScriptTarget.ES2024, true);
@@ -34,7 +33,7 @@ function linesIn(file: ts.SourceFile, path: string): LogLine[] {
       const { line } = file.getLineAndCharacterOfPosition(node.getStart(file));
       found.push({
         level: (node.expression as ts.PropertyAccessExpression).name.text,
-        // An episode's call names its key first.
+        // The message is the last argument; deduplicating loggers take a key first.
         parts: partsOf(node.arguments[node.arguments.length - 1]),
         place: `${path}:${line + 1}`,
       });
@@ -49,20 +48,23 @@ function isLogCall(callee: ts.Expression): boolean {
   if (!ts.isPropertyAccessExpression(callee)) return false;
   const level = callee.name.text;
   const target = callee.expression.getText();
-  return /log(ger)?$/i.test(target) && (LEVELS.includes(level) || level === "healed");
+  return /log(ger)?$/i.test(target) && (LEVELS.includes(level) || level === "resolve");
 }
 
-/** The fixed parts of a text: of a literal, a template, a sum of these, or a choice between them. */
+/** Returns the literal fragments of a string, template, concatenation or conditional. */
 function partsOf(node: ts.Node | undefined): string[] {
   const parts: string[] = [];
-  const visit = (one: ts.Node): void => {
-    if (ts.isStringLiteralLike(one) || one.kind === ts.SyntaxKind.TemplateHead || isSpanText(one)) {
-      const text = (one as ts.LiteralLikeNode).text.trim();
+  const visit = (child: ts.Node): void => {
+    if (
+      ts.isStringLiteralLike(child) || child.kind === ts.SyntaxKind.TemplateHead ||
+      isSpanText(child)
+    ) {
+      const text = (child as ts.LiteralLikeNode).text.trim();
       if (/[a-z]{3}/.test(text)) parts.push(text);
-    } else if (ts.isCallExpression(one)) {
+    } else if (ts.isCallExpression(child)) {
       return;
     }
-    ts.forEachChild(one, visit);
+    ts.forEachChild(child, visit);
   };
   if (node !== undefined) visit(node);
   return parts;

@@ -16,7 +16,7 @@ const ROW_HEIGHT = 26;
 const TOP = 34;
 
 /**
- * Returns an SVG of the throughput with 64 clients, or else with the first measured client count.
+ * Returns an SVG of Go-client throughput at 64 clients, or else at the first measured count.
  */
 export function chart(figures: readonly SystemFigures[]): string {
   const systems = goClientFigures(figures);
@@ -65,6 +65,6 @@ function rateOf(
   operation: Measurement["operation"],
   clients: number,
 ): number {
-  return measurements.find((result) => item.operation === operation && item.clients === clients)
+  return measurements.find((result) => result.operation === operation && result.clients === clients)
     ?.callsPerSecond ?? 0;
 }

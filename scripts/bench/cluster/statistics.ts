@@ -60,6 +60,14 @@ function figureOf(rounds: readonly Measurement[]): Figure {
   };
 }
 
+/** Keeps only the measurements made with etcd's Go client, which the documentation reports. */
+export function goClientFigures(systems: readonly SystemFigures[]): SystemFigures[] {
+  return systems.map((system) => ({
+    ...system,
+    measurements: system.measurements.filter(({ loader }) => loader === "clientv3"),
+  }));
+}
+
 /** Returns whether the result belongs to etcd, the baseline. */
 export function isEtcd({ system }: SystemResult): boolean {
   return system.startsWith("etcd");
