@@ -1,6 +1,7 @@
 /**
  * Import rules for `src/`, enforced by `deno task check imports`. A module is a directory directly
- * below `src/`, including its subdirectories. Type-only and dynamic imports count.
+ * below `src/`, including its subdirectories. Type-only and dynamic imports count. Cycles are
+ * also forbidden in `scripts/` and `tests/harness/`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The coverage task: runs the core's own tests with Deno's coverage, prints the share of lines of
- * each file of `src/raft` that they reach, and fails when the whole is below `LINES_PERCENT_MIN`.
+ * `deno task test coverage`: prints the line coverage of `src/raft` under its own tests. Fails if
+ * the total is below `LINES_PERCENT_MIN`.
  *
  * @module
  */
@@ -15,14 +15,14 @@ import { PROJECT_ROOT } from "./project_files.ts";
 const CORE = join(PROJECT_ROOT, "src", "raft");
 const LINES_PERCENT_MIN = 95;
 
-/** The lines of one file: how many can be reached, and which were not. */
+/** A file's number of executable lines and its uncovered line numbers. */
 interface FileCoverage {
   readonly path: string;
   readonly total: number;
   readonly missed: readonly number[];
 }
 
-/** Reads a report in the lcov format. */
+/** Parses an lcov report. */
 export function parseLcov(report: string): FileCoverage[] {
   const files: FileCoverage[] = [];
   let path = "";
@@ -60,10 +60,10 @@ function percent(total: number, missed: number): string {
 
 function main(): void {
   if (process.versions.deno === undefined) throw new Error("the coverage task needs Deno");
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-coverage-"));
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-coverage-"));
   try {
-    deno(["test", "-A", "--no-check", `--coverage=${folder}`, "tests/raft"]);
-    const files = parseLcov(deno(["coverage", "--lcov", folder]))
+    deno(["test", "-A", "--no-check", `--coverage=${directory}`, "tests/raft"]);
+    const files = parseLcov(deno(["coverage", "--lcov", directory]))
       .filter(({ path }) => path.startsWith(CORE))
       .sort((a, b) => a.path < b.path ? -1 : 1);
     for (const { path, total, missed } of files) {
@@ -73,14 +73,14 @@ function main(): void {
     const total = files.reduce((sum, file) => sum + file.total, 0);
     const missed = files.reduce((sum, file) => sum + file.missed.length, 0);
     console.log(
-      `lines of src/raft reached: ${percent(total, missed)} (${total - missed}/${total})`,
+      `line coverage of src/raft: ${percent(total, missed)} (${total - missed}/${total})`,
     );
     if (100 * (total - missed) < LINES_PERCENT_MIN * total) {
-      console.error(`must be at least ${LINES_PERCENT_MIN} %`);
+      console.error(`line coverage must be at least ${LINES_PERCENT_MIN}%`);
       process.exitCode = 1;
     }
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Tables that a terminal shows well and Markdown takes as they are, and the numbers in them.
+ * Formats aligned Markdown tables and the numbers in them.
  *
  * @module
  */
@@ -11,12 +11,12 @@ export function markdownTable(rows: readonly (readonly string[])[]): string {
   return format(rows, { align: rows[0].map((_, column) => column === 0 ? null : "r") });
 }
 
-/** A whole number. */
+/** Formats an integer with thousands separators, or a dash for NaN. */
 export function count(value: number): string {
   return Number.isNaN(value) ? "–" : Math.round(value).toLocaleString("en-US");
 }
 
-/** Ratios and times; a dash where there is nothing to show. */
+/** Formats a number with fixed precision, or a dash if it is missing. */
 export function fixed(value: number | undefined, digits: number): string {
   return value === undefined || Number.isNaN(value) ? "–" : value.toFixed(digits);
 }

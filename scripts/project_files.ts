@@ -1,6 +1,5 @@
 /**
- * What the project's checks share: where the project lies, which source files it has, and what each
- * of them imports.
+ * Helpers for listing and reading the project's source files.
  *
  * @module
  */
@@ -11,15 +10,18 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 
-/** The project's folder, as an absolute path. */
+/** Absolute path of the repository root. */
 export const PROJECT_ROOT: string = fileURLToPath(new URL("..", import.meta.url)).replace(
   /[\\/]$/,
   "",
 );
 
-/** The TypeScript files under a folder of the project, as sorted paths relative to its root. */
-export function sourceFiles(folder: string): string[] {
-  const names = readdirSync(join(PROJECT_ROOT, folder), { recursive: true, withFileTypes: true });
+/** Lists the `.ts` files under a directory, as sorted paths relative to the project root. */
+export function sourceFiles(directory: string): string[] {
+  const names = readdirSync(join(PROJECT_ROOT, directory), {
+    recursive: true,
+    withFileTypes: true,
+  });
   return names
     .filter((entry) => entry.isFile() && entry.name.endsWith(".ts"))
     .map((entry) =>
@@ -28,20 +30,19 @@ export function sourceFiles(folder: string): string[] {
     .sort();
 }
 
-/** The text of a file of the project. */
+/** Reads a file relative to the project root. */
 export function readSource(path: string): string {
   return readFileSync(join(PROJECT_ROOT, path), "utf8");
 }
 
-/** One import of a file: static, dynamic, of types, or a re-export. */
+/** A static, dynamic or type-only import, or a re-export. */
 export interface ImportStatement {
-  /** The specifier as it is written. */
   readonly specifier: string;
-  /** The line it stands on, from 1. */
+  /** One-based line number. */
   readonly line: number;
 }
 
-/** What the text of a source file imports, in the order of its lines. */
+/** Returns the imports of a source text, in order. */
 export function importsOf(text: string): ImportStatement[] {
   const found = ts.preProcessFile(text, true, true);
   return found.importedFiles.map((file) => ({
@@ -50,7 +51,7 @@ export function importsOf(text: string): ImportStatement[] {
   }));
 }
 
-/** Prints what a check found and ends the process: with 1 when there is anything, with 0 otherwise. */
+/** Prints a check's violations and exits: with 1 if there are any, otherwise with 0. */
 export function conclude(subject: string, violations: readonly string[]): never {
   for (const violation of violations) console.error(violation);
   if (violations.length > 0) {

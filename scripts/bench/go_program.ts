@@ -1,5 +1,5 @@
 /**
- * The program in `go/`: the core of etcd-io/raft, and a load through etcd's client.
+ * Builds the program in `go/`: an etcd-io/raft benchmark and a clientv3 load generator.
  *
  * @module
  */
@@ -10,7 +10,9 @@ import { buildGo } from "../../tests/harness/compat/clients/programs.ts";
 
 let built: { readonly path?: string } | undefined;
 
-/** Its path, after it was built where it had to be; undefined, which is told once, where Go cannot. */
+/**
+ * Builds the Go program once and returns its path. Warns and returns undefined if the build fails.
+ */
 export function goProgram(): string | undefined {
   built ??= build();
   return built.path;
@@ -18,10 +20,10 @@ export function goProgram(): string | undefined {
 
 function build(): { readonly path?: string } {
   try {
-    const folder = buildGo("bench", fileURLToPath(new URL("go", import.meta.url)));
-    return { path: join(folder, "bench") };
+    const directory = buildGo("bench", fileURLToPath(new URL("go", import.meta.url)));
+    return { path: join(directory, "bench") };
   } catch (error) {
-    console.error(`SKIPPED what is written in Go: ${(error as Error).message}`);
+    console.error(`SKIPPED the Go benchmarks: ${(error as Error).message}`);
     return {};
   }
 }

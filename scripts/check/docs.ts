@@ -1,6 +1,5 @@
 /**
- * Checks the documentation of the sources: every file opens with a paragraph marked `@module`, and
- * every exported declaration has a doc comment.
+ * Checks that every source file starts with an `@module` comment and documents its exports.
  *
  * @module
  */
@@ -8,14 +7,14 @@
 import ts from "typescript";
 import { conclude, readSource, sourceFiles } from "../project_files.ts";
 
-/** The violations in one file, given its path and text. */
+/** Returns the documentation violations in one file. */
 export function docViolations(path: string, text: string): string[] {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2024, true);
   const violations: string[] = [];
   if (!opensWithModuleComment(text)) {
     violations.push(`${path}:1: the file does not open with a comment marked @module`);
   }
-  // Overloads share the comment of the first.
+  // Overloads share the first signature's comment.
   const documented = new Set<string>();
   for (const statement of file.statements) {
     if (!isExportedDeclaration(statement)) continue;
@@ -37,20 +36,20 @@ function opensWithModuleComment(text: string): boolean {
 function isExportedDeclaration(statement: ts.Statement): boolean {
   if (ts.isExportDeclaration(statement) || ts.isExportAssignment(statement)) return false;
   return ts.canHaveModifiers(statement) &&
-    (ts.getModifiers(statement) ?? []).some((one) => one.kind === ts.SyntaxKind.ExportKeyword);
+    (ts.getModifiers(statement) ?? []).some((node) => node.kind === ts.SyntaxKind.ExportKeyword);
 }
 
 function nameOf(statement: ts.Statement): string {
   if (ts.isVariableStatement(statement)) {
-    return statement.declarationList.declarations.map((one) => one.name.getText()).join(", ");
+    return statement.declarationList.declarations.map((node) => node.name.getText()).join(", ");
   }
   const name = (statement as ts.Statement & { name?: ts.Node }).name;
   return name === undefined ? "a declaration" : name.getText();
 }
 
-/** The violations of all sources. */
+/** Returns the documentation violations in all source files. */
 export function allDocViolations(): string[] {
   return ["mod.ts", ...sourceFiles("src")].flatMap((path) => docViolations(path, readSource(path)));
 }
 
-if (import.meta.main) conclude("documentation of the sources", allDocViolations());
+if (import.meta.main) conclude("doc comments", allDocViolations());

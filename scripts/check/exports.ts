@@ -1,7 +1,6 @@
 /**
- * Checks the public face with Deno's own tools: `deno doc --lint` on every exported module, which wants
- * a comment on every member and no private type in a public place; and `deno publish --dry-run`, which
- * wants types that need no inference. Neither needs a network.
+ * Checks the public API, offline. `deno doc --lint` requires doc comments and forbids private types
+ * in public signatures; `deno publish --dry-run` requires explicit types.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Checks that `src/raft` type-checks against the ES library alone, so that it uses no global of a
- * browser, Node or Deno. `deno task check:imports` covers its imports.
+ * browser, Node or Deno. `deno task check imports` covers its imports.
  *
  * @module
  */
@@ -26,7 +26,7 @@ const OPTIONS: ts.CompilerOptions = {
   isolatedModules: true,
 };
 
-/** The type errors of these files (absolute paths) when only the ES library is known. */
+/** Type-checks files against the ES library alone and returns the errors. */
 export function typeErrors(absolutePaths: readonly string[]): string[] {
   const program = ts.createProgram(absolutePaths, OPTIONS);
   return ts.getPreEmitDiagnostics(program).map((diagnostic) => {
@@ -38,7 +38,7 @@ export function typeErrors(absolutePaths: readonly string[]): string[] {
   });
 }
 
-/** All violations of the core's purity. */
+/** Returns the Raft core's type errors when no runtime globals are declared. */
 export function purityViolations(): string[] {
   return typeErrors(sourceFiles(CORE).map((path) => join(PROJECT_ROOT, path)));
 }

@@ -1,6 +1,6 @@
 /**
- * Builds the page that nodes serve: `deno task ui` writes `src/cli/start/dashboard_bundle.js` from `src/ui`. It is kept with
- * the sources, so that nobody needs to build anything to run a node.
+ * Bundles `src/ui` into `src/cli/start/dashboard_bundle.js`. The bundle is committed, so that a
+ * node runs without a build step.
  *
  * @module
  */
@@ -11,13 +11,13 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { PROJECT_ROOT } from "../project_files.ts";
 
-/** What the page holds of others; their licences ask to be named. */
+/** Bundled libraries whose licenses require attribution. */
 const LIBRARIES = ["preact", "diff"];
 
 const ICON = "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 24 24'><path fill='%23ea580c' " +
   "d='M12 2c1 5 6 7 6 13a6 6 0 0 1-12 0c0-3 2-4 2-7 2 1 3 2 3 4 1-3 2-6 1-10Z'/></svg>";
 
-/** The page as one document, and the policy that lets nothing else run or load. */
+/** Builds the dashboard as a single HTML document, with its Content Security Policy. */
 export function buildPage(): { page: string; policy: string } {
   const script = bundle("src/ui/main.tsx").replaceAll("</script", "<\\/script");
   const style = bundle("src/ui/style.css");
@@ -70,15 +70,15 @@ function hashOf(text: string): string {
   return `sha256-${createHash("sha256").update(text).digest("base64")}`;
 }
 
-/** The module that holds the page. */
+/** Returns the source of the generated dashboard module. */
 export function pageModule(): string {
   const { page, policy } = buildPage();
-  return `// Made by \`deno task ui\` from src/ui.\nexport const PAGE = ${
+  return `// Made by \`deno task generate dashboard\` from src/ui.\nexport const PAGE = ${
     JSON.stringify(page)
   };\n` +
     `export const POLICY = ${JSON.stringify(policy)};\n`;
 }
 
 if (import.meta.main) {
-  writeFileSync(join(PROJECT_ROOT, "src/cli/start/dashboard_bundle.js"), pageModule());
+  writeFileSync(join(PROJECT_ROOT, "src/server/dashboard/dashboard_bundle.js"), pageModule());
 }

@@ -1,7 +1,6 @@
 /**
- * The codes of the project's errors, read from the sources: what `super("CODE", …)` passes in the class
- * of an error, and the members of the types of codes (`…Code`). Run as a program, it writes their
- * table into `docs/operations/maintenance.md`, between its two marks.
+ * Generates the table in `docs/reference/error-codes.md`. Codes come from `super("CODE", …)` calls
+ * in error classes and from union types named `…Code`.
  *
  * @module
  */
@@ -11,35 +10,37 @@ import { join } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT, readSource, sourceFiles } from "../project_files.ts";
 
-/** One code. */
+/** One row of the error code table. */
 export interface ErrorCode {
   readonly code: string;
-  /** The class, or the type of codes, that has it. */
+  /** The error class or union type that declares the code. */
   readonly owner: string;
-  /** Its room. */
-  readonly room: string;
-  /** What it means, from its comment. */
+  /** The directory under `src/` that declares the code. */
+  readonly module: string;
+  /** Description, taken from the doc comment. */
   readonly meaning: string;
 }
 
-/** The file that holds the table. */
-export const PAGE = "docs/operations/maintenance.md";
-const BEGIN = "<!-- error codes: `deno task error-codes` writes this table -->";
+/** Path of the page that contains the table. */
+export const PAGE = "docs/reference/error-codes.md";
+const BEGIN = "<!-- error codes: `deno task generate error-codes` writes this table -->";
 const END = "<!-- end of error codes -->";
 const CODE = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/;
 
-/** All codes, by room and then by name. */
+/** Returns all error codes, sorted by module and name. */
 export function errorCodes(): ErrorCode[] {
   const found = sourceFiles("src").flatMap((path) => {
     const file = ts.createSourceFile(path, readSource(path), ts.ScriptTarget.ES2024, true);
-    return codesIn(file).map((one) => ({ ...one, room: path.split("/")[1] }));
+    return codesIn(file).map((entry) => ({ ...entry, module: path.split("/")[1] }));
   });
-  const unique = new Map(found.map((one) => [`${one.room} ${one.code} ${one.owner}`, one]));
-  return [...unique.entries()].sort(([a], [b]) => a < b ? -1 : 1).map(([, one]) => one);
+  const unique = new Map(
+    found.map((entry) => [`${entry.module} ${entry.code} ${entry.owner}`, entry]),
+  );
+  return [...unique.entries()].sort(([a], [b]) => a < b ? -1 : 1).map(([, entry]) => entry);
 }
 
-function codesIn(file: ts.SourceFile): Omit<ErrorCode, "room">[] {
-  const found: Omit<ErrorCode, "room">[] = [];
+function codesIn(file: ts.SourceFile): Omit<ErrorCode, "module">[] {
+  const found: Omit<ErrorCode, "module">[] = [];
   const visit = (node: ts.Node, owner: ts.ClassDeclaration | undefined): void => {
     if (ts.isTypeAliasDeclaration(node) && node.name.text.endsWith("Code")) {
       found.push(...membersOf(node));
@@ -60,8 +61,8 @@ function codesIn(file: ts.SourceFile): Omit<ErrorCode, "room">[] {
   return found;
 }
 
-/** The members of a union of codes; one without a comment of its own has that of the line it is on. */
-function membersOf(alias: ts.TypeAliasDeclaration): Omit<ErrorCode, "room">[] {
+/** Returns the error codes of a union type with their descriptions. */
+function membersOf(alias: ts.TypeAliasDeclaration): Omit<ErrorCode, "module">[] {
   const types = ts.isUnionTypeNode(alias.type) ? alias.type.types : [alias.type];
   const lines = alias.getFullText().split("\n");
   return types.flatMap((type) => {
@@ -72,7 +73,9 @@ function membersOf(alias: ts.TypeAliasDeclaration): Omit<ErrorCode, "room">[] {
   });
 }
 
-/** The comment of a member: `- `CODE`: …` in the comment of the type, or `// …` behind or above it. */
+/**
+ * Finds a code's description: a comment beside or above it, or a list item in the type's comment.
+ */
 function lineComment(lines: readonly string[], code: string): string {
   const at = lines.findIndex((line) => line.includes(`"${code}"`));
   const behind = /\/\/ (.*)$/.exec(lines[at] ?? "")?.[1];
@@ -80,7 +83,7 @@ function lineComment(lines: readonly string[], code: string): string {
   const above = /^\s*(?:\/\/|\/\*\*) (.*?)(?: \*\/)?$/.exec(lines[at - 1] ?? "")?.[1];
   if (above !== undefined) return above;
   const text = lines.map((line) => line.replace(/^\s*\*\s?/, "")).join("\n");
-  // `A`, `B`: what they share. `C`: what only it means.
+  // Several codes may share a description, as in "`A`, `B`: text. `C`: text."
   const others = "(?:, `[A-Z_]+`)*";
   const end = "(?=\\s*\\n- |\\s`[A-Z_]+`[,:]|\\n\\n|\\n/|$)";
   const item = new RegExp("`" + code + "`" + others + ": ([^]*?)" + end).exec(text);
@@ -94,15 +97,15 @@ function commentOf(node: ts.Node): string {
   return /^(.*?[.!?])(?: |$)/.exec(flat)?.[1] ?? flat;
 }
 
-/** The table, in Markdown. */
+/** Formats the error codes as a Markdown table. */
 export function errorCodeTable(): string {
-  const rows = errorCodes().map(({ code, owner, room, meaning }) =>
-    `| \`${code}\` | \`${owner}\` | ${room} | ${meaning.replaceAll("|", "\\|")} |`
+  const rows = errorCodes().map(({ code, owner, module, meaning }) =>
+    `| \`${code}\` | \`${owner}\` | ${module} | ${meaning.replaceAll("|", "\\|")} |`
   );
-  return ["| Code | Error | Room | Meaning |", "| --- | --- | --- | --- |", ...rows].join("\n");
+  return ["| Code | Error | Module | Meaning |", "| --- | --- | --- | --- |", ...rows].join("\n");
 }
 
-/** What the page holds between its marks. */
+/** Returns the text between the page's table markers. */
 export function tableInPage(page: string = readSource(PAGE)): string {
   const [, table] = page.split(BEGIN);
   return (table ?? "").split(END)[0].trim();

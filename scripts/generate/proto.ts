@@ -116,15 +116,25 @@ function definitions(space: protobuf.Namespace): Definition[] {
 }
 
 function bundleSource(all: Definition[]): string {
-  const services = all.filter((one) => one instanceof protobuf.Service);
-  const descriptors = all.filter((one) => !(one instanceof protobuf.Service)).map((one) => {
-    const json = one instanceof protobuf.Type ? descriptor(one) : one.toJSON();
-    return `  "${fullName(one)}": ${JSON.stringify(json)},`;
-  });
-  const messages = all.filter((one) => one instanceof protobuf.Type).flatMap(messageSource);
+  const services = all.filter((definition) => definition instanceof protobuf.Service);
+  const descriptors = all.filter((definition) => !(definition instanceof protobuf.Service)).map(
+    (definition) => {
+      const json = definition instanceof protobuf.Type
+        ? descriptor(definition)
+        : definition.toJSON();
+      return `  "${fullName(definition)}": ${JSON.stringify(json)},`;
+    },
+  );
+  const messages = all.filter((definition) => definition instanceof protobuf.Type).flatMap(
+    messageSource,
+  );
   const lazy = messages.some((line) => line.includes("Lazy<")) ? "type Lazy, " : "";
   return [
-    "// Generated from proto/ by `deno task generate`. Do not edit.",
+    "/**",
+    " * Generated from proto/ by `deno task generate`. Do not edit.",
+    " *",
+    " * @module",
+    " */",
     "// deno-lint-ignore-file",
     "",
     `import { bundle, type Codec, ${lazy}type Method } from "../codec.ts";`,

@@ -1,6 +1,5 @@
 /**
- * Makes the pictures of the page for the documentation: `deno task ui:pictures` plays a minute on
- * `flaredb dev`, and writes to `docs/images`.
+ * Takes dashboard screenshots for `docs/images` during a scripted minute on `flaredb dev`.
  *
  * @module
  */
@@ -18,7 +17,7 @@ const PHONE = { width: 360, height: 740 };
 const CHART_MS = 40_000;
 
 async function take(page: Page, name: string): Promise<void> {
-  // What moves comes to rest first.
+  // Let animations finish.
   await page.waitForTimeout(1000);
   const fullPage = page.viewportSize()!.width === WIDE.width;
   await page.screenshot({ path: join(DIRECTORY, `${name}.png`), fullPage });
@@ -28,11 +27,11 @@ async function play(page: Page, leader: number): Promise<void> {
   await page.getByRole("button", { name: "Generate traffic" }).click();
   await page.waitForTimeout(CHART_MS);
   await page.getByRole("button", { name: `Pause node ${leader}` }).click();
-  await page.getByText(new RegExp(`leads, but node ${leader}`)).waitFor();
+  await page.getByText(new RegExp(`^Node [^${leader}] is the leader`)).waitFor();
   await page.waitForTimeout(CHART_MS / 4);
   await take(page, "failover");
   await page.getByRole("button", { name: `Resume node ${leader}` }).click();
-  await page.getByText("All is well").waitFor();
+  await page.getByText("Cluster is healthy").waitFor();
   await page.waitForTimeout(CHART_MS / 4);
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });

@@ -1,7 +1,6 @@
 /**
- * Bundles the command `flaredb`, so that it starts quickly: each of its commands loads a few files with
- * nothing in them but what it needs. Packages of others stay out of it: it holds the project's own code,
- * under the project's own licence.
+ * Bundles the `flaredb` CLI with code splitting, so that each subcommand starts quickly.
+ * Dependencies stay external, so the bundle contains only code under the project's license.
  *
  * @module
  */
@@ -10,22 +9,22 @@ import { basename, join } from "node:path";
 import { buildSync } from "esbuild";
 import { PROJECT_ROOT } from "../project_files.ts";
 
-/** The folder of the command, in the sources and in the package. */
+/** Directory of the CLI, both in the sources and in the package. */
 export const COMMAND_DIRECTORY = "src/cli";
 
 /**
- * What is started by its file: the command, and the thread that writes to slow disks, which is looked for
- * beside the module that starts it.
+ * Entry points: the CLI, and the log writer thread, which must be next to the module that starts
+ * it.
  */
 const ENTRIES = [`${COMMAND_DIRECTORY}/main.ts`, "src/storage/sqlite/writer/log_writer_thread.ts"];
 
-/** Writes the bundle into the folder of a package, and returns its files from there, sorted. */
-export function bundleCommand(folder: string): string[] {
+/** Writes the bundle into a package directory and returns its sorted relative paths. */
+export function bundleCommand(directory: string): string[] {
   const { outputs, inputs } = buildSync({
     absWorkingDir: PROJECT_ROOT,
     entryPoints: ENTRIES,
     entryNames: "[name]",
-    outdir: join(folder, COMMAND_DIRECTORY),
+    outdir: join(directory, COMMAND_DIRECTORY),
     bundle: true,
     splitting: true,
     format: "esm",
@@ -37,6 +36,8 @@ export function bundleCommand(folder: string): string[] {
     metafile: true,
   }).metafile;
   const foreign = Object.keys(inputs).filter((path) => !path.startsWith("src/"));
-  if (foreign.length > 0) throw new Error(`the bundle holds code of others: ${foreign.join(", ")}`);
+  if (foreign.length > 0) {
+    throw new Error(`the bundle contains third-party code: ${foreign.join(", ")}`);
+  }
   return Object.keys(outputs).map((path) => `${COMMAND_DIRECTORY}/${basename(path)}`).sort();
 }

@@ -1,6 +1,6 @@
 /**
- * The built package for tests: built once for each state of what it is made of, and kept in
- * `node_modules/.cache`, so that the suites of three runtimes do not build it three times.
+ * Caches the built package in `node_modules/.cache`, keyed by a hash of its inputs, so that test
+ * runs share one build.
  *
  * @module
  */
@@ -20,33 +20,33 @@ import { buildPackage, DOCUMENTS } from "./main.ts";
 import { PROJECT_ROOT, sourceFiles } from "../project_files.ts";
 
 const CACHE = join(PROJECT_ROOT, "node_modules/.cache/flaredb-npm");
-/** How the names of folders begin that some process builds at this moment. */
+/** Name prefix of directories with a build in progress. */
 const UNFINISHED = "unfinished-";
 
-/** The folder of the package as the sources are now; built when it is not there yet. */
+/** Returns the directory of an up-to-date package, building it if necessary. */
 export function cachedBuild(): string {
-  const folder = join(CACHE, fingerprint());
-  if (existsSync(folder)) return folder;
+  const directory = join(CACHE, fingerprint());
+  if (existsSync(directory)) return directory;
   mkdirSync(CACHE, { recursive: true });
   const older = readdirSync(CACHE).filter((name) => !name.startsWith(UNFINISHED));
   for (const name of older) rmSync(join(CACHE, name), { recursive: true, force: true });
   const unfinished = mkdtempSync(join(CACHE, UNFINISHED));
   buildPackage(unfinished);
   try {
-    renameSync(unfinished, folder);
+    renameSync(unfinished, directory);
   } catch (error) {
     rmSync(unfinished, { recursive: true, force: true });
-    // Another process was faster.
-    if (!existsSync(folder)) throw error;
+    // A concurrent build may have finished first.
+    if (!existsSync(directory)) throw error;
   }
-  return folder;
+  return directory;
 }
 
-/** All files of a built package, sorted and from its root. */
-export function builtFiles(folder: string): string[] {
-  const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
+/** Returns the sorted relative paths of a built package's files. */
+export function builtFiles(directory: string): string[] {
+  const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
   return entries.filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name).slice(folder.length + 1))
+    .map((entry) => join(entry.parentPath, entry.name).slice(directory.length + 1))
     .map((path) => path.replaceAll("\\", "/")).sort();
 }
 

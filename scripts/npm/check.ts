@@ -1,8 +1,7 @@
 /**
- * Packs the built package and uses the tarball as strangers would: two linters of packages read it,
- * a fresh folder installs it from npm, TypeScript compiles against it, every runtime of the matrix
- * elects and replicates with it, and `npx flaredb dev` serves from it. The core's bundle must not
- * have grown unexplained. Needs npm's registry.
+ * Tests the packed tarball end to end: lints and installs it, compiles a consumer, runs a cluster
+ * on every runtime, runs `npx flaredb dev`, and checks the core bundle size. Needs the npm
+ * registry.
  *
  * @module
  */
@@ -22,7 +21,7 @@ const PUBLINT = "publint@0.3.25";
 const ARE_THE_TYPES_WRONG = "@arethetypeswrong/cli@0.18.5";
 const DEADLINE_MS = 180_000;
 
-/** What the package is run on: the oldest Node for it, and what the sources run on. */
+/** Runtimes to test the package on, including the oldest supported Node. */
 const RUN_ON: readonly Runtime[] = [
   RUNTIMES.node22Built,
   RUNTIMES.node24,
@@ -31,31 +30,27 @@ const RUN_ON: readonly Runtime[] = [
   RUNTIMES.deno,
 ];
 
-/**
- * Checks the package in a folder and prints each step that holds.
- *
- * @throws Error of the first step that does not, with what it printed.
- */
-export async function checkPackage(folder: string): Promise<void> {
+/** Checks a built package and prints each passing step. Rejects at the first failure. */
+export async function checkPackage(directory: string): Promise<void> {
   const temporary = mkdtempSync(join(tmpdir(), "flaredb-package-check-"));
   try {
     const node = pathOf(RUNTIMES.node24);
-    await run("npm", ["pack", "--pack-destination", temporary], { cwd: folder });
+    await run("npm", ["pack", "--pack-destination", temporary], { cwd: directory });
     const tarball = tarballIn(temporary);
-    say(`packed ${tarball.slice(temporary.length + 1)}`);
+    reportPassed(`packed ${tarball.slice(temporary.length + 1)}`);
     await lint(tarball, node);
     const consumer = join(temporary, "consumer");
     await install(consumer, tarball);
     for (const resolution of ["bundler", "nodenext"] as const) {
       const errors = compileConsumer(consumer, resolution);
       if (errors.length > 0) throw new Error(`under ${resolution}:\n${errors.join("\n")}`);
-      say(`TypeScript compiles under ${resolution}`);
+      reportPassed(`TypeScript compiles under ${resolution}`);
     }
     for (const runtime of RUN_ON) await embed(consumer, runtime);
     await dev(consumer, node);
     const { line, problem } = measureCore();
     if (problem !== undefined) throw new Error(problem);
-    say(line);
+    reportPassed(line);
   } finally {
     rmSync(temporary, { recursive: true, force: true });
   }
@@ -63,10 +58,10 @@ export async function checkPackage(folder: string): Promise<void> {
 
 async function lint(tarball: string, node: string): Promise<void> {
   await run("npx", ["--yes", PUBLINT, "run", tarball, "--strict"], { node });
-  say("publint finds nothing");
-  // ESM only, as the package says: what `require` of old Nodes would see is not asked for.
+  reportPassed("publint passes");
+  // The package is ESM-only, so skip the CommonJS checks.
   await run("npx", ["--yes", ARE_THE_TYPES_WRONG, tarball, "--profile", "esm-only"], { node });
-  say("are-the-types-wrong finds nothing");
+  reportPassed("are-the-types-wrong passes");
 }
 
 async function install(consumer: string, tarball: string): Promise<void> {
@@ -74,7 +69,7 @@ async function install(consumer: string, tarball: string): Promise<void> {
   await run("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", tarball], {
     cwd: consumer,
   });
-  say("npm installs it in a fresh folder");
+  reportPassed("npm installs the package in a new project");
 }
 
 async function embed(consumer: string, runtime: Runtime): Promise<void> {
@@ -83,10 +78,10 @@ async function embed(consumer: string, runtime: Runtime): Promise<void> {
   const output = await run(pathOf(runtime), args, { cwd: consumer });
   const last = output.trim().split("\n").slice(-THREE_NODES_LINES.length);
   if (last.join() !== THREE_NODES_LINES.join()) throw new Error(`unexpected output:\n${output}`);
-  say(`three nodes elect and replicate on ${runtime.name} ${runtime.version}`);
+  reportPassed(`three nodes elect and replicate on ${runtime.name} ${runtime.version}`);
 }
 
-/** `npx flaredb dev` serves, `npx flaredb put` and `get` talk to it, and Ctrl-C ends it. */
+/** Starts `npx flaredb dev`, runs `put` and `get` against it, and stops it with SIGINT. */
 async function dev(consumer: string, node: string): Promise<void> {
   const child = start("npx", ["flaredb", "dev", "--json", "--port", "0", "--tick-ms", "50"], {
     cwd: consumer,
@@ -108,12 +103,12 @@ async function dev(consumer: string, node: string): Promise<void> {
   } finally {
     await interrupt(child);
   }
-  say("npx flaredb dev, put and get work from it");
+  reportPassed("npx flaredb dev, put and get work");
 }
 
 interface RunOptions {
   readonly cwd?: string;
-  /** The Node that `#!/usr/bin/env node` is to find, instead of the one on the path. */
+  /** Node binary to put first on the PATH. */
   readonly node?: string;
 }
 
@@ -122,7 +117,7 @@ function start(program: string, args: readonly string[], options: RunOptions): C
   return spawn(program, [...args], {
     cwd: options.cwd,
     stdio: ["ignore", "pipe", "pipe"],
-    // A group of its own, so that an interrupt reaches what npx started, as Ctrl-C does.
+    // Use a new process group, so that SIGINT also reaches the children of npx, as Ctrl-C does.
     detached: true,
     env: {
       ...process.env,
@@ -133,7 +128,7 @@ function start(program: string, args: readonly string[], options: RunOptions): C
   });
 }
 
-/** Runs a program to its end and returns what it wrote to its standard output. */
+/** Runs a program to completion and returns its stdout. */
 async function run(
   program: string,
   args: readonly string[],
@@ -168,7 +163,7 @@ async function firstLine(child: ChildProcess): Promise<string> {
   const timer = setTimeout(() => signalGroup(child, "SIGKILL"), DEADLINE_MS);
   try {
     for await (const line of lines) return line;
-    throw new Error(`no line of JSON:\n${errors}`);
+    throw new Error(`flaredb dev exited without printing JSON:\n${errors}`);
   } finally {
     clearTimeout(timer);
   }
@@ -186,7 +181,7 @@ function signalGroup(child: ChildProcess, signal: "SIGINT" | "SIGKILL"): void {
   try {
     process.kill(-child.pid, signal);
   } catch {
-    // It has ended this moment.
+    // The process has already exited.
   }
 }
 
@@ -196,6 +191,6 @@ function pathOf(runtime: Runtime): string {
   return found.path;
 }
 
-function say(text: string): void {
+function reportPassed(text: string): void {
   console.log(`ok: ${text}`);
 }

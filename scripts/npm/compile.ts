@@ -1,7 +1,6 @@
 /**
- * Compiles TypeScript of the project to JavaScript, type declarations and source maps, with the
- * layout of the sources kept: what lies beside a file before lies beside it after, so that a worker
- * or a program found by its URL is found again.
+ * Compiles the sources to JavaScript, declarations and source maps. The directory layout is
+ * preserved, so that relative worker URLs still resolve.
  *
  * @module
  */
@@ -21,7 +20,7 @@ const OPTIONS: ts.CompilerOptions = {
   verbatimModuleSyntax: true,
   isolatedModules: true,
   rewriteRelativeImportExtensions: true,
-  // Node 22.16 runs ES2024; newer syntax is written out.
+  // Node 22.16 supports ES2024; newer syntax is downleveled.
   target: ts.ScriptTarget.ES2024,
   lib: ["lib.es2024.d.ts", "lib.esnext.disposable.d.ts", "lib.dom.d.ts"],
   types: ["node"],
@@ -31,26 +30,30 @@ const OPTIONS: ts.CompilerOptions = {
   skipLibCheck: true,
 };
 
-/** What to compile, and where to. */
+/** Compiler inputs and outputs. */
 export interface CompileOptions {
-  /** Files to begin with, from the project's root; what they import is compiled with them. */
+  /** Entry points, relative to the project root. */
   readonly entries: readonly string[];
-  /** The folder that gets the output, as an absolute path. */
-  readonly folder: string;
-  /** Also write type declarations. Default: true. */
+  /** Absolute path of the output directory. */
+  readonly directory: string;
+  /**
+   * Whether to emit type declarations.
+   *
+   * @default true
+   */
   readonly declarations?: boolean;
 }
 
 /**
- * Compiles and returns the sorted paths of the written files, from the folder.
+ * Compiles the entry points and returns the sorted output paths, relative to the output directory.
  *
- * @throws Error that lists all type errors, when there are any; then nothing has been written.
+ * @throws Error listing all type errors, before anything is written.
  */
 export function compile(options: CompileOptions): string[] {
-  const { entries, folder, declarations = true } = options;
+  const { entries, directory, declarations = true } = options;
   const program = ts.createProgram(entries.map((entry) => join(PROJECT_ROOT, entry)), {
     ...OPTIONS,
-    outDir: folder,
+    outDir: directory,
     declaration: declarations,
     sourceMap: true,
     inlineSources: true,
@@ -61,7 +64,7 @@ export function compile(options: CompileOptions): string[] {
   const { diagnostics } = program.emit(undefined, (path, text) => {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, tidy(path, text));
-    written.push(relative(folder, path).replaceAll("\\", "/"));
+    written.push(relative(directory, path).replaceAll("\\", "/"));
   });
   if (diagnostics.length > 0) throw new Error(`cannot write:\n${describe(diagnostics)}`);
   return written.sort();
@@ -72,14 +75,14 @@ function tidy(path: string, text: string): string {
   return path.endsWith(".d.ts") ? rewriteSpecifiers(text) : text;
 }
 
-/** A map names its source as if it lay beside it: its text is in the map. */
+/** Strips directories from a source map's paths. The source text is inlined in the map. */
 function tidyMap(text: string): string {
   const map = JSON.parse(text) as { sourceRoot?: string; sources: string[] };
   const { sourceRoot: _, ...rest } = map;
   return JSON.stringify({ ...rest, sources: map.sources.map((source) => basename(source)) });
 }
 
-/** Declarations keep the specifiers of the sources; beside a declaration there is only JavaScript. */
+/** Rewrites relative `.ts` imports to `.js`, which tsc does not do in declaration files. */
 function rewriteSpecifiers(text: string): string {
   let result = "";
   let from = 0;

@@ -1,6 +1,6 @@
 /**
- * A project that uses the built package as a stranger would: the examples of the README and an import
- * of every subpath, compiled against the declarations and run.
+ * A sample project that depends on the built package. It contains the examples and imports every
+ * subpath.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
 import { projectManifest } from "./manifest.ts";
 
-/** The examples that import the package by its name, from the project's root. */
+/** Examples that import the package by name, relative to `examples/`. */
 export const EXAMPLES: readonly string[] = [
   "core.ts",
   "embed.ts",
@@ -21,7 +21,7 @@ export const EXAMPLES: readonly string[] = [
   "job_queue/queue.ts",
 ];
 
-/** Opens three nodes in one process, at the addresses it is given, and ends. */
+/** Program that runs three nodes in one process, at the addresses in its arguments. */
 const THREE_NODES = "three_nodes.ts";
 
 const THREE_NODES_TEXT = `
@@ -61,64 +61,65 @@ for (const { node, sum } of nodes) {
 await Promise.all(nodes.map(({ node }) => node.stop()));
 `;
 
-/** The file that imports every subpath, and compiles without the types of any runtime. */
+/** Module that imports every subpath of the package. */
 const ALL_SUBPATHS = "all_subpaths.ts";
 
-/** Writes the project's own files, but installs nothing. */
-export function writeConsumer(folder: string): void {
-  mkdirSync(folder, { recursive: true });
+/** Writes the sample project's files without installing dependencies. */
+export function writeConsumer(directory: string): void {
+  mkdirSync(directory, { recursive: true });
   const manifest = { name: "consumer", private: true, type: "module" };
-  writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
-  writeFileSync(join(folder, "deno.json"), JSON.stringify({ nodeModulesDir: "manual" }));
+  writeFileSync(join(directory, "package.json"), JSON.stringify(manifest));
+  writeFileSync(join(directory, "deno.json"), JSON.stringify({ nodeModulesDir: "manual" }));
   for (const name of EXAMPLES) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    copyFileSync(join(PROJECT_ROOT, "examples", name), join(folder, name));
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    copyFileSync(join(PROJECT_ROOT, "examples", name), join(directory, name));
   }
-  writeFileSync(join(folder, THREE_NODES), THREE_NODES_TEXT);
-  writeFileSync(join(folder, ALL_SUBPATHS), allSubpaths());
+  writeFileSync(join(directory, THREE_NODES), THREE_NODES_TEXT);
+  writeFileSync(join(directory, ALL_SUBPATHS), allSubpaths());
 }
 
 function allSubpaths(): string {
   const { name, exports } = projectManifest();
   const specifiers = Object.keys(exports).map((subpath) => name + subpath.slice(1));
-  const lines = specifiers.map((one, index) => `import * as module${index} from "${one}";`);
+  const lines = specifiers.map((specifier, index) =>
+    `import * as module${index} from "${specifier}";`
+  );
   const names = specifiers.map((_, index) => `module${index}`).join(", ");
   return `${lines.join("\n")}\nexport const modules: readonly object[] = [${names}];\n`;
 }
 
 /**
- * Puts a built package where imports find it. Its own imports find the dependencies of the project, as
- * it must lie somewhere below the project's `node_modules`.
+ * Symlinks a built package into the sample project. `built` must be under this repository's
+ * `node_modules`, so that its dependencies resolve.
  */
-export function linkPackage(folder: string, built: string): void {
-  const path = join(folder, "node_modules", projectManifest().name);
+export function linkPackage(directory: string, built: string): void {
+  const path = join(directory, "node_modules", projectManifest().name);
   mkdirSync(dirname(path), { recursive: true });
   symlinkSync(built, path, "dir");
 }
 
-/** How a consumer's compiler finds modules. */
+/** TypeScript `moduleResolution` setting. */
 export type Resolution = "nodenext" | "bundler";
 
 /**
- * Compiles a consumer, its dependencies' declarations checked too, and writes JavaScript beside its
- * sources. Returns the errors.
+ * Compiles the sample project in place, checks the package's declarations, and returns the errors.
  */
-export function compileConsumer(folder: string, resolution: Resolution): string[] {
+export function compileConsumer(directory: string, resolution: Resolution): string[] {
   const typesDirectory = join(PROJECT_ROOT, "node_modules/@types");
-  // The types of Node, of which servers speak: protobufjs, a dependency, brings them.
+  // The server API refers to Node's types, which consumers get through protobufjs.
   const examples = {
     types: ["node"],
     typeRoots: [typesDirectory],
     lib: ["lib.es2024.d.ts", "lib.esnext.disposable.d.ts"],
   };
-  // Those of the language itself need no check.
+  // Check dependency declarations, but skip TypeScript's default libraries.
   const bare = { ...examples, lib: [...examples.lib, "lib.dom.d.ts"] };
   return [
-    ...errorsOf(folder, [...EXAMPLES, THREE_NODES], resolution, {
+    ...errorsOf(directory, [...EXAMPLES, THREE_NODES], resolution, {
       ...examples,
       skipLibCheck: true,
     }),
-    ...errorsOf(folder, [ALL_SUBPATHS], resolution, {
+    ...errorsOf(directory, [ALL_SUBPATHS], resolution, {
       ...bare,
       skipLibCheck: false,
       skipDefaultLibCheck: true,
@@ -127,13 +128,13 @@ export function compileConsumer(folder: string, resolution: Resolution): string[
 }
 
 function errorsOf(
-  folder: string,
+  directory: string,
   names: readonly string[],
   resolution: Resolution,
   options: ts.CompilerOptions,
 ): string[] {
   const bundler = resolution === "bundler";
-  const program = ts.createProgram(names.map((name) => join(folder, name)), {
+  const program = ts.createProgram(names.map((name) => join(directory, name)), {
     ...options,
     strict: true,
     exactOptionalPropertyTypes: true,
@@ -149,16 +150,18 @@ function errorsOf(
   });
 }
 
-/** What `three_nodes.ts` prints when they elected and replicated. */
+/** Expected output of `three_nodes.ts`. */
 export const THREE_NODES_LINES: readonly string[] = [
   "node 1 has 6",
   "node 2 has 6",
   "node 3 has 6",
 ];
 
-/** The tarball that `npm pack` left in a folder. */
-export function tarballIn(folder: string): string {
-  const found = readdirSync(folder).filter((name) => name.endsWith(".tgz"));
-  if (found.length !== 1) throw new Error(`expected one tarball in ${folder}: ${found.join(", ")}`);
-  return join(folder, found[0]);
+/** Returns the path of the tarball that `npm pack` wrote to a directory. */
+export function tarballIn(directory: string): string {
+  const found = readdirSync(directory).filter((name) => name.endsWith(".tgz"));
+  if (found.length !== 1) {
+    throw new Error(`expected one tarball in ${directory}: ${found.join(", ")}`);
+  }
+  return join(directory, found[0]);
 }

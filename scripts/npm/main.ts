@@ -1,8 +1,7 @@
 /**
- * Builds the npm package: `deno task build:npm [DIRECTORY]` writes to `npm/dist/`, or to DIRECTORY,
- * JavaScript with declarations and source maps in the layout of the sources, the documents, the
- * command `flaredb` as a bundle, and the manifest. With `--check`, the package is then packed, installed and
- * used as strangers would; see `check.ts`.
+ * `deno task build:npm [DIRECTORY]`: builds the npm package, by default in `npm/dist/`. It contains
+ * the compiled library, the CLI bundle, the documents and the manifest. `--check` then runs the
+ * tests in `check.ts`.
  *
  * @module
  */
@@ -16,35 +15,34 @@ import { checkPackage } from "./check.ts";
 import { compile } from "./compile.ts";
 import { builtFile, builtManifest, projectManifest } from "./manifest.ts";
 
-/** What is shipped as it is. */
+/** Files copied into the package unchanged. */
 export const DOCUMENTS: readonly string[] = ["README.md", "LICENSE", "CHANGELOG.md"];
 
 /**
- * Builds the package into a folder, which is emptied before, and returns the sorted paths of its
- * files.
+ * Empties a directory, builds the package there, and returns the sorted paths of its files.
  *
- * @throws Error when the sources have type errors or a document is missing.
+ * @throws Error if the sources have type errors or a document is missing.
  */
-export function buildPackage(folder: string): string[] {
+export function buildPackage(directory: string): string[] {
   const project = projectManifest();
   const library = sourceFiles("src").filter((path) =>
     !path.startsWith(COMMAND_DIRECTORY) && !path.startsWith("src/ui/")
   );
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  const compiled = compile({ entries: ["mod.ts", ...library], folder });
-  const bundle = bundleCommand(folder);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
+  const compiled = compile({ entries: ["mod.ts", ...library], directory });
+  const bundle = bundleCommand(directory);
   for (const path of DOCUMENTS) {
-    copyFileSync(join(PROJECT_ROOT, path), join(folder, path));
+    copyFileSync(join(PROJECT_ROOT, path), join(directory, path));
   }
   const manifest = JSON.stringify(builtManifest(project), null, 2) + "\n";
-  writeFileSync(join(folder, "package.json"), manifest);
+  writeFileSync(join(directory, "package.json"), manifest);
   for (const source of Object.values(project.bin)) {
-    chmodSync(join(folder, builtFile(source)), 0o755);
+    chmodSync(join(directory, builtFile(source)), 0o755);
   }
   const files = [...compiled, ...bundle, ...DOCUMENTS, "package.json"].sort();
-  const missing = files.filter((path) => !existsSync(join(folder, path)));
-  if (missing.length > 0) throw new Error(`not written: ${missing.join(", ")}`);
+  const missing = files.filter((path) => !existsSync(join(directory, path)));
+  if (missing.length > 0) throw new Error(`missing from the package: ${missing.join(", ")}`);
   return files;
 }
 
@@ -53,8 +51,8 @@ if (import.meta.main) {
     .argument("[directory]", "output directory, emptied first", join(PROJECT_ROOT, "npm/dist"))
     .option("--check", "pack and install the package, and test it on every runtime")
     .parse();
-  const folder = resolve(command.processedArgs[0]);
-  const files = buildPackage(folder);
-  console.log(`${folder}: ${files.length} files`);
-  if (command.opts().check) await checkPackage(folder);
+  const directory = resolve(command.processedArgs[0]);
+  const files = buildPackage(directory);
+  console.log(`${directory}: ${files.length} files`);
+  if (command.opts().check) await checkPackage(directory);
 }

@@ -1,6 +1,5 @@
 /**
- * The `package.json` of the built package, derived from the project's own: the one list of exports
- * that `deno.json` shares, pointed at what the build makes of each file.
+ * Derives the published `package.json` from the project's, with exports that point to built files.
  *
  * @module
  */
@@ -25,21 +24,21 @@ export interface Manifest {
   readonly devDependencies: Readonly<Record<string, string>>;
 }
 
-/** Built JavaScript needs no type stripping: the first Node with `node:sqlite` and no flag is 22.13. */
+/** The built package needs no type stripping, so it supports an older Node than the sources do. */
 const ENGINES = { node: ">=22.16" };
 
-/** The project's own manifest. */
+/** Reads the project's `package.json`. */
 export function projectManifest(): Manifest {
   return JSON.parse(readSource("package.json")) as Manifest;
 }
 
-/** The built file of a source file, both from their roots: `./mod.ts` becomes `./mod.js`. */
+/** Maps a source path to its output path: `./mod.ts` becomes `./mod.js`. */
 export function builtFile(source: string, extension: "js" | "d.ts" = "js"): string {
   if (!source.endsWith(".ts")) throw new Error(`not TypeScript: ${source}`);
   return source.slice(0, -"ts".length) + extension;
 }
 
-/** The manifest of the built package. */
+/** Returns the published `package.json`. */
 export function builtManifest(project: Manifest = projectManifest()): Record<string, unknown> {
   const { name, version, description, keywords, license, type, sideEffects } = project;
   const { dependencies, peerDependencies, peerDependenciesMeta } = project;

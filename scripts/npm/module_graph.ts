@@ -1,6 +1,5 @@
 /**
- * What a built module pulls in: the files and packages that are loaded when it is imported, found by
- * following its static imports as a runtime does.
+ * Finds the files and packages that a built module imports, transitively.
  *
  * @module
  */
@@ -11,21 +10,21 @@ import { importsOf } from "../project_files.ts";
 
 /** The transitive imports of a module. */
 export interface ModuleGraph {
-  /** The files of the package, the module itself included, sorted and from the package's root. */
+  /** Sorted paths relative to the package root, including the entry point. */
   readonly files: readonly string[];
-  /** What comes from elsewhere: packages and built-in modules as they are written, sorted. */
+  /** Sorted specifiers of imported packages and built-in modules. */
   readonly external: readonly string[];
 }
 
 /**
- * Follows the imports of a built file, given from the package's root.
+ * Follows the imports of `entry`, which is relative to the package root.
  *
- * @throws Error when an import names a file that does not exist.
+ * @throws Error if an imported file does not exist.
  */
-export function moduleGraph(folder: string, entry: string): ModuleGraph {
+export function moduleGraph(directory: string, entry: string): ModuleGraph {
   const files = new Set<string>();
   const external = new Set<string>();
-  const open = [resolve(folder, entry)];
+  const open = [resolve(directory, entry)];
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
     if (files.has(path)) continue;
     if (!existsSync(path)) throw new Error(`no such file: ${path}`);
@@ -35,6 +34,6 @@ export function moduleGraph(folder: string, entry: string): ModuleGraph {
       else external.add(specifier);
     }
   }
-  const relatives = [...files].map((path) => relative(folder, path).replaceAll("\\", "/"));
+  const relatives = [...files].map((path) => relative(directory, path).replaceAll("\\", "/"));
   return { files: relatives.sort(), external: [...external].sort() };
 }

@@ -1,7 +1,7 @@
 /**
- * Prints what the core alone weighs in a browser: a bundle of `src/raft`, minified and gzipped. A
- * growth of more than 10 % over the figure in `size.json` fails, unless what is unreleased in the
- * changelog speaks of the core's bundle. `--update` writes the figure, at a release.
+ * Reports the size of `src/raft` as a minified, gzipped browser bundle. Fails if it exceeds
+ * `size.json` by more than 10%, unless the changelog's Unreleased section mentions the "core's
+ * bundle". Use `--update` to record the size at a release.
  *
  * @module
  */
@@ -14,16 +14,16 @@ import { buildSync } from "esbuild";
 import { task } from "../options.ts";
 import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
-const FIGURE_FILE = join(PROJECT_ROOT, "scripts/npm/size.json");
+const BASELINE_FILE = join(PROJECT_ROOT, "scripts/npm/size.json");
 const GROWTH_PERCENT_MAX = 10;
 
-/** The bytes of a bundle. */
+/** Size of a bundle before and after compression. */
 export interface BundleSize {
   readonly minifiedBytes: number;
   readonly gzippedBytes: number;
 }
 
-/** Bundles an entry of the sources for browsers, with nothing left out but what nobody can reach. */
+/** Measures a tree-shaken browser bundle of `entry`. */
 export function bundleSize(entry: string): BundleSize {
   const [bundle] = buildSync({
     absWorkingDir: PROJECT_ROOT,
@@ -40,41 +40,41 @@ export function bundleSize(entry: string): BundleSize {
   };
 }
 
-/** What is wrong with a size, given that of the last release and the changelog; undefined: nothing. */
+/** Returns an error message if the bundle grew too much and the changelog does not explain it. */
 export function growthProblem(
   gzippedBytes: number,
-  figureBytes: number,
+  baselineBytes: number,
   changelog: string,
 ): string | undefined {
-  if (gzippedBytes * 100 <= figureBytes * (100 + GROWTH_PERCENT_MAX)) return undefined;
+  if (gzippedBytes * 100 <= baselineBytes * (100 + GROWTH_PERCENT_MAX)) return undefined;
   const unreleased = /^## Unreleased$([^]*?)(?=^## |(?![^]))/m.exec(changelog)?.[1] ?? "";
   if (/core's bundle/i.test(unreleased)) return undefined;
-  const growthPercent = (gzippedBytes / figureBytes - 1) * 100;
-  return `the core's bundle grew by ${growthPercent.toFixed(1)} %, from ${figureBytes} to ` +
-    `${gzippedBytes} bytes; at most ${GROWTH_PERCENT_MAX} % goes without a line about "the core's bundle" under ` +
+  const growthPercent = (gzippedBytes / baselineBytes - 1) * 100;
+  return `the core's bundle grew by ${growthPercent.toFixed(1)} %, from ${baselineBytes} to ` +
+    `${gzippedBytes} bytes; for growth above ${GROWTH_PERCENT_MAX}%, mention "the core's bundle" under ` +
     "Unreleased in CHANGELOG.md";
 }
 
-/** The core's bundle as it is now, a line that tells its size, and what is wrong with it, if anything. */
+/** Measures the core bundle. Returns its size, a summary line and any growth error. */
 export function measureCore(): { size: BundleSize; line: string; problem: string | undefined } {
   const size = bundleSize("src/raft/mod.ts");
-  const { gzippedBytes } = JSON.parse(readFileSync(FIGURE_FILE, "utf8")) as BundleSize;
-  const line =
-    `the core alone: ${size.minifiedBytes} bytes minified, ${size.gzippedBytes} gzipped ` +
+  const { gzippedBytes } = JSON.parse(readFileSync(BASELINE_FILE, "utf8")) as BundleSize;
+  const line = `core bundle: ${size.minifiedBytes} bytes minified, ${size.gzippedBytes} gzipped ` +
     `(${gzippedBytes} at the last release)`;
   const problem = growthProblem(size.gzippedBytes, gzippedBytes, readSource("CHANGELOG.md"));
   return { size, line, problem };
 }
 
 function main(): void {
-  const { update } = task("size").option("--update", "record the current size").parse().opts();
+  const { update } = task("build:npm size").option("--update", "record the current size").parse()
+    .opts();
   const { size, line, problem } = measureCore();
   console.log(line);
   if (problem !== undefined) {
     console.error(problem);
     process.exitCode = 1;
   } else if (update) {
-    writeFileSync(FIGURE_FILE, JSON.stringify(size, null, 2) + "\n");
+    writeFileSync(BASELINE_FILE, JSON.stringify(size, null, 2) + "\n");
   }
 }
 

@@ -1,4 +1,4 @@
-/** `deno task bench:cluster`: a short load on a real cluster, what it checks, and how it reports. */
+/** Tests for `deno task bench cluster`: a short real run, response verification and options. */
 import assert from "node:assert/strict";
 import type { Buffer } from "node:buffer";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { parseArguments } from "../../scripts/bench/cluster/arguments.ts";
 import { benchmark, type Measurement } from "../../scripts/bench/cluster/benchmark.ts";
 import { flaredbSystem } from "../../scripts/bench/cluster/cluster.ts";
 import { percentile } from "../../scripts/bench/cluster/measurements.ts";
-import { ClientWork } from "../../scripts/bench/cluster/workload.ts";
+import { ClientWorkload } from "../../scripts/bench/cluster/workload.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { currentRuntime } from "../../scripts/npm/runtimes.ts";
 import * as pb from "../../src/proto/generated/etcd.ts";
@@ -21,7 +21,7 @@ const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
 const LONG = { timeout: 300_000 };
 
 fullTest(
-  "64 clients share proposals, transactions, frames and rounds, and every value is right",
+  "64 clients cause batching of proposals, transactions, frames and reads, and all values verify",
   LONG,
   async () => {
     const directory = mkdtempSync(join(tmpdir(), "flaredb-bench-test-"));
@@ -39,7 +39,7 @@ fullTest(
         target: "all",
         connectionsPerMember: 2,
         directory,
-      }, (one) => seen.push(one));
+      }, (measurement) => seen.push(measurement));
       assert.deepEqual(seen, result.measurements);
       assert.deepEqual(seen.map(({ operation }) => operation), ["put", "get", "mix"]);
       const [puts, gets] = seen;
@@ -57,7 +57,7 @@ fullTest(
   },
 );
 
-/** What a server that holds `value` answers to a read. */
+/** Encodes a range response with one key-value pair. */
 function rangeResponse(key: Buffer, value: Uint8Array): Uint8Array {
   const pair = { key, value, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
   const header = { clusterId: 1n, memberId: 1n, revision: 2, raftTerm: 1 };
@@ -69,8 +69,8 @@ function putResponse(revision: number): Uint8Array {
   return pb.PutResponse.encode({ header, prevKv: undefined });
 }
 
-test("a value that is stale, of another key, damaged or missing is noticed", () => {
-  const work = new ClientWork("bench/2", 0, 2, 64);
+test("verification detects a stale, misplaced, corrupt or missing value", () => {
+  const work = new ClientWorkload("bench/2", 0, 2, 64);
   const values = [0, 1].map((version) => {
     const { value } = pb.PutRequest.decode(work.putRequest(5));
     work.acknowledge(5, putResponse(version + 1));
@@ -82,22 +82,22 @@ test("a value that is stale, of another key, damaged or missing is noticed", () 
     () => work.check(5, rangeResponse(name, values[0]!)),
     /expected the value of write 2/,
   );
-  const damaged = Uint8Array.from(values[1]!);
-  damaged[63] ^= 1;
-  assert.throws(() => work.check(5, rangeResponse(name, damaged)), /expected the value/);
+  const corrupt = Uint8Array.from(values[1]!);
+  corrupt[63] ^= 1;
+  assert.throws(() => work.check(5, rangeResponse(name, corrupt)), /expected the value/);
   const other = pb.PutRequest.decode(work.putRequest(6)).value;
   assert.throws(() => work.check(5, rangeResponse(name, other)), /expected the value/);
   assert.throws(() => work.check(5, new Uint8Array()), /expected 1 pair, found 0/);
 });
 
-test("a revision that does not rise is noticed", () => {
-  const work = new ClientWork("bench/1", 0, 1, 16);
+test("verification detects a revision that does not increase", () => {
+  const work = new ClientWorkload("bench/1", 0, 1, 16);
   work.acknowledge(1, putResponse(7));
   assert.throws(() => work.acknowledge(2, putResponse(7)), /revision 7 was given after revision 7/);
 });
 
 test("a key whose write failed is neither read nor written again", () => {
-  const work = new ClientWork("bench/4", 0, 5_000, 16);
+  const work = new ClientWorkload("bench/4", 0, 5_000, 16);
   assert.equal(work.keyToRead(), -1);
   work.acknowledge(0, putResponse(2));
   work.forget(0);
@@ -106,14 +106,14 @@ test("a key whose write failed is neither read nor written again", () => {
   assert.throws(() => work.forget(1), /every key is uncertain/);
 });
 
-test("a percentile is the value that the share of calls does not exceed", () => {
+test("percentile() returns the requested quantile, or NaN without values", () => {
   const ascending = Float64Array.from({ length: 100 }, (_, at) => at + 1);
   assert.equal(percentile(ascending, 0.5), 51);
   assert.equal(percentile(ascending, 0.99), 100);
   assert.ok(Number.isNaN(percentile(new Float64Array(), 0.5)));
 });
 
-test("the command line is read, and refused when it does not fit", () => {
+test("parseArguments() parses valid options and rejects invalid ones", () => {
   const given = parseArguments(["--runtime=node", "--clients=3,4", "--value-bytes=99", "--json"]);
   assert.deepEqual([given.runtimes, given.clients, given.valueBytes], [["node"], [3, 4], 99]);
   assert.deepEqual([given.output, given.etcd, given.target], ["json", "found", "all"]);

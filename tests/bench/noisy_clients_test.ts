@@ -1,4 +1,4 @@
-/** The requests that `deno task noisy:clients` plays are ones that a server takes, and it goes on. */
+/** Tests that a server stays available under the requests of `deno task bench noisy-clients`. */
 
 import assert from "node:assert/strict";
 import { NOISES } from "../../scripts/bench/noisy_clients/noise.ts";
@@ -7,13 +7,13 @@ import { withServer } from "../etcd/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 fullTest(
-  "a server answers or refuses the worst requests, and then serves others",
+  "a server serves or rejects expensive requests and stays available",
   () =>
     withServer(async ({ address, client }) => {
       await Promise.all(
         Array.from({ length: 300 }, (_, number) => client.put(`${number}`, "value")),
       );
-      // The others last until their client ends. On a busy machine some take longer than a server waits.
+      // The omitted clients run until they are closed. On a busy machine, these may time out.
       for (const name of ["ranges", "sorted", "reads", "nested", "cancelled"]) {
         await Promise.all(Array.from({ length: 3 }, async () => {
           try {

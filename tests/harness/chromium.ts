@@ -1,7 +1,4 @@
-/**
- * Headless Chromium for the tests in a browser, which are skipped, and say so, where it is not
- * installed.
- */
+/** Headless Chromium for browser tests, which are skipped if it is not installed. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +10,7 @@ const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-s
 const DEADLINE_MS = 60_000;
 
 const program = (process.env.PATH ?? "").split(delimiter)
-  .flatMap((folder) => NAMES.map((name) => join(folder, name))).find(existsSync);
+  .flatMap((directory) => NAMES.map((name) => join(directory, name))).find(existsSync);
 
 /** The options of a test that needs Chromium. */
 export const IN_CHROMIUM: { readonly skip: string | false; readonly timeout: number } = {
@@ -21,22 +18,22 @@ export const IN_CHROMIUM: { readonly skip: string | false; readonly timeout: num
   timeout: 2 * DEADLINE_MS,
 };
 
-/** Starts a browser, which must be closed. */
+/** Starts a browser. The caller must close it. */
 export function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: program, args: ["--no-sandbox"] });
 }
 
 /**
- * The page at `url` after its scripts have run, as HTML, and what Chromium wrote of it.
+ * Returns the HTML at `url` after its scripts have run, and Chromium's log.
  *
- * @throws Error when Chromium does not end well within a minute.
+ * @throws Error unless Chromium exits successfully within a minute.
  */
 export async function documentAt(url: string): Promise<{ html: string; log: string }> {
   const profile = mkdtempSync(join(tmpdir(), "flaredb-chromium-"));
   try {
     return await dump(url, profile);
   } finally {
-    // Its helpers may outlive it for a moment, and write.
+    // Chromium's helper processes may still be writing to the profile.
     rmSync(profile, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
   }
 }
@@ -64,6 +61,6 @@ async function dump(url: string, profile: string): Promise<{ html: string; log: 
     child.once("error", reject);
     child.once("close", resolve);
   }).finally(() => clearTimeout(timer));
-  if (code !== 0) throw new Error(`Chromium ended with ${code}: ${log}`);
+  if (code !== 0) throw new Error(`Chromium exited with code ${code}: ${log}`);
   return { html, log };
 }

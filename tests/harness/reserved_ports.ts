@@ -1,9 +1,7 @@
 /**
- * Ports for the processes of tests and benchmarks. A process is told its port before it listens there,
- * and listens there again each time it is started anew; meanwhile nobody else may get the port. The
- * system gives ports of a range of its own to connections and to whoever asks for any port, so these are
- * outside of it; and they come in blocks, each of which belongs to one process that runs tests: to the
- * one that listens on the first port of the block.
+ * Reserves ports for child processes, which must keep their ports across restarts. The ports lie
+ * below the ephemeral range, so the OS never assigns them. They are divided into blocks, and a test
+ * process locks a block by listening on its first port.
  *
  * @module
  */
@@ -14,45 +12,48 @@ import { isPortFree } from "../../src/cli/common/addresses.ts";
 
 const HOST = "127.0.0.1";
 
-/** Ports of a block, with the one that is listened on. */
+/** Ports per block, including the lock port. */
 const BLOCK_PORTS = 32;
 
 const FIRST_PORT = 10_240;
 
 /**
- * Where the range of the system begins, unless it says otherwise; and where it begins so low that there
- * is no room below it, in which case others may be given these ports after all.
+ * Assumed start of the ephemeral range if the real one is unknown or too low. In the latter case,
+ * the OS may still assign a reserved port.
  */
 const SYSTEM_FIRST_PORT = 32_768;
 
-/** What keeps the blocks of this process; they are free when it ends. */
-const keepers: Server[] = [];
+/** Listeners that lock this process's port blocks until it exits. */
+const locks: Server[] = [];
 
 /**
- * Free ports of 127.0.0.1, one after the other, that stay free for this process until it ends.
+ * Reserves consecutive ports on 127.0.0.1 until this process exits.
  *
- * @throws RangeError for more than 31; Error when there are none.
+ * @throws RangeError if `count` exceeds 31.
+ * @throws Error if no block is free.
  */
 export async function reservePorts(count: number): Promise<number[]> {
-  if (count >= BLOCK_PORTS) throw new RangeError(`at most ${BLOCK_PORTS - 1} ports, not ${count}`);
+  if (count >= BLOCK_PORTS) {
+    throw new RangeError(`cannot reserve ${count} ports: the maximum is ${BLOCK_PORTS - 1}`);
+  }
   const blocks = Math.floor((systemFirstPort() - FIRST_PORT) / BLOCK_PORTS);
   const start = Math.floor(Math.random() * blocks);
   for (let tried = 0; tried < blocks; tried++) {
-    const keeperPort = FIRST_PORT + (start + tried) % blocks * BLOCK_PORTS;
-    const keeper = await listen(keeperPort);
-    if (keeper === undefined) continue;
-    const ports = Array.from({ length: count }, (_, at) => keeperPort + 1 + at);
+    const lockPort = FIRST_PORT + (start + tried) % blocks * BLOCK_PORTS;
+    const lock = await listen(lockPort);
+    if (lock === undefined) continue;
+    const ports = Array.from({ length: count }, (_, at) => lockPort + 1 + at);
     const free = await Promise.all(ports.map((port) => isPortFree(HOST, port)));
-    if (free.every((one) => one)) {
-      keepers.push(keeper);
+    if (free.every((isFree) => isFree)) {
+      locks.push(lock);
       return ports;
     }
-    keeper.close();
+    lock.close();
   }
   throw new Error(`no ${count} free ports from ${FIRST_PORT} to ${systemFirstPort()}`);
 }
 
-/** The first port that the system may give to anybody; what is reserved lies below it. */
+/** Returns the start of the ephemeral port range. */
 export function systemFirstPort(): number {
   try {
     const text = readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8");
@@ -63,7 +64,7 @@ export function systemFirstPort(): number {
   }
 }
 
-/** Listens there without keeping the process alive; resolves with nothing when somebody does already. */
+/** Listens on `port` without keeping the process alive. Returns undefined if the port is in use. */
 function listen(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());

@@ -1,4 +1,4 @@
-/** Ports that processes of tests can count on. */
+/** Tests for port reservation. */
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ async function listenAnywhere(): Promise<Server> {
   return server;
 }
 
-test("reserved ports are free, and nobody else gets them", async () => {
+test("reserved ports are free, distinct and outside the ephemeral range", async () => {
   const reserved = await Promise.all([6, 31, 1].map((count) => reservePorts(count)));
   const ports = reserved.flat();
   assert.equal(new Set(ports).size, 38);
@@ -26,7 +26,7 @@ test("reserved ports are free, and nobody else gets them", async () => {
   }
 });
 
-test("a block of ports belongs to one", async () => {
+test("a reservation locks its block and cannot exceed the block size", async () => {
   const [first] = await reservePorts(1);
   assert.equal(await isPortFree("127.0.0.1", first - 1), false);
   await assert.rejects(reservePorts(32), RangeError);

@@ -1,7 +1,4 @@
-/**
- * The built package, without npm and without a network: what is in it, what its modules pull in, and
- * that TypeScript of others compiles against it.
- */
+/** Offline tests of the built package: contents, imports and type declarations. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -15,13 +12,13 @@ import { fullTest } from "../harness/tiers.ts";
 
 const LONG = { timeout: 300_000 };
 
-let folder = "";
+let directory = "";
 let files: string[] = [];
-const read = (path: string): string => readFileSync(join(folder, path), "utf8");
+const read = (path: string): string => readFileSync(join(directory, path), "utf8");
 
 fullTest("the package builds, with documents, the command and every exported module", LONG, () => {
-  folder = cachedBuild();
-  files = builtFiles(folder);
+  directory = cachedBuild();
+  files = builtFiles(directory);
   const { exports, bin } = projectManifest();
   const expected = [
     "README.md",
@@ -30,7 +27,7 @@ fullTest("the package builds, with documents, the command and every exported mod
     ...Object.values(exports).flatMap((path) => [builtFile(path), builtFile(path, "d.ts")]),
     ...Object.values(bin).map((path) => builtFile(path)),
   ];
-  assert.deepEqual(expected.filter((path) => !existsSync(join(folder, path))), []);
+  assert.deepEqual(expected.filter((path) => !existsSync(join(directory, path))), []);
 });
 
 fullTest(
@@ -45,32 +42,32 @@ fullTest(
     assert.deepEqual(Object.keys(built.bin), Object.keys(bin));
     for (const path of Object.values(built.bin) as string[]) {
       assert.match(read(path), /^#!\/usr\/bin\/env node\n/);
-      assert.equal(statSync(join(folder, path)).mode & 0o111, 0o111);
+      assert.equal(statSync(join(directory, path)).mode & 0o111, 0o111);
     }
   },
 );
 
 fullTest(
-  "the consensus core pulls in nothing, and neither it nor its neighbours gRPC or SQLite",
+  "the core has no dependencies, and the portable modules load neither gRPC nor SQLite",
   () => {
-    const core = moduleGraph(folder, "src/raft/mod.js");
+    const core = moduleGraph(directory, "src/raft/mod.js");
     assert.deepEqual(core.external, []);
     assert.deepEqual(core.files.filter((path) => !path.startsWith("src/raft/")), []);
-    for (const room of ["wire", "storage", "transport", "node", "sim"]) {
-      const { external } = moduleGraph(folder, `src/${room}/mod.js`);
-      assert.ok(!external.includes("node:sqlite"), `${room} pulls in SQLite`);
-      assert.ok(!external.some((one) => one.startsWith("@grpc/")), `${room} pulls in gRPC`);
+    for (const module of ["wire", "storage", "transport", "node", "sim"]) {
+      const { external } = moduleGraph(directory, `src/${module}/mod.js`);
+      assert.ok(!external.includes("node:sqlite"), `${module} pulls in SQLite`);
+      assert.ok(!external.some((item) => item.startsWith("@grpc/")), `${module} pulls in gRPC`);
     }
   },
 );
 
 fullTest(
-  "a command that only asks a cluster loads nothing of a node, and nothing of others",
+  "client commands load no server code and only the packages they need",
   () => {
     for (const command of ["get", "put", "del", "status", "member", "load"]) {
       const file = files.find((path) => path.startsWith(`src/cli/${command}-`));
-      const graph = moduleGraph(folder, file!);
-      assert.deepEqual(graph.external.filter((one) => !one.startsWith("node:")), [
+      const graph = moduleGraph(directory, file!);
+      assert.deepEqual(graph.external.filter((item) => !item.startsWith("node:")), [
         "@commander-js/extra-typings",
       ], command);
       assert.ok(!graph.external.includes("node:sqlite"), command);
@@ -80,28 +77,31 @@ fullTest(
   },
 );
 
-fullTest("a module pulls in nothing that the package does not bring", () => {
+fullTest("modules import only declared dependencies", () => {
   const { exports, bin, dependencies, peerDependencies } = projectManifest();
   const packages = Object.keys({ ...dependencies, ...peerDependencies });
-  const known = (one: string) =>
-    one.startsWith("node:") || packages.some((name) => `${one}/`.startsWith(`${name}/`));
+  const known = (item: string) =>
+    item.startsWith("node:") || packages.some((name) => `${item}/`.startsWith(`${name}/`));
   for (const source of [...Object.values(exports), ...Object.values(bin)]) {
-    const { external } = moduleGraph(folder, builtFile(source));
-    assert.deepEqual(external.filter((one) => !known(one)), [], source);
+    const { external } = moduleGraph(directory, builtFile(source));
+    assert.deepEqual(external.filter((item) => !known(item)), [], source);
   }
 });
 
-fullTest("files found by their URL, such as workers, are JavaScript that lies there", () => {
-  for (const path of files.filter((one) => one.endsWith(".js"))) {
+fullTest("files referenced by URL, such as workers, exist as JavaScript", () => {
+  for (const path of files.filter((item) => item.endsWith(".js"))) {
     for (const [, target] of read(path).matchAll(/new URL\(\s*["'`](\.[^"'`$]*)["'`]/g)) {
-      const found = join(folder, dirname(path), target);
-      assert.ok(!target.endsWith(".ts") && existsSync(found), `${path} asks for ${target}`);
+      const found = join(directory, dirname(path), target);
+      assert.ok(
+        !target.endsWith(".ts") && existsSync(found),
+        `${path} references missing file ${target}`,
+      );
     }
   }
 });
 
 fullTest(
-  "source maps hold their sources and name no folder of the machine that built them",
+  "source maps inline their sources and contain no build machine paths",
   () => {
     const maps = files.filter((path) => path.endsWith(".js.map"));
     assert.equal(
@@ -112,7 +112,7 @@ fullTest(
       const map = JSON.parse(read(path));
       assert.equal(map.sourceRoot, undefined);
       assert.deepEqual(
-        map.sources.filter((one: string) => !/^[a-z0-9_]+\.ts$/.test(one)),
+        map.sources.filter((item: string) => !/^[a-z0-9_]+\.ts$/.test(item)),
         [],
         path,
       );
@@ -130,7 +130,7 @@ fullTest(
     withDirectory((temporary) => {
       const consumer = join(temporary, "consumer");
       writeConsumer(consumer);
-      linkPackage(consumer, folder);
+      linkPackage(consumer, directory);
       assert.deepEqual(compileConsumer(consumer, "bundler"), []);
       assert.deepEqual(compileConsumer(consumer, "nodenext"), []);
       return Promise.resolve();

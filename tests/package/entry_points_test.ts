@@ -1,4 +1,4 @@
-/** An import of one entrance of the package brings no code of others that it does not need. */
+/** Tests that each package entry point loads only the modules it needs. */
 
 import assert from "node:assert/strict";
 import { buildSync } from "esbuild";
@@ -6,10 +6,10 @@ import { projectManifest } from "../../scripts/npm/manifest.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-/** What only programs that ask for it get. */
-const APART = ["cli", "server", "sim", "kv", "etcd", "storage/conformance"];
+/** Modules that must be loaded only when imported explicitly. */
+const OPTIONAL = ["cli", "server", "sim", "kv", "etcd", "storage/conformance"];
 
-/** Entrances that have some of it, by their subject. */
+/** The optional modules that each entry point loads. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./sim": ["sim"],
   "./kv": ["kv"],
@@ -19,7 +19,7 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
 };
 
 fullTest(
-  "an entrance brings the simulator, the command, the store or a suite of tests only by name",
+  "entry points do not load the simulator, CLI, store or conformance suite implicitly",
   () => {
     for (const [name, entry] of Object.entries(projectManifest().exports)) {
       const { inputs } = buildSync({
@@ -34,10 +34,10 @@ fullTest(
         outdir: "unused",
         logLevel: "error",
       }).metafile;
-      const brought = APART.filter((part) =>
+      const loaded = OPTIONAL.filter((part) =>
         Object.keys(inputs).some((path) => path.startsWith(`src/${part}/`))
       );
-      assert.deepEqual(brought.sort(), [...NEEDED[name] ?? []].sort(), name);
+      assert.deepEqual(loaded.sort(), [...NEEDED[name] ?? []].sort(), name);
     }
   },
 );

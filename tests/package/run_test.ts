@@ -1,4 +1,6 @@
-/** The built package runs on the runtime of the tests: nodes over gRPC and SQLite, and its thread. */
+/**
+ * Runs the built package on the current runtime: a three-node cluster and the log writer thread.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
@@ -16,9 +18,9 @@ fullTest("the package elects and replicates over gRPC and SQLite on this runtime
   timeout: 300_000,
 }, () =>
   withSandbox(async (sandbox) => {
-    writeConsumer(sandbox.folder);
-    linkPackage(sandbox.folder, cachedBuild());
-    const program = join(sandbox.folder, "three_nodes.ts");
+    writeConsumer(sandbox.directory);
+    linkPackage(sandbox.directory, cachedBuild());
+    const program = join(sandbox.directory, "three_nodes.ts");
     const addresses = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
     const args = [...runArguments(currentRuntime().name, program), ...addresses];
     const { code, stdout, stderr } = await sandbox.runProgram(process.execPath, args);
@@ -27,14 +29,14 @@ fullTest("the package elects and replicates over gRPC and SQLite on this runtime
   }));
 
 fullTest(
-  "the package finds the thread that writes to slow disks",
+  "the built package starts the log writer thread",
   { timeout: 300_000 },
   () =>
     withSandbox(async (sandbox) => {
       const module = pathToFileURL(join(cachedBuild(), "src/storage/sqlite/mod.js")).href;
       const { SqliteNodeStorage } = await import(module) as typeof Sqlite;
       const storage = await SqliteNodeStorage.open({
-        directory: sandbox.folder,
+        directory: sandbox.directory,
         identity: { clusterId: "package", nodeId: 1 },
         writer: "worker",
       });

@@ -1,6 +1,5 @@
 /**
- * One cluster on three runtimes: a node on Deno, one on Node, one on Bun. Each in turn is killed and
- * started again, while the other two go on.
+ * Tests a cluster with one node each on Deno, Node and Bun, killing and restarting each in turn.
  */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -23,12 +22,12 @@ const WRITES = 20;
 const MIX: readonly Runtime[] = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
 const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
 
-/** The programs, in the order of the nodes' ids, or why there are none. */
+/** Returns the runtime executables in node ID order, or the reason to skip the test. */
 function findPrograms(): { programs: string[] } | { why: string } {
   const found = MIX.map((runtime) => findRuntime(runtime));
-  const missing = found.flatMap((one) => "missing" in one ? [one.missing] : []);
-  if (missing.length > 0) return { why: `npm has no ${missing.join(", and no ")}` };
-  return { programs: found.flatMap((one) => "path" in one ? [one.path] : []) };
+  const missing = found.flatMap((item) => "missing" in item ? [item.missing] : []);
+  if (missing.length > 0) return { why: `runtimes not available: ${missing.join(", ")}` };
+  return { programs: found.flatMap((item) => "path" in item ? [item.path] : []) };
 }
 
 /** Writes `WRITES` new keys, rotating through the running members, and appends them to `keys`. */
@@ -61,7 +60,7 @@ fullTest("nodes on Deno, Node and Bun replicate, fail over and restart as one cl
 }, () =>
   withSandbox(async (sandbox) => {
     const { programs } = found as { programs: string[] };
-    const members = await allocateMembers(sandbox.folder, MIX.length);
+    const members = await allocateMembers(sandbox.directory, MIX.length);
     const cluster = new ProcessCluster(members, (member) =>
       sandbox.spawn(programs[member.id - 1], [
         ...runArguments(MIX[member.id - 1].name, MAIN),
@@ -72,9 +71,9 @@ fullTest("nodes on Deno, Node and Bun replicate, fail over and restart as one cl
     await cluster.leader();
     await write(cluster, keys);
     await assertComplete(cluster, keys);
-    // The leader first, then the others, so that leadership moves and each runtime restarts.
+    // Kill the leader first, so that leadership moves, then restart each remaining runtime.
     const first = await cluster.leader();
-    for (const id of [first, ...[1, 2, 3].filter((one) => one !== first)]) {
+    for (const id of [first, ...[1, 2, 3].filter((item) => item !== first)]) {
       await cluster.kill(id);
       assert.notEqual(await cluster.leader(), id);
       await write(cluster, keys);

@@ -1,11 +1,10 @@
-/** Nodes of one cluster, each in a process of its own, which come and go, and a client that writes meanwhile. */
+/** Helpers for membership tests with real processes, and a background writer. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdClient, EtcdError, type Member } from "../../src/etcd/mod.ts";
+import { type EtcdClient, EtcdError, type Member } from "../../src/etcd/mod.ts";
 import type { Sandbox } from "./support.ts";
-import type { TestProcess } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 import {
   allocateMembers,
@@ -17,7 +16,7 @@ import {
   withClient,
 } from "../harness/process_cluster.ts";
 
-/** What all of them call their cluster. */
+/** Cluster ID of the test nodes. */
 export const CLUSTER = "shop";
 export const HOST = "127.0.0.1";
 
@@ -45,7 +44,7 @@ export class Nodes extends ProcessCluster {
 
   /** Bootstraps members 1 to `count`. Enables TLS if `certificates` names a directory. */
   static async start(sandbox: Sandbox, count: number, certificates?: string): Promise<Nodes> {
-    const members = await allocateMembers(sandbox.folder, count + SPARE_MEMBERS);
+    const members = await allocateMembers(sandbox.directory, count + SPARE_MEMBERS);
     const nodes = new Nodes(sandbox, members.splice(count), certificates);
     for (const member of members) nodes.run(member, ["--members", memberList(members)]);
     await nodes.votersAre(members.map(({ id }) => id));
@@ -54,7 +53,7 @@ export class Nodes extends ProcessCluster {
 
   /** Assigns unused addresses and a data directory to member `id`. */
   allocate(id: number): MemberConfig {
-    return { ...this.#spares.shift()!, id, data: join(this.#sandbox.folder, `node-${id}`) };
+    return { ...this.#spares.shift()!, id, data: join(this.#sandbox.directory, `node-${id}`) };
   }
 
   /** Starts a member with `--join`. */
@@ -63,7 +62,9 @@ export class Nodes extends ProcessCluster {
     return this.run(member, ["--join", "--members", members, ...args]);
   }
 
-  /** Runs `flaredb member` against all nodes that run; it must succeed. */
+  /**
+   * Runs `flaredb member` against the running nodes, asserts success and returns the JSON output.
+   */
   async member(...args: string[]): Promise<Record<string, unknown>> {
     const endpoints = this.endpoints.join(",");
     const ca = this.#caFile;
@@ -74,13 +75,13 @@ export class Nodes extends ProcessCluster {
     return JSON.parse(stdout);
   }
 
-  /** What a member that runs says who the members are. */
+  /** Returns the member list from one of `endpoints`. */
   async members(endpoints: readonly string[] = this.endpoints): Promise<readonly Member[]> {
     const list = async (client: EtcdClient) => (await client.memberList()).members;
     return await withClient(endpoints, list, { tls: this.tls });
   }
 
-  /** Waits until these vote, and nobody else. */
+  /** Waits until the voters are exactly `ids`. */
   async votersAre(ids: readonly number[]): Promise<void> {
     const expected = ids.join(" ");
     let found = "";
@@ -99,7 +100,7 @@ export class Nodes extends ProcessCluster {
   }
 }
 
-/** The options of a node that shows the certificate of `id`. */
+/** Returns the TLS flags for node `id`. */
 function tlsOptions(certificates: string, id: number): string[] {
   const [ca, own, key] = ["ca.pem", `node-${id}.pem`, `node-${id}.key`]
     .map((name) => join(certificates, name));
@@ -109,7 +110,7 @@ function tlsOptions(certificates: string, id: number): string[] {
   ];
 }
 
-/** Writes keys one after another, whoever serves, and notes which were acknowledged. */
+/** Writes keys sequentially in the background and records the acknowledged ones. */
 export class Writer {
   readonly acknowledged: string[] = [];
   readonly #nodes: Nodes;
@@ -124,7 +125,7 @@ export class Writer {
   async #write(): Promise<void> {
     for (let number = 0; !this.#stopped;) {
       await withClient(this.#nodes.endpoints, async (client) => {
-        // The nodes may be others by the time that these are written.
+        // Reconnect every 20 writes to pick up membership changes.
         for (let times = 0; times < 20 && !this.#stopped; times++) {
           const key = `key-${number++}`;
           await client.put(key, `value of ${key}`);
@@ -136,7 +137,7 @@ export class Writer {
     }
   }
 
-  /** Waits until so many more were acknowledged. */
+  /** Waits for `count` more acknowledged writes. */
   async more(count: number): Promise<void> {
     const goal = this.acknowledged.length + count;
     await until(`${goal} acknowledged keys`, () => this.acknowledged.length >= goal);
@@ -148,7 +149,7 @@ export class Writer {
   }
 }
 
-/** Fails unless a node answers with all these keys. */
+/** Asserts that a node returns the expected value for every key. */
 export async function assertHolds(node: RunningMember, keys: readonly string[]): Promise<void> {
   await withClient([node.client], async (client) => {
     const { kvs } = await client.get("key-", { prefix: true });

@@ -1,28 +1,27 @@
 /**
- * What the tests of real processes share: running `flaredb` on the runtime the test itself runs on,
- * waiting for conditions with a deadline, and leaving no process and no file behind.
+ * A sandbox for process tests. It runs `flaredb` on the current runtime and cleans up all processes
+ * and files.
  */
-import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { selfCommand } from "../../src/cli/common/self_command.ts";
-import { until, within } from "../harness/wait.ts";
+import { until } from "../harness/wait.ts";
 import { killPid, TestProcess } from "../harness/process.ts";
 
-/** Ports of `flaredb dev`: one for clients and one for the other nodes, of three nodes. */
+/** Ports used by `flaredb dev`: a client port and a peer port for each of three nodes. */
 const DEV_PORTS = 6;
 
-/** How a process ended. */
+/** Exit code and output of a process. */
 export interface Outcome {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** One node, as `flaredb dev --json` names it. */
+/** A node in the output of `flaredb dev --json`. */
 export interface DevNode {
   readonly id: number;
   readonly pid: number;
@@ -38,13 +37,13 @@ export interface DevCluster {
   readonly leader: number;
 }
 
-/** The processes and the folder of one test; everything is gone after `withSandbox`. */
+/** Owns the processes and the temporary directory of one test. */
 export class Sandbox {
-  readonly folder: string = mkdtempSync(join(tmpdir(), "flaredb-test-"));
+  readonly directory: string = mkdtempSync(join(tmpdir(), "flaredb-test-"));
   private readonly processes: TestProcess[] = [];
   private readonly pids = new Set<number>();
 
-  /** Starts a program. Without an `input` its standard input stays open as long as this process. */
+  /** Starts a program. Without `input`, its stdin stays open. */
   spawn(program: string, args: readonly string[], input?: string): TestProcess {
     const started = new TestProcess(program, args, { input });
     this.processes.push(started);
@@ -57,23 +56,27 @@ export class Sandbox {
     return this.spawn(program, programArguments, input);
   }
 
-  /** Runs `flaredb` to its end. */
+  /** Runs `flaredb` to completion. */
   async run(args: readonly string[], input = ""): Promise<Outcome> {
     return await outcomeOf(this.flaredb(args, input));
   }
 
-  /** Runs another program to its end. */
+  /** Runs a program to completion. */
   async runProgram(program: string, args: readonly string[]): Promise<Outcome> {
     return await outcomeOf(this.spawn(program, args, ""));
   }
 
-  /** Starts three nodes on free ports and waits for a leader. @param port the first; 0 for any. */
+  /**
+   * Starts `flaredb dev` and waits for a leader.
+   *
+   * @param port First port, or 0 for ephemeral ports. By default, ports are reserved.
+   */
   async dev(args: readonly string[] = [], port?: number): Promise<DevCluster> {
     port ??= (await reservePorts(DEV_PORTS))[0];
     const own = ["--json", "--port", String(port), "--tick-ms", "50"];
     const started = this.flaredb(["dev", ...own, ...args]);
     const line = await until("a line of JSON from flaredb dev", () => {
-      if (!started.isRunning) throw new Error(`flaredb dev has ended: ${started.transcript()}`);
+      if (!started.isRunning) throw new Error(`flaredb dev exited early: ${started.transcript()}`);
       return started.lines[0];
     }).catch((error) => {
       throw new Error(`${error.message}\n${started.transcript()}`);
@@ -83,13 +86,13 @@ export class Sandbox {
     return { process: started, nodes, leader };
   }
 
-  /** Ends everything that was started, by force, and removes the folder. */
+  /** Kills all started processes and deletes the directory. */
   async close(): Promise<void> {
-    for (const one of this.processes) one.kill("SIGKILL");
+    for (const child of this.processes) child.kill("SIGKILL");
     for (const pid of this.pids) if (isAlive(pid)) killPid(pid);
-    await Promise.all(this.processes.map((one) => within(`the end of ${one.name}`, one.ended)));
-    await until("the end of all nodes", () => [...this.pids].every((pid) => !isAlive(pid)));
-    rmSync(this.folder, { recursive: true, force: true });
+    await Promise.all(this.processes.map((child) => child.exitCode()));
+    await until("all nodes to exit", () => [...this.pids].every((pid) => !isAlive(pid)));
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
@@ -98,7 +101,7 @@ async function outcomeOf(started: TestProcess): Promise<Outcome> {
   return { code, stdout: started.standardOutput, stderr: started.standardError };
 }
 
-/** Runs a test in a sandbox and cleans up whatever happens. */
+/** Runs a test in a sandbox and cleans up, even on failure. */
 export async function withSandbox(body: (sandbox: Sandbox) => Promise<void>): Promise<void> {
   const sandbox = new Sandbox();
   try {
@@ -120,6 +123,6 @@ export function isAlive(pid: number): boolean {
 
 /** Whether a program can be found on the PATH. */
 export function hasProgram(name: string): boolean {
-  const folders = (process.env.PATH ?? "").split(delimiter);
-  return folders.some((folder) => folder !== "" && existsSync(join(folder, name)));
+  const directories = (process.env.PATH ?? "").split(delimiter);
+  return directories.some((directory) => directory !== "" && existsSync(join(directory, name)));
 }

@@ -1,7 +1,4 @@
-/**
- * Real nodes over TLS, on Deno with the least permissions: who may join, who may write, and
- * certificates that are renewed while the nodes run.
- */
+/** Tests peer and client authentication and certificate reloading, with real processes over TLS. */
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +16,7 @@ import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/pr
 
 const CLUSTER = "shop";
 
-/** Runs a client command without a process of its own, which is quicker. */
+/** Runs a CLI command in-process, which is faster than spawning it. */
 async function run(...args: string[]): Promise<Outcome> {
   const terminal = new FakeTerminal();
   const code = await runCommandLine(args, terminal);
@@ -34,13 +31,13 @@ async function succeed(...args: string[]): Promise<void> {
 
 /** Returns the path of a file in the sandbox's certificate directory. */
 function certificateFile(sandbox: Sandbox, name: string): string {
-  return join(sandbox.folder, "certs", name);
+  return join(sandbox.directory, "certs", name);
 }
 
 /** Issues certificates and starts a cluster with mutual TLS and minimal Deno permissions. */
 async function startCluster(sandbox: Sandbox, count: number): Promise<ProcessCluster> {
-  const members = await allocateMembers(sandbox.folder, count);
-  const dir = ["--dir", join(sandbox.folder, "certs")];
+  const members = await allocateMembers(sandbox.directory, count);
+  const dir = ["--dir", join(sandbox.directory, "certs")];
   await succeed("cert", "ca", ...dir);
   await succeed("cert", "client", "--cluster-id", CLUSTER, ...dir);
   for (const { id } of members) {
@@ -56,7 +53,7 @@ async function startCluster(sandbox: Sandbox, count: number): Promise<ProcessClu
     args.push("--trusted-ca-file", ca, "--cert-file", own, "--key-file", key, "--client-cert-auth");
     const [program, programArguments] = selfCommand(args, {
       net: [...members.map(({ peer }) => peer), client],
-      folders: [data],
+      directories: [data],
       files: [own, key, ca],
     });
     return sandbox.spawn(program, programArguments);
@@ -76,7 +73,7 @@ async function put(sandbox: Sandbox, cluster: ProcessCluster, key: string): Prom
   assert.equal(code, 0, `${stderr}\n${cluster.transcripts()}`);
 }
 
-/** Tries to send to node 1 as node 2, and waits until that has failed for good reason. */
+/** Impersonates node 2 and asserts that node 1 rejects the connection. */
 async function intrude(
   cluster: ProcessCluster,
   peer: string,
@@ -93,7 +90,7 @@ async function intrude(
   try {
     intruder.addNode(1, peer);
     intruder.send(1, [heartbeat(1)]);
-    await until("the refusal", () => recorder.unreachableNodes.length > 0);
+    await until("the connection to be rejected", () => recorder.unreachableNodes.length > 0);
     assert.equal(intruder.counters().connectionsOpened, 0);
   } finally {
     await intruder.close();
@@ -102,7 +99,7 @@ async function intrude(
 }
 
 fullTest(
-  "three nodes over TLS refuse peers and clients that are not known, and the cluster goes on",
+  "a TLS cluster rejects untrusted peers and clients and stays available",
   () =>
     withSandbox(async (sandbox) => {
       const cluster = await startCluster(sandbox, 3);
@@ -146,7 +143,7 @@ fullTest(
     }),
 );
 
-/** The authority of a cluster, as whoever has its key can use it. */
+/** Opens the cluster's CA to issue more certificates. */
 function openCa(sandbox: Sandbox): Promise<CertificateAuthority> {
   return CertificateAuthority.open({
     certificate: readFileSync(certificateFile(sandbox, "ca.pem"), "utf8"),
@@ -155,7 +152,7 @@ function openCa(sandbox: Sandbox): Promise<CertificateAuthority> {
 }
 
 fullTest(
-  "a running node takes renewed certificates, and keeps the old while a file is half written",
+  "a node reloads renewed certificates and keeps the old ones while a file is incomplete",
   () =>
     withSandbox(async (sandbox) => {
       const cluster = await startCluster(sandbox, 1);
@@ -181,7 +178,7 @@ fullTest(
       writeFileSync(key, renewed.privateKey);
       writeFileSync(certificateFile(sandbox, "new.pem"), renewed.certificate);
       renameSync(certificateFile(sandbox, "new.pem"), certificateFile(sandbox, "node-1.pem"));
-      const taken = /Using the new certificates/g;
+      const taken = /Reloaded certificates/g;
       await until("the renewal", () => (node.standardError.match(taken) ?? []).length === 2);
       await put(sandbox, cluster, "after");
       assert.equal((await byName(2_000)).code, 3, "the old name is gone");
@@ -191,7 +188,7 @@ fullTest(
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";
 
 fullTest(
-  "etcdctl speaks TLS with its own options, and is refused without a certificate",
+  "etcdctl connects over TLS and is rejected without a client certificate",
   { skip },
   () =>
     withSandbox(async (sandbox) => {

@@ -1,4 +1,4 @@
-/** What `.ci/run` adds up and prints, with runners that only pretend: the real ones run this test. */
+/** Tests the totals and output of `.ci/run`, using fake test runners. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
@@ -6,18 +6,14 @@ import { delimiter, join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import {
-  hasProgram,
-  type Sandbox,
-  type TestProcess,
-  until,
-  withSandbox,
-} from "../process/support.ts";
+import { hasProgram, type Sandbox, withSandbox } from "../process/support.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 const missing = ["bash", "git", "timeout", "env"].filter((name) => !hasProgram(name));
 const skip = missing.length > 0 ? `not installed: ${missing.join(", ")}` : false;
 
-/** What the runners write at their end, each in its own way. */
+/** Output of each runner after a successful run. */
 const GOOD = {
   deno: "a ... ok (1ms)\nb ... ok (2ms)\n\nok | 200 passed | 0 failed | 3 ignored (5m20s)",
   node: "✔ a (1ms)\nℹ tests 33\nℹ pass 30\nℹ fail 0\nℹ skipped 20",
@@ -29,15 +25,17 @@ const GOOD = {
 
 type Runner = keyof typeof GOOD;
 
-/** Starts `.ci/run` in a repository of its own, with runners that run these scripts of the shell. */
+/** Starts `.ci/run` in a temporary repository, with shell scripts as test runners. */
 function start(
   sandbox: Sandbox,
   scripts: Partial<Record<Runner, string>>,
   seconds: number,
 ): TestProcess {
-  const repository = join(sandbox.folder, "repository");
-  const programs = join(sandbox.folder, "programs");
-  for (const folder of [join(repository, ".ci"), programs]) mkdirSync(folder, { recursive: true });
+  const repository = join(sandbox.directory, "repository");
+  const programs = join(sandbox.directory, "programs");
+  for (const directory of [join(repository, ".ci"), programs]) {
+    mkdirSync(directory, { recursive: true });
+  }
   copyFileSync(join(PROJECT_ROOT, ".ci/run"), join(repository, ".ci/run"));
   const author = ["-c", "user.name=tests", "-c", "user.email=tests@example.com"];
   for (const args of [["init", "-q"], ["add", "."], [...author, "commit", "-q", "-m", "one"]]) {
@@ -85,7 +83,7 @@ test(
 );
 
 test(
-  "failed tests, runners that end badly and runners without a test are failures",
+  "failed tests, crashed runners and empty runs count as failures",
   { skip },
   () =>
     withSandbox(async (sandbox) => {
@@ -96,13 +94,14 @@ test(
         checks: "echo 'ok: packed it'; exit 1",
       }, SECONDS);
       assert.equal(await ci.exitCode(), 1, ci.transcript());
-      // 7 of Deno, 2 that Node came to, 50000, 1 check, 1000; 2 of Deno, Node's end, Bun's nothing, the check.
+      // Passed: 7 (Deno) + 2 (Node) + 50000 + 1 (package) + 1000. Failed: 2 (Deno), Node's crash,
+      // Bun's empty run and the package check.
       assert.equal(lastLine(ci), "51010 passed, 5 failed, 0 skipped");
     }),
 );
 
 test(
-  "what failed is told once more behind what later suites write",
+  "failures are repeated at the end of the output",
   { skip },
   () =>
     withSandbox(async (sandbox) => {
@@ -115,21 +114,21 @@ test(
         node22: print("ok 1 - e\nnot ok 2 - f\n  its reason\n# pass 1000\n# fail 1"),
       }, SECONDS);
       assert.equal(await ci.exitCode(), 1, ci.transcript());
-      const told = ci.standardOutput.slice(ci.standardOutput.indexOf("== what failed on deno:"));
-      assert.deepEqual(told.trimEnd().split("\n").filter((line) => line !== ""), [
-        "== what failed on deno:",
+      const report = ci.standardOutput.slice(ci.standardOutput.indexOf("== failures on deno:"));
+      assert.deepEqual(report.trimEnd().split("\n").filter((line) => line !== ""), [
+        "== failures on deno:",
         " ERRORS ",
         "Deno's reason",
         "ok | 7 passed | 1 failed",
-        "== what failed on node:",
+        "== failures on node:",
         "✖ failing tests:",
         "Node's reason",
-        "== what failed on bun:",
+        "== failures on bun:",
         "Bun's reason",
         "(fail) c [1.00ms]",
-        "== what failed on checks:",
+        "== failures on checks:",
         "no such package",
-        "== what failed on node:",
+        "== failures on node:",
         "not ok 2 - f",
         "  its reason",
         "# pass 1000",
@@ -140,7 +139,7 @@ test(
 );
 
 test(
-  "a suite for which too little time is left is skipped",
+  "a suite is skipped if too little time remains",
   { skip },
   () =>
     withSandbox(async (sandbox) => {
@@ -154,10 +153,10 @@ test(
     }),
 );
 
-// SIGINT is handled alike, but bash cannot when it was started with that signal ignored, as in the
-// background of a script.
+// SIGINT is not tested: bash cannot trap it when started with SIGINT ignored, as background jobs
+// are.
 test(
-  "SIGTERM ends it with the counts so far, and as a failure",
+  "SIGTERM fails the run and prints the counts so far",
   { skip },
   () =>
     withSandbox(async (sandbox) => {

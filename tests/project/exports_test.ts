@@ -1,4 +1,4 @@
-/** The two manifests agree with each other, and with the files that exist. */
+/** Tests that `package.json`, `deno.json` and the lockfiles are consistent. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,7 +45,7 @@ test("dependencies are pinned to exact versions", () => {
   assert.deepEqual(loose, []);
 });
 
-test("the lockfiles name the pinned versions and no download address", () => {
+test("the lockfiles contain the pinned versions and no registry URLs", () => {
   const npmLock = readFileSync(join(PROJECT_ROOT, "package-lock.json"), "utf8");
   const denoLock = readFileSync(join(PROJECT_ROOT, "deno.lock"), "utf8");
   assert.doesNotMatch(npmLock, /"resolved"/);
@@ -55,7 +55,7 @@ test("the lockfiles name the pinned versions and no download address", () => {
   const all = { ...packageJson.dependencies, ...packageJson.devDependencies };
   for (const [name, version] of Object.entries(all)) {
     assert.equal(locked[`node_modules/${name}`]?.version, version, `${name} in package-lock.json`);
-    // What follows an underscore are the versions of its peer dependencies.
+    // Deno appends peer dependency versions after an underscore.
     const [resolved] = (specifiers[`npm:${name}@${version}`] ?? "").split("_");
     assert.equal(resolved, version, `${name} in deno.lock`);
   }

@@ -1,4 +1,4 @@
-/** The rules of `deno task check:imports` detect each kind of violation. */
+/** The rules of `deno task check imports` detect each kind of violation. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,15 +8,15 @@ import configuration from "../../.dependency-cruiser.js";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-async function violationsIn(baseDir: string) {
+async function violationsIn(baseDir: string, paths = ["src"]) {
   const { options, ...rules } = configuration as IConfiguration;
   const settings = { ...options, baseDir, ruleSet: { ...rules, options }, validate: true };
-  const { output } = await cruise(["src"], settings, { bustTheCache: true });
+  const { output } = await cruise(paths, settings, { bustTheCache: true });
   return (output as ICruiseResult).summary.violations;
 }
 
 fullTest("the sources follow the import rules", async () => {
-  assert.deepEqual(await violationsIn(PROJECT_ROOT), []);
+  assert.deepEqual(await violationsIn(PROJECT_ROOT, ["src", "scripts", "tests/harness"]), []);
 });
 
 /** Path, contents, and the rule that the file violates, if any. */

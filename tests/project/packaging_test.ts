@@ -1,4 +1,4 @@
-/** What `packaging/` starts runs as it stands there, but on this machine. */
+/** Tests the Kubernetes manifest and systemd unit in `packaging/` on the local machine. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { get } from "node:https";
@@ -7,12 +7,14 @@ import process from "node:process";
 import { test } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { hasProgram, type TestProcess, until, withSandbox } from "../process/support.ts";
+import { hasProgram, withSandbox } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 const IDS = [1, 2, 3];
 
-/** The status of a probe, which takes any certificate; undefined while nobody answers. */
+/** Returns a probe's HTTP status, or undefined on a connection error. Skips TLS verification. */
 function probe(port: number, path: string): Promise<number | undefined> {
   const options = { host: "127.0.0.1", port, path, rejectUnauthorized: false, agent: false };
   return new Promise((resolve) => {
@@ -24,7 +26,7 @@ function probe(port: number, path: string): Promise<number | undefined> {
 }
 
 fullTest(
-  "the pods of Kubernetes found a cluster, and one that waits for it is alive and not ready",
+  "the Kubernetes pods bootstrap a cluster, and a waiting pod is live but not ready",
   {
     timeout: 180_000,
   },
@@ -41,7 +43,7 @@ fullTest(
       const ports = await reservePorts(2 * IDS.length);
       const portOf = (id: number, port: string): number =>
         ports[2 * (id - 1) + (port === "2379" ? 0 : 1)]!;
-      const certificates = join(sandbox.folder, "certs");
+      const certificates = join(sandbox.directory, "certs");
       const certify = async (...more: string[]): Promise<void> => {
         const { code, stderr } = await sandbox.run(["cert", ...more, "--dir", certificates]);
         assert.equal(code, 0, stderr);
@@ -52,11 +54,11 @@ fullTest(
           arg.replaceAll("$(ID)", `${id}`)
             .replace(
               /flaredb-(\d)\.flaredb:(\d+)/g,
-              (_, one, port) => `127.0.0.1:${portOf(+one, port)}`,
+              (_, pod, port) => `127.0.0.1:${portOf(+pod, port)}`,
             )
             .replace(/0\.0\.0\.0:(\d+)/, (_, port) => `127.0.0.1:${portOf(id, port)}`)
             .replace("/certs", certificates)
-            .replace("/data", join(sandbox.folder, `${id}`))
+            .replace("/data", join(sandbox.directory, `${id}`))
         ));
       for (const id of IDS) {
         await certify("node", "--id", `${id}`, "--cluster-id", "shop", "--hosts", "127.0.0.1");
@@ -77,13 +79,13 @@ fullTest(
     }),
 );
 
-test("systemd takes the unit", {
+test("systemd-analyze accepts the unit file", {
   skip: hasProgram("systemd-analyze") ? false : "systemd-analyze is not installed",
 }, () =>
   withSandbox(async (sandbox) => {
     const unit = readSource("packaging/flaredb.service");
     const command = /^ExecStart=(\S+) start /m.exec(unit)![1]!;
-    const path = join(sandbox.folder, "flaredb.service");
+    const path = join(sandbox.directory, "flaredb.service");
     writeFileSync(path, unit.replace(command, process.execPath));
     const { code, stderr } = await sandbox.runProgram("systemd-analyze", ["verify", path]);
     assert.deepEqual([code, stderr], [0, ""]);

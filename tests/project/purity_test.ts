@@ -1,4 +1,4 @@
-/** The consensus core is pure, and the check that says so can see what is not. */
+/** Tests that the Raft core uses no runtime globals, and that the purity check detects them. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,16 +10,16 @@ fullTest("the core type-checks alone with the ES library only", () => {
   assert.deepEqual(purityViolations(), []);
 });
 
-fullTest("a global of a browser, of Node or of Deno is a type error", () => {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-purity-"));
+fullTest("browser, Node and Deno globals are type errors", () => {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-purity-"));
   try {
     for (const name of ["setTimeout", "process", "Deno", "console", "TextEncoder"]) {
-      const path = join(folder, `${name}.ts`);
+      const path = join(directory, `${name}.ts`);
       writeFileSync(path, `export const value: unknown = ${name};\n`);
       const [error] = typeErrors([path]);
       assert.match(error ?? "", new RegExp(`:1: Cannot find name '${name}'`));
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });

@@ -1,10 +1,12 @@
-/** The documented commands for three machines, run as they stand there, but on this machine. */
+/** Runs the documented three-machine deployment commands on loopback. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { type Sandbox, type TestProcess, until, withSandbox } from "../process/support.ts";
+import { type Sandbox, withSandbox } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
+import type { TestProcess } from "../harness/process.ts";
+import { until } from "../harness/wait.ts";
 
 const NODES = [1, 2, 3];
 
@@ -19,7 +21,7 @@ function commands(): string[][] {
   return words.map(([, ...args]) => args);
 }
 
-/** The three machines are this one, and the folders in the sandbox. */
+/** Rewrites the documented hosts and directories to loopback and the sandbox. */
 class OneMachine {
   readonly #sandbox: Sandbox;
   readonly #ports: readonly number[];
@@ -29,14 +31,14 @@ class OneMachine {
     this.#ports = ports;
   }
 
-  /** The arguments of node 1 on the page, for a node here. */
+  /** Adapts the documented arguments of node 1 to a local node. */
   argumentsFor(id: number, args: readonly string[]): string[] {
     const own = args.map((arg, at) => args[at - 1] === "--id" ? `${id}` : arg);
     return own.map((arg) =>
       arg.replace(/10\.0\.0\.(\d):23(79|80)/g, (_, node, kind) => this.#address(+node, kind))
         .replaceAll("10.0.0.1", "127.0.0.1").replaceAll("node-1.", `node-${id}.`)
-        .replace(/^certs/, join(this.#sandbox.folder, "certs"))
-        .replace("/var/lib/flaredb", join(this.#sandbox.folder, `node-${id}`))
+        .replace(/^certs/, join(this.#sandbox.directory, "certs"))
+        .replace("/var/lib/flaredb", join(this.#sandbox.directory, `node-${id}`))
     );
   }
 
@@ -45,7 +47,7 @@ class OneMachine {
   }
 }
 
-fullTest("the documented commands make a cluster of three with certificates, and write to it", {
+fullTest("the documented commands start a three-node TLS cluster and write to it", {
   timeout: 180_000,
 }, () =>
   withSandbox(async (sandbox) => {
@@ -60,7 +62,7 @@ fullTest("the documented commands make a cluster of three with certificates, and
     for (const id of NODES) await run(id, certificate!);
     await run(1, client!);
     const nodes = NODES.map((id): TestProcess => sandbox.flaredb(machine.argumentsFor(id, start!)));
-    await until("three nodes that serve", () => {
+    await until("all three nodes to serve clients", () => {
       for (const node of nodes) assert.ok(node.isRunning, node.transcript());
       return nodes.every(({ standardError }) => standardError.includes("serving clients"));
     });

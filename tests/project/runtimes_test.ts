@@ -1,9 +1,11 @@
-/** What a runtime cannot do stands in one list, and no test makes an exception for one. */
+/**
+ * Tests that runtime limitations are listed in `tests/runtimes.json` and cause no skipped tests.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSource, sourceFiles } from "../../scripts/project_files.ts";
 
-/** Something a runtime cannot do, and what is done instead. */
+/** A runtime limitation and its workaround. */
 interface RuntimeLimit {
   readonly runtime: string;
   readonly cannot: string;
@@ -11,7 +13,7 @@ interface RuntimeLimit {
   readonly instead: string;
 }
 
-test("the list names runtimes that exist, what they cannot do, why, and what is done instead", () => {
+test("every runtime limitation names a runtime, a reason and a workaround", () => {
   const limits: RuntimeLimit[] = JSON.parse(readSource("tests/runtimes.json"));
   for (const limit of limits) {
     assert.match(limit.runtime, /^(Deno|Node|Bun)/);
@@ -19,7 +21,7 @@ test("the list names runtimes that exist, what they cannot do, why, and what is 
   }
 });
 
-test("the whole suite runs on every runtime: no test skips for one", () => {
+test("no test is skipped for a particular runtime", () => {
   const skipping = sourceFiles("tests").filter((path) =>
     path !== "tests/project/runtimes_test.ts" &&
     /skip\w*[:=(][^,;]*(versions|[rR]untime|typeof (Deno|Bun))/.test(readSource(path))

@@ -8,7 +8,12 @@ import { commandOf, runProcess, withDirectory } from "../harness/sweeps/sweep.ts
 
 /** Unsets the variable that makes a nested `node --test` skip its files. */
 function run(...args: string[]) {
-  return runProcess(["env", "-u", "NODE_TEST_CONTEXT", ...commandOf("../test.ts", args)]);
+  return runProcess([
+    "env",
+    "-u",
+    "NODE_TEST_CONTEXT",
+    ...commandOf("../../../scripts/test.ts", args),
+  ]);
 }
 
 test("a full-tier test runs only with --full, and its failure fails the task", () =>

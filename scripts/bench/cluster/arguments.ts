@@ -1,5 +1,5 @@
 /**
- * The command line of the benchmark.
+ * Command-line options of the cluster benchmark.
  *
  * @module
  */
@@ -12,11 +12,11 @@ import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
 import type { SystemChoice } from "./systems.ts";
 import { VALUE_BYTES_MIN } from "./workload.ts";
 
-/** What the benchmark was asked for. */
+/** Parsed benchmark options. */
 export interface BenchArguments extends BenchmarkOptions, SystemChoice {
-  /** How often each system is measured, all in turn. */
+  /** Number of measurements per system. Systems alternate within each round. */
   readonly rounds: number;
-  /** How the figures are written in the end. */
+  /** Output format of the results. */
   readonly output: "tables" | "json" | "docs";
 }
 
@@ -25,7 +25,7 @@ const OPERATIONS = ["put", "get", "mix"] as const;
 /** Parses the command line. `command` determines how usage errors are reported. */
 export function parseArguments(
   args: readonly string[],
-  command: Command = task("bench:cluster"),
+  command: Command = task("bench cluster"),
 ): BenchArguments {
   const counts = list(integer(1, 4096));
   const values = command

@@ -1,6 +1,6 @@
 /**
- * One system measured: for each number of clients first puts, then linearizable gets of what was
- * put; at the end every key is read from every member and compared with what its client wrote.
+ * Benchmarks one system. For each client count it runs puts, then linearizable gets. Finally it
+ * reads every key from every member and verifies the value.
  *
  * @module
  */
@@ -8,114 +8,112 @@
 import { METHODS } from "../../../src/etcd/api/methods.ts";
 import { type Counters, EtcdClient } from "../../../src/etcd/mod.ts";
 import { goProgram } from "../go_program.ts";
-import { Cluster, type System } from "./cluster.ts";
+import { type Cluster, startCluster, type System } from "./cluster.ts";
 import { Http2Connection } from "./http2_connection.ts";
 import { GoLoad } from "./go_load.ts";
 import { Load, type Loader, type Operation } from "./load.ts";
 import {
   type Batching,
   batching,
+  cpuSeconds,
   difference,
   machineSeconds,
   median,
   percentile,
-  processorSeconds,
   residentMib,
   sum,
 } from "./measurements.ts";
-import { ClientWork } from "./workload.ts";
+import { ClientWorkload } from "./workload.ts";
 
-/** How a system is measured. */
+/** Benchmark parameters. */
 export interface BenchmarkOptions {
-  /** What the clients do, one after the other. */
+  /** Operations to measure, in order. */
   readonly operations: readonly Operation[];
-  /** Numbers of clients, each measured by itself. */
+  /** Client counts, each measured separately. */
   readonly clients: readonly number[];
-  /** The same for clients in Go, which put and get only. */
+  /** Client counts for etcd's Go client, which runs only puts and gets. */
   readonly goClients: readonly number[];
-  /** How long each load is measured, in seconds. */
+  /** Duration of each measurement. */
   readonly seconds: number;
-  /** How long puts, and then gets, load a new cluster before, in seconds: runtimes compile what runs often. */
+  /** Duration of the JIT warm-up, once for puts and once for gets. */
   readonly warmupSeconds: number;
-  /** Bytes of a value. */
   readonly valueBytes: number;
-  /** Whom the clients talk to: the connections are spread over all members, or go to the leader. */
+  /** Whether clients connect to all members or only to the leader. */
   readonly target: "all" | "leader";
-  /** Connections to each member, at most one a client. */
+  /** Connections per member. The total never exceeds the client count. */
   readonly connectionsPerMember: number;
-  /** Where the members keep their data, on the disk that is measured. */
+  /** Parent of the data directories, on the disk to measure. */
   readonly directory: string;
 }
 
-/** One load measured. */
+/** Result for one operation and client count. */
 export interface Measurement {
   readonly operation: Operation;
-  /** Who makes the calls: this process, or etcd's client for Go. */
+  /** Load generator: this process or etcd's Go client. */
   readonly loader: "own" | "clientv3";
   readonly clients: number;
-  /** Calls answered while it was measured. */
+  /** Calls completed during the measurement. */
   readonly calls: number;
   readonly callsPerSecond: number;
   readonly medianMs: number;
   readonly percentile99Ms: number;
-  /** Seconds of processor time of the three members for 1,000 calls. */
+  /** CPU seconds of all three members per 1,000 calls. */
   readonly serverSecondsPer1000: number;
-  /** Cores the three members kept busy. */
+  /** CPU usage of the three members, in cores. */
   readonly serverCores: number;
-  /** Cores the load generator kept busy. */
+  /** CPU usage of the load generator, in cores. */
   readonly loadCores: number;
-  /** Cores that all other processes kept busy, which makes the figures worse. */
+  /** CPU usage of unrelated processes, in cores. A high value makes the result unreliable. */
   readonly otherCores: number;
-  /** Undefined for a system that does not tell. */
+  /** Batch sizes, or undefined if the system exposes no counters. */
   readonly batching: Batching | undefined;
-  /** What all members together counted meanwhile, by name; empty for a system that does not tell. */
+  /** Counter increments summed over all members. Empty if the system exposes no counters. */
   readonly counted: Counters;
-  /** Calls that failed, over the whole load. */
+  /** Failed calls, including those outside the measured interval. */
   readonly failed: number;
   readonly firstFailure: string;
 }
 
-/** What came of one system. */
+/** Results of one round for one system. */
 export interface SystemResult {
   readonly system: string;
-  /** Memory of a member before any load, in MiB: the median of the three. */
+  /** Median resident memory of the members before any load. */
   readonly idleMib: number;
   readonly measurements: readonly Measurement[];
-  /** Pairs read from members in the end and found right, over all members. */
+  /** Key-value pairs read back and verified, summed over all members. */
   readonly pairsVerified: number;
 }
 
 const PAGE_KEYS = 500;
-/** How many clients load a cluster before the first measurement. */
 const WARMUP_CLIENTS = 64;
-/** How long a load runs before it is measured. */
+/** Time that a load runs before its measurement starts. */
 const SETTLE_SECONDS = 1;
 
-/** Measures one system. @throws Error by rejection when an answer was wrong or a member ended. */
+/** Benchmarks one system. Rejects if a response is incorrect or a member exits. */
 export async function benchmark(
   system: System,
   options: BenchmarkOptions,
   report: (measurement: Measurement) => void,
 ): Promise<SystemResult> {
-  const cluster = await Cluster.start(system, options.directory);
+  const cluster = await startCluster(system, options.directory);
   const control: Http2Connection[] = [];
   try {
     for (const endpoint of cluster.endpoints) control.push(await Http2Connection.connect(endpoint));
-    const idleMib = median(cluster.pids.map(residentMib));
+    const idleMib = median(cluster.members.pids.map(residentMib));
     const measurements: Measurement[] = [];
     const add = (measurement: Measurement): void => {
       measurements.push(measurement);
       report(measurement);
     };
     const run = new Run(system, cluster, control, options);
-    const everything = worksOf("bench/warm", WARMUP_CLIENTS, options);
+    const everything = createWorkloads("bench/warm", WARMUP_CLIENTS, options);
     for (const operation of ["put", "get"] as const) await run.warmUp(operation, everything);
     for (const clients of options.clients) {
-      const works = worksOf(`bench/${clients}`, clients, options);
-      everything.push(...works);
-      // Gets need something to read.
-      if (!options.operations.includes("put")) await run.warmUp("put", works);
-      for (const operation of options.operations) add(await run.measure(operation, works));
+      const workloads = createWorkloads(`bench/${clients}`, clients, options);
+      everything.push(...workloads);
+      // Write keys for the gets to read.
+      if (!options.operations.includes("put")) await run.warmUp("put", workloads);
+      for (const operation of options.operations) add(await run.measure(operation, workloads));
     }
     const program = options.goClients.length > 0 ? goProgram() : undefined;
     for (const clients of program === undefined ? [] : options.goClients) {
@@ -123,11 +121,11 @@ export async function benchmark(
         add(await run.measureGo(program!, operation, clients));
       }
     }
-    cluster.checkRunning();
+    cluster.members.checkRunning();
     const pairsVerified = await verify(cluster.endpoints, everything);
     return { system: system.name, idleMib, measurements, pairsVerified };
   } catch (error) {
-    cluster.checkRunning();
+    cluster.members.checkRunning();
     throw error;
   } finally {
     for (const connection of control) connection.close();
@@ -135,15 +133,19 @@ export async function benchmark(
   }
 }
 
-function worksOf(prefix: string, clients: number, { valueBytes }: BenchmarkOptions): ClientWork[] {
+function createWorkloads(
+  prefix: string,
+  clients: number,
+  { valueBytes }: BenchmarkOptions,
+): ClientWorkload[] {
   return Array.from(
     { length: clients },
-    (_, client) => new ClientWork(prefix, client, clients, valueBytes),
+    (_, client) => new ClientWorkload(prefix, client, clients, valueBytes),
   );
 }
 
-/** What is read at one moment of a load. */
-interface Moment {
+/** Wall clock and CPU time readings taken together. */
+interface Sample {
   readonly atMs: number;
   readonly serverSeconds: number;
   readonly loadSeconds: number;
@@ -168,19 +170,19 @@ class Run {
     this.#options = options;
   }
 
-  /** Loads the cluster without measuring. */
-  warmUp(operation: Operation, works: readonly ClientWork[]): Promise<void> {
-    return this.#withConnections(works.length, async (connections) => {
-      const load = new Load(operation, works, connections);
+  /** Applies load without measuring it. */
+  warmUp(operation: Operation, workloads: readonly ClientWorkload[]): Promise<void> {
+    return this.#withConnections(workloads.length, async (connections) => {
+      const load = new Load(operation, workloads, connections);
       await seconds(this.#options.warmupSeconds);
       await load.stop();
     });
   }
 
-  measure(operation: Operation, works: readonly ClientWork[]): Promise<Measurement> {
-    return this.#withConnections(works.length, async (connections) => {
-      const measured = await this.#measure(new Load(operation, works, connections));
-      return { operation, loader: "own", clients: works.length, ...measured };
+  measure(operation: Operation, workloads: readonly ClientWorkload[]): Promise<Measurement> {
+    return this.#withConnections(workloads.length, async (connections) => {
+      const measured = await this.#measure(new Load(operation, workloads, connections));
+      return { operation, loader: "own", clients: workloads.length, ...measured };
     });
   }
 
@@ -194,10 +196,10 @@ class Run {
   async #measure(load: Loader) {
     await seconds(SETTLE_SECONDS);
     const countersBefore = await this.#counters();
-    const before = this.#moment(load);
+    const before = this.#sample(load);
     load.measure();
     await seconds(this.#options.seconds);
-    const after = this.#moment(load);
+    const after = this.#sample(load);
     const latencies = await load.measured();
     const counted = difference(countersBefore, await this.#counters());
     await load.stop();
@@ -205,14 +207,14 @@ class Run {
       ...compare(latencies.length, before, after),
       medianMs: percentile(latencies, 0.5),
       percentile99Ms: percentile(latencies, 0.99),
-      batching: this.#system.counts ? batching(counted) : undefined,
+      batching: this.#system.hasCounters ? batching(counted) : undefined,
       counted,
       failed: load.failed,
       firstFailure: load.firstFailure,
     };
   }
 
-  /** Whom each connection goes to: round the members, the leader first, so that few clients use few. */
+  /** Assigns an endpoint to each connection, round-robin starting at the leader. */
   #endpoints(clients: number): string[] {
     const { target, connectionsPerMember } = this.#options;
     const endpoints = this.#cluster.endpoints.slice(0, target === "leader" ? 1 : undefined);
@@ -236,27 +238,29 @@ class Run {
   }
 
   async #counters(): Promise<Counters> {
-    if (!this.#system.counts) return {};
-    const answers = await Promise.all(
-      this.#control.map((connection) => connection.ask(METHODS.counters.path, new Uint8Array())),
+    if (!this.#system.hasCounters) return {};
+    const responses = await Promise.all(
+      this.#control.map((connection) =>
+        connection.request(METHODS.counters.path, new Uint8Array())
+      ),
     );
-    return sum(answers.map((answer) => {
-      const { counters } = METHODS.counters.response.decode(answer);
+    return sum(responses.map((response) => {
+      const { counters } = METHODS.counters.response.decode(response);
       return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
     }));
   }
 
-  #moment(load: Loader): Moment {
+  #sample(load: Loader): Sample {
     return {
       atMs: performance.now(),
-      serverSeconds: processorSeconds(this.#cluster.pids),
-      loadSeconds: load.processorSeconds(),
+      serverSeconds: cpuSeconds(this.#cluster.members.pids),
+      loadSeconds: load.cpuSeconds(),
       machineSeconds: machineSeconds(),
     };
   }
 }
 
-function compare(calls: number, before: Moment, after: Moment) {
+function compare(calls: number, before: Sample, after: Sample) {
   const elapsedSeconds = (after.atMs - before.atMs) / 1000;
   const serverSeconds = after.serverSeconds - before.serverSeconds;
   const loadSeconds = after.loadSeconds - before.loadSeconds;
@@ -272,20 +276,19 @@ function compare(calls: number, before: Moment, after: Moment) {
 }
 
 /**
- * Reads every key from every member, linearizably, and compares. Returns how many pairs were right.
- *
- * @throws Error by rejection when one is missing or wrong.
+ * Reads every key linearizably from every member and returns the number of verified pairs. Rejects
+ * if a key is missing or has the wrong value.
  */
 async function verify(
   endpoints: readonly string[],
-  works: readonly ClientWork[],
+  workloads: readonly ClientWorkload[],
 ): Promise<number> {
   let verified = 0;
   for (const endpoint of endpoints) {
     const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: 30_000 });
     try {
       const found = await readAll(client);
-      for (const work of works) {
+      for (const work of workloads) {
         for (const key of work.written) {
           const name = work.nameOf(key).toString("latin1");
           const value = found.get(name);

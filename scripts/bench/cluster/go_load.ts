@@ -1,5 +1,5 @@
 /**
- * The load that etcd's own client for Go makes, in a process of its own: `../go/load.go`.
+ * Drives `../go/load.go`, a load generator that uses etcd's Go client.
  *
  * @module
  */
@@ -8,9 +8,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Loader, Operation } from "./load.ts";
-import { processorSeconds } from "./measurements.ts";
+import { cpuSeconds } from "./measurements.ts";
 
-/** Clients of `clientv3` at work. */
+/** A load generator that runs `clientv3` clients in a child process. */
 export class GoLoad implements Loader {
   failed = 0;
   firstFailure = "";
@@ -24,7 +24,9 @@ export class GoLoad implements Loader {
     this.#lines = createInterface(this.#child.stdout!)[Symbol.asyncIterator]();
   }
 
-  /** Starts them; each of `endpoints` gets a connection. Resolves once they have written their keys. */
+  /**
+   * Starts the clients with one connection per endpoint, and waits until their keys are written.
+   */
   static async start(
     program: string,
     operation: Operation,
@@ -49,8 +51,8 @@ export class GoLoad implements Loader {
     return Float64Array.from(latencies as number[]).sort();
   }
 
-  processorSeconds(): number {
-    return processorSeconds([this.#child.pid!]);
+  cpuSeconds(): number {
+    return cpuSeconds([this.#child.pid!]);
   }
 
   async stop(): Promise<void> {
@@ -58,10 +60,12 @@ export class GoLoad implements Loader {
     await this.#ended;
   }
 
-  /** @throws Error by rejection when it has ended, which it does after a wrong answer. */
+  /**
+   * Reads a line of output. Rejects if the process has exited, as it does on an incorrect response.
+   */
   async #read(): Promise<string> {
     const { value, done } = await this.#lines.next();
-    if (done) throw new Error("the clients in Go have ended");
+    if (done) throw new Error("the Go load generator exited unexpectedly");
     return value;
   }
 }

@@ -1,8 +1,7 @@
 /**
- * A connection that makes unary gRPC calls at the least cost, for a load generator that shares the
- * machine with what it measures: HTTP/2 frames straight over a socket, request headers from HPACK's
- * tables, all that is written in one turn in one piece, and response headers left unread. A call
- * counts as answered when a message came; a status that is not OK comes without one.
+ * A minimal unary gRPC client, for a load generator that shares its CPU with the servers. It writes
+ * HTTP/2 frames directly to a socket, coalesces writes, and skips response headers. A call succeeds
+ * if a response message arrives, since an error status carries no message.
  *
  * @module
  */
@@ -12,19 +11,19 @@ import { connect, type Socket } from "node:net";
 import { Flag, Frame, FRAME_HEADER_BYTES, GRPC_PREFIX_BYTES, Setting } from "./http2_frames.ts";
 import { RequestHeaders } from "./http2_headers.ts";
 
-/** Takes the bytes of the response, which are valid during the call only, or why there are none. */
-export type Answered = (message: Uint8Array | undefined, failure: string) => void;
+/** Receives the response message, which is valid only during the callback, or a failure reason. */
+export type ResponseCallback = (message: Uint8Array | undefined, failure: string) => void;
 
 interface Call {
-  readonly answered: Answered;
-  /** What has arrived of the response. */
+  readonly callback: ResponseCallback;
+  /** Response bytes received so far. */
   body: Buffer | undefined;
 }
 
 interface Waiting {
   readonly path: string;
   readonly message: Uint8Array;
-  readonly answered: Answered;
+  readonly callback: ResponseCallback;
 }
 
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -33,7 +32,7 @@ const WINDOW_DEFAULT = 65_535;
 const WINDOW_RENEWED_BELOW = 0x4000_0000;
 const STREAM_WINDOW = 16 * 1024 * 1024;
 
-/** One connection, without TLS. */
+/** A plaintext HTTP/2 connection. */
 export class Http2Connection {
   readonly #socket: Socket;
   readonly #headers: RequestHeaders;
@@ -43,11 +42,11 @@ export class Http2Connection {
   #outputBytes = 0;
   #input: Buffer | undefined;
   #reading = false;
-  /** What may still be sent on the whole connection, and on a new stream. */
+  /** Remaining flow-control window of the connection, in bytes. */
   #sendWindow = WINDOW_DEFAULT;
   #streamWindow = WINDOW_DEFAULT;
   #receiveWindow = WINDOW_MAX;
-  /** Calls that wait for the window. */
+  /** Calls blocked by flow control. */
   #waiting: Waiting[] = [];
   #failure: string | undefined;
 
@@ -61,7 +60,7 @@ export class Http2Connection {
     this.#open();
   }
 
-  /** Connects to `host:port`. @throws Error by rejection when nobody listens there. */
+  /** Connects to `host:port`. */
   static connect(endpoint: string): Promise<Http2Connection> {
     const [host, port] = endpoint.split(":");
     return new Promise((resolve, reject) => {
@@ -75,20 +74,20 @@ export class Http2Connection {
   }
 
   /**
-   * Makes a call; it leaves with the next `flush`, or at the end of what is being read. `message` is
-   * copied.
+   * Queues a call with a copy of `message`. The call is sent by the next `flush`, or once the
+   * current input chunk has been processed.
    */
-  call(path: string, message: Uint8Array, answered: Answered): void {
-    if (this.#failure !== undefined) return answered(undefined, this.#failure);
+  call(path: string, message: Uint8Array, callback: ResponseCallback): void {
+    if (this.#failure !== undefined) return callback(undefined, this.#failure);
     const bytes = GRPC_PREFIX_BYTES + message.length;
     if (bytes > this.#sendWindow || bytes > this.#streamWindow) {
-      this.#waiting.push({ path, message: Uint8Array.from(message), answered });
+      this.#waiting.push({ path, message: Uint8Array.from(message), callback });
       return;
     }
     this.#sendWindow -= bytes;
     const stream = this.#nextStream;
     this.#nextStream += 2;
-    this.#calls.set(stream, { answered, body: undefined });
+    this.#calls.set(stream, { callback, body: undefined });
     const headers = this.#headers.encode(path);
     this.#frameHeader(Frame.headers, Flag.endHeaders, stream, headers.length);
     this.#append(headers);
@@ -99,8 +98,8 @@ export class Http2Connection {
     this.#append(message);
   }
 
-  /** Makes a call and waits for its response. @throws Error by rejection when there is none. */
-  ask(path: string, message: Uint8Array): Promise<Uint8Array> {
+  /** Sends a call immediately and returns its response. Rejects if the call fails. */
+  request(path: string, message: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       this.call(path, message, (response, failure) => {
         if (response === undefined) reject(new Error(`${path}: ${failure}`));
@@ -110,22 +109,22 @@ export class Http2Connection {
     });
   }
 
-  /** Sends what was written. */
+  /** Writes the buffered frames to the socket. */
   flush(): void {
     if (this.#outputBytes === 0 || this.#reading) return;
     this.#socket.write(Buffer.from(this.#output.subarray(0, this.#outputBytes)));
     this.#outputBytes = 0;
   }
 
-  /** Cuts the connection; calls under way fail. */
+  /** Closes the connection and fails in-flight calls. */
   close(): void {
-    this.#fail("the connection was closed here");
+    this.#fail("the connection was closed locally");
     this.#socket.destroy();
   }
 
   #open(): void {
     this.#append(Buffer.from(PREFACE, "latin1"));
-    // Without a table the server's headers change no state, and need not be read.
+    // With the HPACK dynamic table disabled, response headers are stateless and can be skipped.
     this.#frameHeader(Frame.settings, 0, 0, 12);
     this.#writeSetting(Setting.headerTableBytes, 0);
     this.#writeSetting(Setting.initialWindow, STREAM_WINDOW);
@@ -155,7 +154,9 @@ export class Http2Connection {
       case Frame.data:
         return this.#receiveData(flags, stream, payload);
       case Frame.headers:
-        if ((flags & Flag.endStream) !== 0) this.#end(stream, "it ended with a status, no message");
+        if ((flags & Flag.endStream) !== 0) {
+          this.#end(stream, "received a status without a message");
+        }
         return;
       case Frame.resetStream:
         return this.#end(stream, `the stream was reset with code ${payload.readUInt32BE(0)}`);
@@ -167,7 +168,7 @@ export class Http2Connection {
         this.#frameHeader(Frame.ping, Flag.acknowledge, 0, payload.length);
         return this.#append(payload);
       case Frame.goAway:
-        return this.#fail(`the server is going away, code ${payload.readUInt32BE(4)}`);
+        return this.#fail(`received GOAWAY with code ${payload.readUInt32BE(4)}`);
       case Frame.windowUpdate:
         if (stream === 0) this.#sendWindow += payload.readUInt32BE(0);
         return this.#sendWaiting();
@@ -183,23 +184,23 @@ export class Http2Connection {
     if ((flags & Flag.padded) !== 0) payload = payload.subarray(1, payload.length - payload[0]);
     const call = this.#calls.get(stream);
     if (call === undefined) return;
-    // Read before this turn ends; only a message in parts must outlive it.
+    // A complete message is consumed synchronously. Only a fragmented message needs a copy.
     if (call.body === undefined && isWholeMessage(payload)) {
       this.#calls.delete(stream);
-      return call.answered(payload.subarray(GRPC_PREFIX_BYTES), "");
+      return call.callback(payload.subarray(GRPC_PREFIX_BYTES), "");
     }
     call.body = call.body === undefined
       ? Buffer.from(payload)
       : Buffer.concat([call.body, payload]);
     if (!isWholeMessage(call.body)) return;
     this.#calls.delete(stream);
-    call.answered(call.body.subarray(GRPC_PREFIX_BYTES), "");
+    call.callback(call.body.subarray(GRPC_PREFIX_BYTES), "");
   }
 
   #end(stream: number, failure: string): void {
     const call = this.#calls.get(stream);
     this.#calls.delete(stream);
-    call?.answered(undefined, failure);
+    call?.callback(undefined, failure);
   }
 
   #receiveSettings(payload: Buffer): void {
@@ -208,7 +209,7 @@ export class Http2Connection {
       const setting = payload.readUInt16BE(at);
       if (setting === Setting.initialWindow) this.#streamWindow = value;
       if (setting === Setting.headerTableBytes && value < RequestHeaders.tableBytes) {
-        this.#fail(`the server keeps only ${value} bytes of headers`);
+        this.#fail(`the server's HPACK table is too small: ${value} bytes`);
       }
     }
     this.#frameHeader(Frame.settings, Flag.acknowledge, 0, 0);
@@ -218,7 +219,7 @@ export class Http2Connection {
   #sendWaiting(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const { path, message, answered } of waiting) this.call(path, message, answered);
+    for (const { path, message, callback } of waiting) this.call(path, message, callback);
   }
 
   #fail(failure: string): void {
@@ -227,7 +228,7 @@ export class Http2Connection {
     const calls = [...this.#calls.values(), ...this.#waiting];
     this.#calls.clear();
     this.#waiting = [];
-    for (const { answered } of calls) answered(undefined, failure);
+    for (const { callback } of calls) callback(undefined, failure);
   }
 
   #frameHeader(type: number, flags: number, stream: number, length: number): void {

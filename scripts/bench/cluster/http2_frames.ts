@@ -1,16 +1,16 @@
 /**
- * The numbers of HTTP/2 (RFC 9113) and of gRPC over it that the load generator needs.
+ * HTTP/2 (RFC 9113) and gRPC framing constants for the load generator.
  *
  * @module
  */
 
-/** Bytes before the payload of each frame. */
+/** Size of an HTTP/2 frame header. */
 export const FRAME_HEADER_BYTES = 9;
 
-/** Bytes before each message of gRPC: whether it is compressed, and its length. */
+/** Size of the gRPC message prefix: compression flag and length. */
 export const GRPC_PREFIX_BYTES = 5;
 
-/** Types of frames. */
+/** HTTP/2 frame types. */
 export const Frame = {
   data: 0,
   headers: 1,
@@ -21,8 +21,8 @@ export const Frame = {
   windowUpdate: 8,
 } as const;
 
-/** Flags of frames. */
+/** HTTP/2 frame flags. */
 export const Flag = { acknowledge: 1, endStream: 1, endHeaders: 4, padded: 8 } as const;
 
-/** Parameters of a settings frame. */
+/** SETTINGS parameter identifiers. */
 export const Setting = { headerTableBytes: 1, initialWindow: 4 } as const;

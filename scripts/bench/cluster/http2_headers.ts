@@ -1,6 +1,6 @@
 /**
- * The headers of gRPC requests as HPACK (RFC 7541): sent in full once, then by their places in the
- * table that the server keeps, as any client does.
+ * HPACK (RFC 7541) encoding of gRPC request headers. Each header is sent as a literal once, and as
+ * a dynamic table index afterwards.
  *
  * @module
  */
@@ -9,9 +9,9 @@ import { Buffer } from "node:buffer";
 
 type Header = readonly [name: string, value: string];
 
-/** Headers that the static table holds whole. */
+/** Static table indexes of complete headers. */
 const WHOLE: Readonly<Record<string, number>> = { ":method POST": 3, ":scheme http": 6 };
-/** Names that it holds. */
+/** Static table indexes of header names. */
 const NAMES: Readonly<Record<string, number>> = {
   ":authority": 1,
   ":path": 4,
@@ -21,22 +21,22 @@ const NAMES: Readonly<Record<string, number>> = {
 const STATIC_HEADERS = 61;
 const ENTRY_OVERHEAD_BYTES = 32;
 
-/** Encodes the headers of the calls of one connection. */
+/** Request header encoder for one connection. */
 export class RequestHeaders {
-  /** What the server must be willing to remember. */
+  /** Minimum dynamic table size that the server must allow. */
   static readonly tableBytes = 1024;
   readonly #authority: string;
-  /** As the server's table is, newest first. */
+  /** Mirror of the server's dynamic table, newest entry first. */
   readonly #table: string[] = [];
   #tableBytes = 0;
-  /** Complete encodings, as long as the table does not change. */
+  /** Cached header blocks by path, valid until the dynamic table changes. */
   readonly #encoded = new Map<string, Buffer>();
 
   constructor(authority: string) {
     this.#authority = authority;
   }
 
-  /** The header block of a call of the method at `path`. */
+  /** Returns the header block for a call to the method at `path`. */
   encode(path: string): Buffer {
     const known = this.#encoded.get(path);
     if (known !== undefined) return known;
@@ -61,9 +61,9 @@ export class RequestHeaders {
 
   #encode([name, value]: Header): Buffer {
     const header = `${name} ${value}`;
-    const place = this.#table.indexOf(header);
-    const index = WHOLE[header] ?? (place < 0 ? undefined : STATIC_HEADERS + 1 + place);
-    // All indices here are below 127, and lengths too, so each is one byte.
+    const position = this.#table.indexOf(header);
+    const index = WHOLE[header] ?? (position < 0 ? undefined : STATIC_HEADERS + 1 + position);
+    // All indexes and lengths are below 127, so each fits in one byte.
     if (index !== undefined) return Buffer.from([0x80 | index]);
     this.#remember(header, name.length + value.length);
     const named = NAMES[name];
@@ -74,7 +74,7 @@ export class RequestHeaders {
   #remember(header: string, bytes: number): void {
     this.#tableBytes += bytes + ENTRY_OVERHEAD_BYTES;
     if (this.#tableBytes > RequestHeaders.tableBytes) {
-      throw new RangeError(`Cannot remember more than ${RequestHeaders.tableBytes} bytes`);
+      throw new RangeError(`HPACK table exceeds ${RequestHeaders.tableBytes} bytes`);
     }
     this.#table.unshift(header);
   }

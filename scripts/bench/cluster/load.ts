@@ -1,39 +1,39 @@
 /**
- * The load: every client has one call under way, and makes the next when it is answered. The clients
- * share a few connections, as they would in one process that uses the cluster.
+ * A closed-loop load generator: each client has one call in flight. Clients share a few
+ * connections, as they would in one application process.
  *
  * @module
  */
 
 import process from "node:process";
 import type { Http2Connection } from "./http2_connection.ts";
-import type { ClientWork } from "./workload.ts";
+import type { ClientWorkload } from "./workload.ts";
 
-/** What the clients do; `mix` is nine gets to a put. */
+/** Operation to benchmark. `mix` is 90% gets and 10% puts. */
 export type Operation = "put" | "get" | "mix";
 
-/** The method that puts. */
+/** gRPC path of the Put method. */
 export const PUT_PATH = "/etcdserverpb.KV/Put";
 const RANGE_PATH = "/etcdserverpb.KV/Range";
-const CALLS_A_PUT = 10;
+const CALLS_PER_PUT = 10;
 
-/** Clients at work until they are told to stop. */
+/** A running load generator. */
 export interface Loader {
-  /** Calls that failed. */
+  /** Number of failed calls. */
   readonly failed: number;
-  /** What the first of them said. */
+  /** Error message of the first failed call. */
   readonly firstFailure: string;
-  /** Begins to note how long calls take. */
+  /** Starts recording latencies. */
   measure(): void;
-  /** Ends that; the milliseconds that calls took, ascending. */
+  /** Stops recording and returns the latencies in milliseconds, in ascending order. */
   measured(): Promise<Float64Array>;
-  /** Seconds of processor time that the load has taken so far. */
-  processorSeconds(): number;
-  /** Waits for what is under way. @throws Error by rejection when an answer was wrong. */
+  /** Returns the CPU time that the load generator has used. */
+  cpuSeconds(): number;
+  /** Stops the load and waits for in-flight calls. Rejects if any response was incorrect. */
   stop(): Promise<void>;
 }
 
-/** Clients in this process. */
+/** An in-process load generator. */
 export class Load implements Loader {
   failed = 0;
   firstFailure = "";
@@ -42,18 +42,18 @@ export class Load implements Loader {
   #stopping = false;
   #running = 0;
   #calls = 0;
-  #wrong: Error | undefined;
+  #verificationError: Error | undefined;
   #finished: () => void = () => {};
 
-  /** Starts one call a client; client `i` uses connection `i` modulo their number. */
+  /** Starts one call per client. Connections are assigned round-robin. */
   constructor(
     operation: Operation,
-    works: readonly ClientWork[],
+    workloads: readonly ClientWorkload[],
     connections: readonly Http2Connection[],
   ) {
     this.#operation = operation;
-    this.#running = works.length;
-    works.forEach((work, at) => this.#next(work, connections[at % connections.length]));
+    this.#running = workloads.length;
+    workloads.forEach((work, at) => this.#next(work, connections[at % connections.length]));
     for (const connection of connections) connection.flush();
   }
 
@@ -67,7 +67,7 @@ export class Load implements Loader {
     return Promise.resolve(latencies.sort());
   }
 
-  processorSeconds(): number {
+  cpuSeconds(): number {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   }
@@ -75,13 +75,13 @@ export class Load implements Loader {
   async stop(): Promise<void> {
     this.#stopping = true;
     if (this.#running > 0) await new Promise<void>((resolve) => this.#finished = resolve);
-    if (this.#wrong !== undefined) throw this.#wrong;
+    if (this.#verificationError !== undefined) throw this.#verificationError;
   }
 
-  #next(work: ClientWork, connection: Http2Connection): void {
-    if (this.#stopping || this.#wrong !== undefined) return this.#end();
+  #next(work: ClientWorkload, connection: Http2Connection): void {
+    if (this.#stopping || this.#verificationError !== undefined) return this.#end();
     const isPutDue = this.#operation === "put" ||
-      this.#operation === "mix" && this.#calls++ % CALLS_A_PUT === 0;
+      this.#operation === "mix" && this.#calls++ % CALLS_PER_PUT === 0;
     let key = isPutDue ? -1 : work.keyToRead();
     const put = key < 0 && this.#operation !== "get";
     if (put) key = work.keyToWrite();
@@ -96,8 +96,13 @@ export class Load implements Loader {
     });
   }
 
-  /** Goes on a little later: where nothing works, a failure comes at once. */
-  #failed(work: ClientWork, connection: Http2Connection, written: number, failure: string): void {
+  /** Records a failure and continues after a delay, so that immediate failures cannot busy-loop. */
+  #failed(
+    work: ClientWorkload,
+    connection: Http2Connection,
+    written: number,
+    failure: string,
+  ): void {
     this.failed++;
     if (this.firstFailure === "") this.firstFailure = failure;
     if (written >= 0) this.#attempt(() => work.forget(written));
@@ -111,7 +116,7 @@ export class Load implements Loader {
     try {
       action();
     } catch (error) {
-      this.#wrong ??= error as Error;
+      this.#verificationError ??= error as Error;
     }
   }
 

@@ -1,6 +1,5 @@
 /**
- * What is measured beside the calls themselves: the processor time of the members, what they count,
- * and how long a sync takes.
+ * Measures CPU time, memory, member counters and fsync latency.
  *
  * @module
  */
@@ -18,13 +17,13 @@ import { cpus } from "node:os";
 import { join } from "node:path";
 import type { Counters } from "../../../src/etcd/mod.ts";
 
-/** The unit of times in /proc, which is 1/100 s on every Linux in use. */
+/** USER_HZ, the unit of CPU times in /proc on Linux. */
 const TICKS_PER_SECOND = 100;
 const USER_FIELD = 14;
 const SYSTEM_FIELD = 15;
 
-/** Seconds of processor time, user and system, that processes have used; NaN where no /proc tells. */
-export function processorSeconds(pids: readonly number[]): number {
+/** Returns the total user and system CPU time of the processes, or NaN without /proc. */
+export function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {
     let stat: string;
@@ -33,20 +32,20 @@ export function processorSeconds(pids: readonly number[]): number {
     } catch {
       return NaN;
     }
-    // The second field is the program's name, which may hold anything.
+    // Skip the second field: the program name may contain spaces and parentheses.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     ticks += Number(fields[USER_FIELD - 3]) + Number(fields[SYSTEM_FIELD - 3]);
   }
   return ticks / TICKS_PER_SECOND;
 }
 
-/** Seconds of processor time that everybody on this machine has used. */
+/** Returns the CPU time used by all processes on this machine. */
 export function machineSeconds(): number {
   const busy = cpus().map(({ times: { user, nice, sys, irq } }) => user + nice + sys + irq);
-  return busy.reduce((total, one) => total + one, 0) / 1000;
+  return busy.reduce((total, sample) => total + sample, 0) / 1000;
 }
 
-/** Memory that a process has resident, in MiB; NaN where no /proc tells. */
+/** Returns the resident memory of a process, or NaN without /proc. */
 export function residentMib(pid: number): number {
   try {
     const kibibytes = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
@@ -56,35 +55,35 @@ export function residentMib(pid: number): number {
   }
 }
 
-/** The counters of several members added up. */
+/** Sums the counters of several members. */
 export function sum(counters: readonly Counters[]): Counters {
   const total: Record<string, number> = {};
-  for (const one of counters) {
-    for (const [name, value] of Object.entries(one)) total[name] = (total[name] ?? 0) + value;
+  for (const sample of counters) {
+    for (const [name, value] of Object.entries(sample)) total[name] = (total[name] ?? 0) + value;
   }
   return total;
 }
 
-/** How well work is batched: each a ratio of counts over all members, NaN where nothing was counted. */
+/** Average batch sizes over all members. A value is NaN if there were no batches. */
 export interface Batching {
-  /** Entries in each proposal message that is handed to the core. */
+  /** Entries per proposal message passed to the Raft core. */
   readonly entriesPerProposal: number;
-  /** Log entries in each transaction, and so in each sync. */
+  /** Log entries per storage transaction, and therefore per fsync. */
   readonly entriesPerTransaction: number;
-  /** Raft messages in each frame on a connection between two members. */
+  /** Raft messages per peer transport frame. */
   readonly messagesPerFrame: number;
-  /** Reads that one round of ReadIndex serves. */
+  /** Reads served per ReadIndex round. */
   readonly readsPerRound: number;
 }
 
-/** What was counted between two moments. */
+/** Returns the counter increments between two samples. */
 export function difference(before: Counters, after: Counters): Counters {
   return Object.fromEntries(
     Object.entries(after).map(([name, value]) => [name, value - (before[name] ?? 0)]),
   );
 }
 
-/** The batching that counters of some time show. */
+/** Computes average batch sizes from counter increments. */
 export function batching(counted: Counters): Batching {
   const ratio = (many: string, few: string): number => {
     const [part, whole] = [counted[many] ?? 0, counted[few] ?? 0];
@@ -98,21 +97,21 @@ export function batching(counted: Counters): Batching {
   };
 }
 
-/** The value that a share of ascending values does not exceed; NaN for none. */
-export function percentile(ascending: Float64Array, share: number): number {
+/** Returns a quantile (0 to 1) of sorted values, or NaN if there are none. */
+export function percentile(ascending: Float64Array, quantile: number): number {
   if (ascending.length === 0) return NaN;
-  return ascending[Math.min(ascending.length - 1, Math.floor(ascending.length * share))];
+  return ascending[Math.min(ascending.length - 1, Math.floor(ascending.length * quantile))];
 }
 
-/** The value in the middle, of an even number the upper one; NaN for none. */
+/** Returns the upper median, or NaN if there are no values. */
 export function median(values: readonly number[]): number {
   return percentile(Float64Array.from(values).sort(), 0.5);
 }
 
-/** The median time of a small write with its sync in a folder, in milliseconds. */
+/** Returns the median latency of a 4 KiB write and fdatasync in `directory`. */
 export function syncMs(directory: string, times = 50): number {
-  const folder = mkdtempSync(join(directory, "flaredb-sync-"));
-  const file = openSync(join(folder, "probe"), "w");
+  const temporary = mkdtempSync(join(directory, "flaredb-sync-"));
+  const file = openSync(join(temporary, "probe"), "w");
   try {
     const durations = Float64Array.from({ length: times }, () => {
       const start = performance.now();
@@ -123,6 +122,6 @@ export function syncMs(directory: string, times = 50): number {
     return percentile(durations.sort(), 0.5);
   } finally {
     closeSync(file);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(temporary, { recursive: true, force: true });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The systems that benchmarks measure: FlareDB on each runtime, and etcd.
+ * Locates the systems to benchmark: FlareDB on each runtime, and etcd.
  *
  * @module
  */
@@ -16,23 +16,24 @@ import { etcdSystem, flaredbSystem, type RuntimeProgram, type System } from "./c
 
 const RUNTIME_VERSIONS = { deno: RUNTIMES.deno, node: RUNTIMES.node24, bun: RUNTIMES.bun };
 
-/** Where etcd is looked for beside the PATH. */
+/** Location of etcd in the user's cache directory, used if etcd is not on the PATH. */
 const ETCD = "flaredb-peers/etcd-v3.7.4/etcd";
 
-/** How to put it there: `go install` refuses it, as its module replaces others. */
-const INSTALL_ETCD = `go -C scripts/clients/go build -o ~/.cache/${ETCD} go.etcd.io/etcd/server/v3`;
+/** Command that builds etcd. `go install` rejects its module, which has replace directives. */
+const INSTALL_ETCD =
+  `go -C tests/harness/compat/clients/go build -o ~/.cache/${ETCD} go.etcd.io/etcd/server/v3`;
 
-/** What is measured. */
+/** Selection of systems to benchmark. */
 export interface SystemChoice {
-  /** The runtimes of FlareDB. */
+  /** Runtimes to run FlareDB on. */
   readonly runtimes: readonly Runtime["name"][];
-  /** More arguments for the runtime of each member, such as those of a profiler. */
+  /** Extra runtime flags for each member, such as profiler flags. */
   readonly runtimeFlags: readonly string[];
-  /** Whether etcd is measured: when it is found, always (or it is an error), or never. */
+  /** Whether to measure etcd: if installed, always (failing if it is missing), or never. */
   readonly etcd: "found" | "required" | "never";
 }
 
-/** The programs of runtimes that are there; says which are not. */
+/** Returns the available runtimes and reports the missing ones. */
 export function findPrograms(names: readonly Runtime["name"][]): RuntimeProgram[] {
   return names.flatMap((name) => {
     const found = findRuntime(RUNTIME_VERSIONS[name]);
@@ -46,22 +47,24 @@ export function findPrograms(names: readonly Runtime["name"][]): RuntimeProgram[
 }
 
 /**
- * Builds the command as npm installs it, into a folder that is removed when this process ends, and returns its
- * file. From the sources Node would take 40 MiB more, for what removes their types.
+ * Bundles the CLI into a temporary directory, as in the npm package, and returns its entry point.
+ * Running from source would add 40 MiB on Node for type stripping.
  */
 function buildCommand(): string {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-command-"));
-  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-  writeFileSync(join(folder, "package.json"), '{"type":"module"}');
-  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
-  bundleCommand(folder);
-  return join(folder, COMMAND_DIRECTORY, "main.js");
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-command-"));
+  process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+  writeFileSync(join(directory, "package.json"), '{"type":"module"}');
+  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(directory, "node_modules"));
+  bundleCommand(directory);
+  return join(directory, COMMAND_DIRECTORY, "main.js");
 }
 
-/** The systems to measure that are there; says which are not. */
+/** Returns the available systems and reports the missing ones. */
 export function findSystems({ runtimes, runtimeFlags, etcd }: SystemChoice): System[] {
   const main = buildCommand();
-  const systems = findPrograms(runtimes).map((one) => flaredbSystem(one, main, runtimeFlags));
+  const systems = findPrograms(runtimes).map((runtime) =>
+    flaredbSystem(runtime, main, runtimeFlags)
+  );
   if (etcd === "never") return systems;
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
   for (const path of ["etcd", join(cache, ETCD)]) {
@@ -74,7 +77,7 @@ export function findSystems({ runtimes, runtimeFlags, etcd }: SystemChoice): Sys
   return systems;
 }
 
-/** The first version that a program names, or nothing when it cannot be run. */
+/** Returns a program's version, or an empty string if it cannot be run. */
 function versionOf(program: string): string {
   const { stdout } = spawnSync(program, ["--version"], { encoding: "utf8" });
   return /\d+\.\d+\.\d+/.exec(stdout ?? "")?.[0] ?? "";

@@ -1,7 +1,7 @@
 /**
- * What the clients write and read. Each client has keys of its own, so that after its last write it
- * knows the one right value; a value names its key and which write it was of, and the rest of it
- * depends on both, so that a stale, foreign or damaged value is noticed.
+ * Generates benchmark requests and verifies responses. Each client owns its keys, so it knows their
+ * current values. A value is derived from its key and version, which exposes stale, misplaced and
+ * corrupt values.
  *
  * @module
  */
@@ -9,7 +9,7 @@
 import { Buffer } from "node:buffer";
 import * as pb from "../../../src/proto/generated/etcd.ts";
 
-/** Least bytes of a value: what names its key and write. */
+/** Minimum value size: the header that holds client, key and version. */
 export const VALUE_BYTES_MIN = 16;
 
 const KEYS_TOTAL = 10_000;
@@ -17,14 +17,14 @@ const PUT_VALUE_TAG = 0x12;
 const KEY_TAG = 0x0a;
 const FILLER = makeFiller();
 
-/** One client: what it has written, and what that makes it expect. */
-export class ClientWork {
+/** One client's keys and their expected values. */
+export class ClientWorkload {
   readonly #prefix: string;
   readonly #client: number;
   readonly #valueBytes: number;
-  /** How often each key was written, as acknowledged; 0: never. */
+  /** Number of acknowledged writes per key. */
   readonly #versions: Uint32Array;
-  /** Keys whose last write failed: nobody knows what they hold. */
+  /** Keys whose value is unknown because the last write failed. */
   readonly #uncertain = new Set<number>();
   readonly #written: number[] = [];
   #random: number;
@@ -38,7 +38,7 @@ export class ClientWork {
     this.#random = 0x9e3779b9 ^ Math.imul(client + 1, 0x85ebca6b);
   }
 
-  /** A key to write next: any of its own whose value is certain. */
+  /** Picks a random key to write, skipping keys whose value is unknown. */
   keyToWrite(): number {
     for (;;) {
       const key = this.#below(this.#versions.length);
@@ -46,23 +46,23 @@ export class ClientWork {
     }
   }
 
-  /** A key to read next, or -1 when none was written. */
+  /** Picks a random written key, or returns -1 if there is none. */
   keyToRead(): number {
     if (this.#written.length === 0) return -1;
     return this.#written[this.#below(this.#written.length)];
   }
 
-  /** The `PutRequest` that writes a key once more. */
+  /** Encodes a `PutRequest` for the key's next version. */
   putRequest(key: number): Uint8Array {
     return putRequest(this.nameOf(key), this.#value(key, this.#versions[key] + 1));
   }
 
-  /** The `RangeRequest` that reads a key. */
+  /** Encodes a `RangeRequest` for the key. */
   rangeRequest(key: number): Uint8Array {
     return field(KEY_TAG, this.nameOf(key));
   }
 
-  /** Takes the answer to the put of a key. @throws Error when it cannot be right. */
+  /** Records a successful put. Throws if the revision did not increase. */
   acknowledge(key: number, response: Uint8Array): void {
     const { revision } = pb.PutResponse.decode(response).header;
     if (revision <= this.#revision) {
@@ -72,15 +72,15 @@ export class ClientWork {
     if (this.#versions[key]++ === 0) this.#written.push(key);
   }
 
-  /** The put of a key failed: it may or may not have been written. */
+  /** Excludes a key after a failed put, whose outcome is unknown. */
   forget(key: number): void {
     this.#uncertain.add(key);
     if (this.#uncertain.size === this.#versions.length) throw new Error("every key is uncertain");
-    const place = this.#written.indexOf(key);
-    if (place >= 0) this.#written.splice(place, 1);
+    const index = this.#written.indexOf(key);
+    if (index >= 0) this.#written.splice(index, 1);
   }
 
-  /** Checks what a linearizable read of a key returned. @throws Error when it is not the last write. */
+  /** Throws unless a range response contains the key's last written value. */
   check(key: number, response: Uint8Array): void {
     const { kvs } = pb.RangeResponse.decode(response);
     if (kvs.length !== 1) {
@@ -89,7 +89,7 @@ export class ClientWork {
     this.checkValue(key, kvs[0].value);
   }
 
-  /** Checks the value of a key. @throws Error when it is not that of its last write. */
+  /** Throws unless `value` is the key's last written value. */
   checkValue(key: number, value: Uint8Array): void {
     const expected = this.#value(key, this.#versions[key]);
     if (Buffer.compare(expected, value) === 0) return;
@@ -99,12 +99,12 @@ export class ClientWork {
     );
   }
 
-  /** The keys whose values are certain. */
+  /** Written keys whose values are known. */
   get written(): readonly number[] {
     return this.#written;
   }
 
-  /** The name of a key. */
+  /** Returns the key bytes for a key number. */
   nameOf(key: number): Buffer {
     const name = `${this.#prefix}/${String(this.#client).padStart(4, "0")}/`;
     return Buffer.from(name + String(key).padStart(6, "0"), "latin1");
@@ -123,7 +123,7 @@ export class ClientWork {
   }
 
   #below(bound: number): number {
-    // Xorshift: the load must cost little itself.
+    // Xorshift keeps the load generator's CPU usage low.
     this.#random ^= this.#random << 13;
     this.#random ^= this.#random >>> 17;
     this.#random ^= this.#random << 5;
@@ -131,7 +131,7 @@ export class ClientWork {
   }
 }
 
-/** A `PutRequest`. */
+/** Encodes a `PutRequest`. */
 export function putRequest(key: Uint8Array, value: Uint8Array): Uint8Array {
   return Buffer.concat([field(KEY_TAG, key), field(PUT_VALUE_TAG, value)]);
 }
@@ -145,7 +145,7 @@ function field(tag: number, bytes: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(length), bytes]);
 }
 
-/** Bytes that do not repeat soon, so that nothing gains by compressing them. */
+/** Generates pseudorandom bytes, so that compression gives no advantage. */
 function makeFiller(): Buffer {
   const filler = Buffer.alloc(128 * 1024);
   let state = 0x2545f491;

@@ -43,7 +43,8 @@ func startMembers() members {
 	return all
 }
 
-// Carries out everything until nobody has work; returns how many entries member 1 applied.
+// settle processes every Ready until all members are idle. It returns the number of entries that
+// member 1 applied.
 func (all members) settle() int {
 	applied := 0
 	for busy := true; busy; {
@@ -74,11 +75,11 @@ func (all members) settle() int {
 	return applied
 }
 
-// Microseconds of processor time for so many proposals, `batch` a message.
+// benchCore returns the CPU time in microseconds for count proposals, batch per message.
 func benchCore(batch, count, roundsKept int) int64 {
 	all := startMembers()
 	command := make([]byte, 256)
-	before := processorMicros()
+	before := cpuMicros()
 	rounds := 0
 	for applied := 0; applied < count; {
 		entries := make([]*raftpb.Entry, batch)
@@ -94,5 +95,5 @@ func benchCore(batch, count, roundsKept int) int64 {
 			}
 		}
 	}
-	return processorMicros() - before
+	return cpuMicros() - before
 }

@@ -15,10 +15,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const keysAClient = 16
+const keysPerClient = 16
 
-// What one client noted.
-type notes struct {
+// clientStats holds the results of one client.
+type clientStats struct {
 	latencies []float64
 	failed    int
 	failure   string
@@ -31,8 +31,8 @@ type load struct {
 	stopping  atomic.Bool
 }
 
-// Clients that put or get, each with one call under way. Says `ready` once their keys are written. Then
-// one line of input has it note how long calls take, and the next has it print that and end.
+// benchLoad runs closed-loop clients and prints "ready" once their keys are written. The first
+// input line starts latency recording; the second prints the results and stops.
 func benchLoad(arguments []string) {
 	clients, err := strconv.Atoi(arguments[1])
 	must(err)
@@ -45,12 +45,12 @@ func benchLoad(arguments []string) {
 		connections = append(connections, connection)
 	}
 	load := &load{put: arguments[0] == "put", value: bytes.Repeat([]byte("v"), valueBytes)}
-	noted := make([]notes, clients)
+	stats := make([]clientStats, clients)
 	var writing, working sync.WaitGroup
 	writing.Add(clients)
 	for client := range clients {
 		connection := connections[client%len(connections)]
-		working.Go(func() { load.run(connection, client, &writing, &noted[client]) })
+		working.Go(func() { load.run(connection, client, &writing, &stats[client]) })
 	}
 	writing.Wait()
 	fmt.Println("ready")
@@ -66,7 +66,7 @@ func benchLoad(arguments []string) {
 		Failed    int       `json:"failed"`
 		Failure   string    `json:"failure"`
 	}{}
-	for _, one := range noted {
+	for _, one := range stats {
 		all.Latencies = append(all.Latencies, one.latencies...)
 		all.Failed += one.failed
 		if all.Failure == "" {
@@ -76,9 +76,9 @@ func benchLoad(arguments []string) {
 	must(json.NewEncoder(os.Stdout).Encode(all))
 }
 
-func (l *load) run(connection *clientv3.Client, client int, writing *sync.WaitGroup, noted *notes) {
+func (l *load) run(connection *clientv3.Client, client int, writing *sync.WaitGroup, stats *clientStats) {
 	ctx := context.Background()
-	versions := make([]int, keysAClient)
+	versions := make([]int, keysPerClient)
 	value := func(key int) string {
 		return fmt.Sprintf("%08d%08d%s", key, versions[key], l.value[16:])
 	}
@@ -88,12 +88,12 @@ func (l *load) run(connection *clientv3.Client, client int, writing *sync.WaitGr
 		_, err := connection.Put(ctx, name(key), value(key))
 		return err
 	}
-	for key := range keysAClient {
+	for key := range keysPerClient {
 		must(put(key))
 	}
 	writing.Done()
 	for call := 0; !l.stopping.Load(); call++ {
-		key := call % keysAClient
+		key := call % keysPerClient
 		begun := time.Now()
 		var err error
 		if l.put {
@@ -102,15 +102,15 @@ func (l *load) run(connection *clientv3.Client, client int, writing *sync.WaitGr
 			var response *clientv3.GetResponse
 			response, err = connection.Get(ctx, name(key))
 			if err == nil && (len(response.Kvs) != 1 || string(response.Kvs[0].Value) != value(key)) {
-				panic(fmt.Sprint("a wrong answer for ", name(key), ": ", response.Kvs))
+				panic(fmt.Sprint("incorrect response for ", name(key), ": ", response.Kvs))
 			}
 		}
 		if err != nil {
-			noted.failed++
-			noted.failure = err.Error()
+			stats.failed++
+			stats.failure = err.Error()
 			time.Sleep(20 * time.Millisecond)
 		} else if l.measuring.Load() {
-			noted.latencies = append(noted.latencies, float64(time.Since(begun).Microseconds())/1000)
+			stats.latencies = append(stats.latencies, float64(time.Since(begun).Microseconds())/1000)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// The yardsticks in Go: `bench core` and `bench load`.
+// Command bench provides the Go baselines: `bench core` and `bench load`.
 package main
 
 import (
@@ -29,8 +29,8 @@ func must(err error) {
 	}
 }
 
-// The processor time of this process, user and system, in microseconds.
-func processorMicros() int64 {
+// cpuMicros returns the user and system CPU time of this process.
+func cpuMicros() int64 {
 	var usage syscall.Rusage
 	must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return (usage.Utime.Nano() + usage.Stime.Nano()) / 1000

@@ -1,5 +1,5 @@
 /**
- * The loads by name, each a function that returns its figures as cells of the table.
+ * The workloads of `deno task bench loads`.
  *
  * @module
  */
@@ -9,28 +9,15 @@ import type { System } from "../cluster/cluster.ts";
 import { count } from "../../markdown_table.ts";
 import { million } from "./million.ts";
 import { watchers } from "./watchers.ts";
+import type { LoadOptions, Rows } from "./types.ts";
 
-/** How loads are measured. */
-export interface LoadOptions {
-  /** How long rates are measured, in seconds. */
-  readonly seconds: number;
-  /** How many keys `million` writes. */
-  readonly keys: number;
-  readonly watchers: readonly number[];
-  /** Where the members keep their data. */
-  readonly directory: string;
-}
-
-/** Figures by what they are. */
-export type Rows = Readonly<Record<string, string>>;
-
-/** What people do with a cluster. */
+/** Workloads by name. */
 export const LOADS: Readonly<
   Record<string, (system: System, options: LoadOptions) => Promise<Rows>>
 > = {
   large: (system, options) =>
     rate(system, options, "puts of 4 KiB", { operations: ["put"], valueBytes: 4096 }),
-  mixed: (system, options) => rate(system, options, "nine gets to a put", { operations: ["mix"] }),
+  mixed: (system, options) => rate(system, options, "90% gets, 10% puts", { operations: ["mix"] }),
   watchers,
   million,
 };
@@ -38,7 +25,7 @@ export const LOADS: Readonly<
 async function rate(
   system: System,
   { seconds, directory }: LoadOptions,
-  what: string,
+  label: string,
   load: Pick<BenchmarkOptions, "operations"> & Partial<BenchmarkOptions>,
 ): Promise<Rows> {
   const options: BenchmarkOptions = {
@@ -53,5 +40,5 @@ async function rate(
     ...load,
   };
   const { measurements: [{ callsPerSecond }] } = await benchmark(system, options, () => {});
-  return { [`${what}, 64 clients: calls a second`]: count(callsPerSecond) };
+  return { [`${label}, 64 clients: calls/s`]: count(callsPerSecond) };
 }

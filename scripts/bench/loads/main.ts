@@ -1,6 +1,6 @@
 /**
- * `deno task bench:loads`: loads that people have, on FlareDB with each runtime and on etcd, in one
- * table. Every cluster is three processes on loopback. Run it on an idle machine.
+ * `deno task bench loads`: compares FlareDB, on each runtime, with etcd under typical workloads.
+ * Each cluster is three processes on loopback. Run it on an idle machine.
  *
  * @module
  */
@@ -10,11 +10,12 @@ import process from "node:process";
 import { integer, list, subset, task } from "../../options.ts";
 import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
 import { findSystems } from "../cluster/systems.ts";
-import { LOADS, type Rows } from "./loads.ts";
+import { LOADS } from "./loads.ts";
 import { markdownTable } from "../../markdown_table.ts";
+import type { Rows } from "./types.ts";
 
 const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } = task(
-  "bench:loads",
+  "bench loads",
 )
   .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
   .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
@@ -27,7 +28,7 @@ const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } 
 const systems = findSystems({ runtimes, runtimeFlags: [], etcd: etcd ? "found" : "never" });
 const options = { seconds, keys, watchers, directory: tmpdir() };
 
-// So that the members end as well.
+// Run the exit handlers, which kill the members.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 const rows = [["", ...systems.map(({ name }) => name)]];
 for (const name of names) {
@@ -39,13 +40,13 @@ for (const name of names) {
     }
   }
   for (const row of Object.keys(columns[0]?.[0] ?? {})) {
-    rows.push([row, ...columns.map((column) => medianCell(column.map((one) => one[row])))]);
+    rows.push([row, ...columns.map((column) => medianCell(column.map((result) => result[row])))]);
   }
 }
 console.log(markdownTable(rows));
 process.exit();
 
-/** The cell in the middle, by the number that each begins with. */
+/** Returns the median cell, ordered by leading number. */
 function medianCell(cells: string[]): string {
   const numberOf = (cell: string): number => parseFloat(cell.replaceAll(",", ""));
   return cells.sort((a, b) => numberOf(a) - numberOf(b))[Math.floor(cells.length / 2)];

@@ -1,6 +1,6 @@
 /**
- * A million keys, each written once, so that the log has a million entries: the memory of a member then,
- * and how long a member takes to catch up with them, and to start with them.
+ * Writes a million keys, one log entry each, then measures memory, follower catch-up time and
+ * restart time.
  *
  * @module
  */
@@ -8,47 +8,52 @@
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
 import { EtcdClient } from "../../../src/etcd/client/mod.ts";
-import { Cluster, type System } from "../cluster/cluster.ts";
+import { type Cluster, startCluster, type System } from "../cluster/cluster.ts";
 import { Http2Connection } from "../cluster/http2_connection.ts";
 import { PUT_PATH } from "../cluster/load.ts";
 import { residentMib } from "../cluster/measurements.ts";
 import { putRequest } from "../cluster/workload.ts";
 import { count, fixed } from "../../markdown_table.ts";
-import type { LoadOptions, Rows } from "./loads.ts";
+import type { LoadOptions, Rows } from "./types.ts";
 
-const CALLS_UNDER_WAY = 256;
+const CALLS_IN_FLIGHT = 256;
 const POLL_MS = 20;
 const DEADLINE_MS = 600_000;
 
-/** Small, so that a million entries stay below the bytes at which the log is compacted. */
+/** A value small enough that a million entries do not trigger size-based log compaction. */
 const VALUE = Buffer.alloc(24, "value ");
 
-/** Fills a cluster while a member is down, which then catches up and is started anew. */
+/** Writes the keys while one member is down, then times that member's catch-up and restart. */
 export async function million(system: System, { directory, keys }: LoadOptions): Promise<Rows> {
-  const cluster = await Cluster.start(system, directory, system.keepLog);
+  const cluster = await startCluster(system, directory, system.keepLog);
   try {
     const endpoint = cluster.endpoints[2];
-    const member = cluster.member(endpoint);
-    await member.stop();
+    const { members } = cluster;
+    const memberAt = (address: string) =>
+      [...members.running.values()].find(({ client }) => client === address)!;
+    const member = memberAt(endpoint);
+    await members.kill(member.id, "SIGTERM");
     const begun = performance.now();
     await fill(cluster.endpoints.slice(0, 2), keys);
     const perSecond = keys / (performance.now() - begun) * 1000;
-    const memory = cluster.endpoints.slice(0, 2).map((one) => residentMib(cluster.member(one).pid));
+    const memory = cluster.endpoints.slice(0, 2).map((address) =>
+      residentMib(memberAt(address).process.pid)
+    );
     const written = await appliedIndex(cluster.endpoints[0]);
-    member.start();
+    members.run(member);
     const caughtUp = await secondsUntil(
       cluster,
       async () => await appliedIndex(endpoint) >= written,
     );
-    await member.stop();
-    member.start();
+    await members.kill(member.id, "SIGTERM");
+    members.run(member);
     const restarted = await secondsUntil(cluster, () => readsLastKey(endpoint, keys));
     const all = count(keys);
     return {
-      [`${all} keys are written: puts a second`]: count(perSecond),
+      [`${all} keys: puts/s`]: count(perSecond),
       [`${all} keys: memory of leader and follower, MiB`]: memory.map(count).join(" and "),
-      [`${all} entries: a follower catches up, s`]: fixed(caughtUp, 1),
-      [`${all} entries: a member restarts, s`]: fixed(restarted, 1),
+      [`${all} entries: follower catch-up, s`]: fixed(caughtUp, 1),
+      [`${all} entries: member restart, s`]: fixed(restarted, 1),
     };
   } finally {
     await cluster.stop();
@@ -60,43 +65,47 @@ function nameOf(key: number): string {
 }
 
 async function fill(endpoints: readonly string[], keys: number): Promise<void> {
-  const connections = await Promise.all(endpoints.map((one) => Http2Connection.connect(one)));
-  let [next, answered] = [0, 0];
+  const connections = await Promise.all(
+    endpoints.map((address) => Http2Connection.connect(address)),
+  );
+  let [next, completed] = [0, 0];
   await new Promise<void>((resolve, reject) => {
     const put = (connection: Http2Connection): void => {
       if (next === keys) return;
       const request = putRequest(Buffer.from(nameOf(next++)), VALUE);
       connection.call(PUT_PATH, request, (response, failure) => {
         if (response === undefined) return reject(new Error(`a put failed: ${failure}`));
-        if (++answered === keys) resolve();
+        if (++completed === keys) resolve();
         put(connection);
       });
     };
-    for (let call = 0; call < CALLS_UNDER_WAY; call++) put(connections[call % connections.length]);
+    for (let call = 0; call < CALLS_IN_FLIGHT; call++) put(connections[call % connections.length]);
     for (const connection of connections) connection.flush();
   });
   for (const connection of connections) connection.close();
 }
 
-async function secondsUntil(cluster: Cluster, isSo: () => Promise<boolean>): Promise<number> {
+async function secondsUntil(cluster: Cluster, condition: () => Promise<boolean>): Promise<number> {
   const begun = performance.now();
-  while (!await isSo().catch(() => false)) {
-    cluster.checkRunning();
-    if (performance.now() > begun + DEADLINE_MS) throw new Error("a member does not get ready");
+  while (!await condition().catch(() => false)) {
+    cluster.members.checkRunning();
+    if (performance.now() > begun + DEADLINE_MS) {
+      throw new Error("timed out waiting for the restarted member");
+    }
     await setTimeout(POLL_MS);
   }
   return (performance.now() - begun) / 1000;
 }
 
 function appliedIndex(endpoint: string): Promise<number> {
-  return ask(endpoint, async (client) => (await client.status({ endpoint })).raftAppliedIndex);
+  return query(endpoint, async (client) => (await client.status({ endpoint })).raftAppliedIndex);
 }
 
 function readsLastKey(endpoint: string, keys: number): Promise<boolean> {
-  return ask(endpoint, async (client) => (await client.get(nameOf(keys - 1))).kvs.length === 1);
+  return query(endpoint, async (client) => (await client.get(nameOf(keys - 1))).kvs.length === 1);
 }
 
-async function ask<T>(endpoint: string, work: (client: EtcdClient) => Promise<T>): Promise<T> {
+async function query<T>(endpoint: string, work: (client: EtcdClient) => Promise<T>): Promise<T> {
   const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: 2_000 });
   try {
     return await work(client);

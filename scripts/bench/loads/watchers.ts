@@ -1,37 +1,36 @@
 /**
- * Events to watchers: how many a second, and how long each takes from the put to the watcher.
- * Every watcher must see every event.
+ * Measures watch throughput and put-to-event latency. Every watcher must receive every event.
  *
  * @module
  */
 
 import { setTimeout } from "node:timers/promises";
 import { EtcdClient } from "../../../src/etcd/client/mod.ts";
-import { Cluster, type System } from "../cluster/cluster.ts";
+import { type Cluster, startCluster, type System } from "../cluster/cluster.ts";
 import { percentile } from "../cluster/measurements.ts";
 import { count, fixed } from "../../markdown_table.ts";
-import type { LoadOptions, Rows } from "./loads.ts";
+import type { LoadOptions, Rows } from "./types.ts";
 
-/** Writes under way at a time. */
+/** Number of concurrent writes. */
 const WRITERS = 16;
 
-/** Connections that the watches are spread over. */
+/** Number of connections shared by the watches. */
 const CONNECTIONS = 12;
 
 /**
- * How long a new cluster is loaded before, in seconds: runtimes compile what runs often, in the members and
- * in this process. Of equal clusters one was a fifth faster than the other after 10 s, and no more after 40.
+ * JIT warm-up for the members and this process. Identical clusters differed by 20% after 10 s, and
+ * not at all after 40 s.
  */
 const WARMUP_SECONDS = 30;
 
-/** How long an event may take before it counts as lost, in milliseconds. */
+/** Time after which an undelivered event counts as lost. */
 const LATE_MS = 60_000;
 
 const decoder = new TextDecoder();
 
-/** Measures watchers of one key, and of as many keys as there are watchers. */
+/** Measures watchers that share one key, then watchers with one key each. */
 export async function watchers(system: System, options: LoadOptions): Promise<Rows> {
-  const cluster = await Cluster.start(system, options.directory);
+  const cluster = await startCluster(system, options.directory);
   const rows: Record<string, string> = {};
   try {
     await measure({ cluster, watchers: 1, seconds: WARMUP_SECONDS }, "warm-up", () => "key");
@@ -47,7 +46,7 @@ export async function watchers(system: System, options: LoadOptions): Promise<Ro
   }
 }
 
-/** How many watch a cluster, and for how long. */
+/** Parameters of one watch measurement. */
 interface WatchLoad {
   readonly cluster: Cluster;
   readonly watchers: number;
@@ -56,7 +55,7 @@ interface WatchLoad {
 
 async function measure(
   { cluster: { endpoints }, watchers, seconds }: WatchLoad,
-  what: string,
+  label: string,
   keyOf: (number: number) => string,
 ): Promise<Rows> {
   const clients = Array.from({ length: Math.min(CONNECTIONS, watchers) }, (_, at) => {
@@ -71,7 +70,7 @@ async function measure(
     { length: watchers },
     (_, at) => clients[at % clients.length].watch(keyOf(at)),
   );
-  await Promise.all(watches.map((watch) => watch.begun));
+  await Promise.all(watches.map((watch) => watch.created));
   const delays: number[] = [];
   const reading = Promise.all(watches.map(async (watch) => {
     for await (const { kv } of watch) {
@@ -94,10 +93,10 @@ async function measure(
   await reading;
   for (const client of [...clients, writer]) client.close();
   const sorted = Float64Array.from(delays).sort();
-  const title = `${count(watchers)} ${watchers === 1 ? "watcher" : "watchers"} of ${what}`;
+  const title = `${count(watchers)} ${watchers === 1 ? "watcher" : "watchers"} of ${label}`;
   return {
-    [`${title}: events a second`]: count(expected / tookSeconds),
-    [`${title}: 50 % ms`]: fixed(percentile(sorted, 0.5), 1),
-    [`${title}: 99 % ms`]: fixed(percentile(sorted, 0.99), 1),
+    [`${title}: events/s`]: count(expected / tookSeconds),
+    [`${title}: p50 ms`]: fixed(percentile(sorted, 0.5), 1),
+    [`${title}: p99 ms`]: fixed(percentile(sorted, 0.99), 1),
   };
 }

@@ -1,15 +1,15 @@
 /**
- * Measures how long the event loop is held up while a node writes, on every runtime that is installed:
+ * `deno task bench loop [seconds]`: measures event loop delay under writes, on each installed
+ * runtime.
  *
- *     deno task bench:loop [seconds]
+ * 1. Delay of a 1 ms timer while a single node handles 1,000 proposals per second. The timer must
+ *   first detect an injected 50 ms stall.
+ * 2. The longest stall: checkpointing a WAL that grew while a snapshot was read.
+ * 3. Heartbeat gaps in a three-node cluster, per writer mode, while `strace` slows each fsync to 20
+ *   ms and the leader checkpoints its store.
  *
- * First a single node with SQLite and the key-value store takes 1,000 proposals a second, and a timer
- * of 1 ms measures how late it is called; before that the timer must see a block of 50 ms that is
- * injected. Then, with a disk slowed to 20 ms a sync by `strace`, three nodes replicate over memory
- * and the gaps between the heartbeats that the leader sends are measured, for either writer; its store
- * is checkpointed meanwhile. Between the two it measures the longest thing that a loop waits for: the
- * checkpoint of a store's write-ahead log that has grown while a snapshot was read. Ends with 1 where the
- * loop is late, or with the default writer the heartbeats are, or leadership is lost.
+ * Exits with 1 if the delay exceeds its target, or if the default writer delays heartbeats or loses
+ * leadership.
  *
  * @module
  */
@@ -25,7 +25,7 @@ const RUNTIMES = [["deno", "run", "-A", "--no-check"], ["node"], ["bun"]];
 const SLOW_SYNC_MICROSECONDS = 20_000;
 const LOG_MIB = "256";
 
-const [seconds] = task("bench:loop")
+const [seconds] = task("bench loop")
   .argument("[seconds]", "duration of each measurement", integer(1), 10)
   .parse().processedArgs.map(String);
 
@@ -33,7 +33,7 @@ async function run(name: string, command: readonly string[]): Promise<void> {
   const { code, lines, errors } = await runProcess(command, {}, 120_000 + 1000 * Number(seconds));
   for (const line of lines) console.log(`${name.padEnd(6)} ${line}`);
   if (code === 0) return;
-  console.error(`${name}: ended with ${code}: ${errors}`);
+  console.error(`${name}: exit code ${code}: ${errors}`);
   process.exitCode = 1;
 }
 

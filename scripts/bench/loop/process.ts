@@ -1,7 +1,6 @@
 /**
- * The process that `main.ts` measures: `process.ts loop <seconds>`,
- * `process.ts heartbeats <seconds> <auto | direct | worker>` or
- * `process.ts checkpoint <MiB>`. Ends with 1 where a bound is not kept.
+ * Child process of the event loop benchmark. Arguments: `loop <seconds>`, `heartbeats <seconds>
+ * <auto|direct|worker>` or `checkpoint <MiB>`. Exits with 1 if a bound is exceeded.
  *
  * @module
  */
@@ -18,28 +17,27 @@ import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
 const VALUE_BYTES = 256;
 const TARGET_MS = 5;
 
-/** The ticks of the nodes whose heartbeats are measured: one a tick. */
+/** Tick interval during the heartbeat measurement. The leader sends one heartbeat per tick. */
 const HEARTBEAT_MS = 20;
 
-/** After how many of them without one a follower campaigns. */
+/** Ticks without a heartbeat before a follower campaigns. */
 const ELECTION_TICKS = 20;
 
 /**
- * The rows between two checkpoints of the leader's store while heartbeats are measured: few, so that some
- * fall into that time, and not so many that what a slow disk does to one heartbeat in hundreds is taken for
- * what it does to all.
+ * Rows between checkpoints of the leader's store. Chosen so that checkpoints occur during the
+ * heartbeat measurement but are too rare to determine the p99.
  */
 const CHECKPOINT_ROWS = 1024;
 
 const MIB = 1024 * 1024;
 
-/** Says that a bound is not kept, which ends the process with 1. */
+/** Reports an exceeded bound and sets the exit code to 1. */
 function exceeded(what: string): void {
   console.error(what);
   process.exitCode = 1;
 }
 
-/** How late timers are called. */
+/** Samples event loop delay with a 1 ms timer. */
 class LoopProbe {
   #delays: number[] = [];
   #running = true;
@@ -55,7 +53,7 @@ class LoopProbe {
     setTimeout(tick, 1);
   }
 
-  /** The delays since the last call, in ascending order. */
+  /** Returns the delays since the last call, in ascending order. */
   take(): number[] {
     const delays = this.#delays.sort((a, b) => a - b);
     this.#delays = [];
@@ -73,16 +71,14 @@ function quantile(sorted: readonly number[], part: number): number {
 
 function describe(sorted: readonly number[]): string {
   const [p50, p99, p999] = [0.5, 0.99, 0.999].map((part) => quantile(sorted, part).toFixed(2));
-  return `50 % ${p50} ms, 99 % ${p99} ms, 99.9 % ${p999} ms, longest ${
-    quantile(sorted, 1).toFixed(2)
-  } ms`;
+  return `p50 ${p50} ms, p99 ${p99} ms, p99.9 ${p999} ms, max ${quantile(sorted, 1).toFixed(2)} ms`;
 }
 
 function sleep(timeMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, timeMs));
 }
 
-/** Proposes at a steady rate; returns how long each took, in ascending order. */
+/** Proposes at a constant rate and returns the latencies in ascending order. */
 async function propose(node: Node, rate: number, seconds: number): Promise<number[]> {
   const times: number[] = [];
   const pending: Promise<void>[] = [];
@@ -104,7 +100,7 @@ async function propose(node: Node, rate: number, seconds: number): Promise<numbe
   return times.sort((a, b) => a - b);
 }
 
-/** A node, and what it writes to. */
+/** A node with its log storage and key-value store. */
 interface OpenNode {
   readonly node: Node;
   readonly storage: SqliteNodeStorage;
@@ -150,8 +146,8 @@ async function measureLoop(parent: string, seconds: number): Promise<void> {
   while (performance.now() < end);
   await sleep(50);
   const seen = quantile(probe.take(), 1);
-  if (!(seen > 40)) throw new Error(`the probe saw ${seen} ms of a block of 50 ms`);
-  console.log(`the probe sees a block of 50 ms as ${seen.toFixed(1)} ms; idle: ${describe(idle)}`);
+  if (!(seen > 40)) throw new Error(`the probe measured a 50 ms stall as ${seen} ms`);
+  console.log(`injected 50 ms stall measured as ${seen.toFixed(1)} ms; idle: ${describe(idle)}`);
   await propose(node, 1000, 1);
   probe.take();
   const times = await propose(node, 1000, seconds);
@@ -159,16 +155,16 @@ async function measureLoop(parent: string, seconds: number): Promise<void> {
   probe.stop();
   const p99 = quantile(delays, 0.99);
   console.log(`writer ${storage.writer.mode} (${storage.writer.reason})`);
-  console.log(`1,000 proposals a second take ${describe(times)}`);
+  console.log(`latency at 1,000 proposals/s: ${describe(times)}`);
   console.log(
-    `the loop is late by ${describe(delays)}: ` +
-      `${p99 < TARGET_MS ? "within" : "BEYOND"} the target of 99 % below ${TARGET_MS} ms`,
+    `event loop delay: ${describe(delays)}: ` +
+      `${p99 < TARGET_MS ? "within" : "ABOVE"} the p99 target of ${TARGET_MS} ms`,
   );
-  if (!(p99 < TARGET_MS)) exceeded(`the loop is late by more than ${TARGET_MS} ms`);
+  if (!(p99 < TARGET_MS)) exceeded(`p99 event loop delay exceeds ${TARGET_MS} ms`);
   await node.stop();
 }
 
-/** Notes when heartbeats leave for each node. */
+/** Wraps a transport to record the gaps between heartbeats to each node. */
 function watchHeartbeats(transport: Transport, gaps: number[]): Transport {
   const last = new Map<number, number>();
   return {
@@ -218,27 +214,27 @@ async function measureHeartbeats(
   const times = await propose(node, 200, seconds);
   clearInterval(watch);
   const sorted = [...gaps].sort((a, b) => a - b);
-  // No follower may come near to missing its leader, whatever the store does meanwhile.
+  // Heartbeat gaps must stay well below the election timeout, even during checkpoints.
   const onTime = quantile(sorted, 0.99) < 2 * HEARTBEAT_MS &&
     quantile(sorted, 1) < ELECTION_TICKS * HEARTBEAT_MS / 2;
   const kept = opened.every(({ node }) => node.status().term === term);
   console.log(
-    `20 ms a sync, writer ${storage.writer.mode}: heartbeats every ${HEARTBEAT_MS} ms leave with ` +
+    `20 ms fsync, writer ${storage.writer.mode}: ${HEARTBEAT_MS} ms heartbeats have ` +
       `gaps of ${describe(sorted)}: ${onTime ? "on time" : "LATE"}; ${
         kept ? "no election" : "LEADERSHIP WAS LOST"
       }; ${durable.size - 1} checkpoints of the store; ` +
-      `200 proposals a second take ${describe(times)}`,
+      `latency at 200 proposals/s: ${describe(times)}`,
   );
   await Promise.all(opened.map(({ node }) => node.stop()));
-  // Whoever asks to write in the loop has it wait for the disk.
+  // The direct writer blocks the event loop by design, so the bounds do not apply.
   if (writer === "direct") return;
-  if (!onTime) exceeded("heartbeats leave late");
+  if (!onTime) exceeded("heartbeats were sent late");
   if (!kept) exceeded("leadership was lost");
 }
 
 /**
- * Lets the store's write-ahead log grow while a snapshot is read, and measures the first checkpoint after
- * that, which the event loop waits for.
+ * Grows the store's WAL while a snapshot is open, then times the next checkpoint, which blocks the
+ * event loop.
  */
 async function measureCheckpoint(directory: string, mib: number): Promise<void> {
   const store = KvStore.open({ directory });
@@ -269,7 +265,7 @@ async function measureCheckpoint(directory: string, mib: number): Promise<void> 
   store.flush();
   console.log(
     `${puts} puts while a snapshot is read leave a write-ahead log of ${grownMib} MiB; its checkpoint ` +
-      `keeps the loop for ${tookMs.toFixed(0)} ms, and the log has ${logMib()} MiB afterwards`,
+      `blocks the event loop for ${tookMs.toFixed(0)} ms and leaves ${logMib()} MiB`,
   );
   store.close();
 }

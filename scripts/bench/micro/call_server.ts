@@ -1,6 +1,6 @@
 /**
- * The server that `call.ts` measures. Prints its port, and for each line that it reads the
- * processor time that it has used, in microseconds.
+ * Server for the gRPC call benchmark. Prints its port, then its CPU time in microseconds for each
+ * input line.
  *
  * @module
  */
@@ -12,12 +12,12 @@ import process from "node:process";
 import * as grpc from "@grpc/grpc-js";
 import { GrpcServer, type UnaryMethod } from "../../../src/grpc/mod.ts";
 
-/** The one method. */
+/** gRPC path of the no-op method. */
 export const PATH = "/bench.Bench/Call";
 
 const RESPONSE = Buffer.alloc(30, 7);
 
-/** A message as gRPC sends it. */
+/** Adds the gRPC length prefix to a message. */
 function framed(message: Buffer): Buffer {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);
@@ -79,7 +79,7 @@ function serveBare(): Promise<number> {
 
 const SERVERS = { "src/grpc": serveOurs, "grpc-js": serveGrpcJs, "node:http2": serveBare };
 
-/** What serves the calls. */
+/** Server implementation to benchmark. */
 export type ServerKind = keyof typeof SERVERS;
 
 if (import.meta.main) {

@@ -9,15 +9,15 @@ import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 import { createEntry, createMessage, type Message } from "../../../src/raft/mod.ts";
 import { decodeMessage, encodeMessage } from "../../../src/wire/mod.ts";
-import { compare, type Comparison, type Cost, processorTime } from "./measure.ts";
+import { compare, type Comparison, type Cost, cpuTime } from "./measure.ts";
 
 const COMMAND_BYTES = 256;
 
-/** Results are stored here, so that no engine leaves out work whose result nobody sees. */
+/** Holds results to prevent dead-code elimination. */
 const sink: unknown[] = new Array(1024);
 
 function repeat(work: () => unknown): Cost {
-  return processorTime((times) => {
+  return cpuTime((times) => {
     for (let done = 0; done < times; done++) sink[done % sink.length] = work();
   });
 }

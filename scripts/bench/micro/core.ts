@@ -1,7 +1,6 @@
 /**
- * What the core alone costs: three replicas in one process, no disk, no network. Proposals go through the
- * leader, are appended, acknowledged, committed and applied on all three. `go/core.go` does the same with
- * etcd-io/raft.
+ * Measures the Raft core alone: three in-process replicas commit and apply proposals without disk
+ * or network. `go/core.go` does the same with etcd-io/raft.
  *
  * @module
  */
@@ -10,7 +9,7 @@ import { spawnSync } from "node:child_process";
 import { createConfState, type Message, RawNode } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/mod.ts";
 import { goProgram } from "../go_program.ts";
-import { compare, type Comparison, type Cost, processorTime } from "./measure.ts";
+import { compare, type Comparison, type Cost, cpuTime } from "./measure.ts";
 
 const VOTERS = [1, 2, 3];
 const COMMAND = new Uint8Array(256);
@@ -34,7 +33,7 @@ function createMembers(): Map<number, Member> {
   return members;
 }
 
-/** Carries out everything until nobody has work; returns how many entries member 1 applied. */
+/** Processes every Ready until all members are idle. Returns how many entries member 1 applied. */
 function settle(members: Map<number, Member>): number {
   let applied = 0;
   for (let busy = true; busy;) {
@@ -61,7 +60,7 @@ function propose(batch: number): Cost {
   const members = createMembers();
   const proposals = Array.from({ length: batch }, () => ({ command: COMMAND }));
   let rounds = 0;
-  return processorTime(async (times) => {
+  return cpuTime(async (times) => {
     for (let applied = 0; applied < times;) {
       members.get(1)!.node.proposeBatch(proposals);
       applied += settle(members);
@@ -73,7 +72,7 @@ function propose(batch: number): Cost {
   });
 }
 
-/** The same in Go, which measures itself. */
+/** Runs the Go baseline, which reports its own CPU time. */
 function proposeInGo(program: string, batch: number): Cost {
   return (times) => {
     const args = ["core", String(batch), String(times), String(ROUNDS_KEPT)];
@@ -89,7 +88,7 @@ export async function benchCore(): Promise<Comparison[]> {
   const measured: Comparison[] = [];
   for (const batch of [1, 64]) {
     const other = program === undefined ? undefined : proposeInGo(program, batch);
-    const name = `core: a proposal on three replicas, ${batch} a message`;
+    const name = `core: proposal on three replicas, ${batch} per message`;
     measured.push(await compare(name, propose(batch), "etcd-io/raft 3.7.0 in Go", other));
   }
   return measured;

@@ -1,5 +1,5 @@
 /**
- * What the log in SQLite costs, beside a file that is appended to: the same bytes, as many syncs.
+ * Compares the SQLite log with appending the same bytes to a plain file, with as many syncs.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { RaftLogEntry } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
-import { compare, type Comparison, elapsedTime, processorTime } from "./measure.ts";
+import { compare, type Comparison, cpuTime, elapsedTime } from "./measure.ts";
 
 const COMMAND = new Uint8Array(256).fill(0x61);
 
@@ -35,7 +35,7 @@ export function benchLog(): Promise<Comparison[]> {
     const file = openSync(join(directory, "plain"), "w");
     const measured: Comparison[] = [];
     for (const [clock, batch] of [["time", 1], ["time", 64], ["CPU", 64]] as const) {
-      const cost = clock === "time" ? elapsedTime : processorTime;
+      const cost = clock === "time" ? elapsedTime : cpuTime;
       const bytes = new Uint8Array(COMMAND.length * batch);
       const append = async (times: number): Promise<void> => {
         for (let done = 0; done < times; done += batch) {
@@ -52,7 +52,7 @@ export function benchLog(): Promise<Comparison[]> {
           fdatasyncSync(file);
         }
       };
-      const name = `log: an entry, ${batch} a sync${clock === "time" ? ", waits included" : ""}`;
+      const name = `log: append, ${batch} per sync${clock === "time" ? ", wall time" : ""}`;
       measured.push(await compare(name, cost(append), "append and fdatasync", cost(appendPlain)));
     }
     closeSync(file);

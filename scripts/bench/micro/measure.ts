@@ -1,32 +1,32 @@
 /**
- * What a unit of work costs, beside a yardstick that does the least there is to do. Both take turns, and
- * the least of several rounds counts, as other load only ever adds to it.
+ * Measures the cost of an operation against a baseline. The two alternate for several rounds and
+ * the minimum counts, because interference only adds time.
  *
  * @module
  */
 
 import process from "node:process";
 
-/** Does something so many times, and returns what all of it has cost, in microseconds. */
+/** Runs an operation `times` times and returns the total cost in microseconds. */
 export type Cost = (times: number) => number | Promise<number>;
 
-/** One line of the table. */
+/** One row of the result table. */
 export interface Comparison {
-  /** What is done. */
+  /** Name of the operation. */
   readonly name: string;
-  /** What it is compared with. */
-  readonly yardstick: string;
-  /** Microseconds for each. */
+  /** Name of the baseline. */
+  readonly baseline: string;
+  /** Microseconds per operation. */
   readonly own: number;
-  /** The same for the yardstick; null where it cannot be measured here. */
+  /** Microseconds per baseline operation, or null if the baseline is unavailable. */
   readonly other: number | null;
 }
 
 const ROUNDS = 7;
 const ROUND_MS = 150;
 
-/** The processor time of this process that `work` takes, user and system, with that of all threads. */
-export function processorTime(work: (times: number) => unknown): Cost {
+/** Measures `work` in user and system CPU time, across all threads. */
+export function cpuTime(work: (times: number) => unknown): Cost {
   return async (times) => {
     const before = process.cpuUsage();
     await work(times);
@@ -35,7 +35,7 @@ export function processorTime(work: (times: number) => unknown): Cost {
   };
 }
 
-/** The time that `work` takes, waits for the disk included. */
+/** Measures `work` in wall time, including disk waits. */
 export function elapsedTime(work: (times: number) => unknown): Cost {
   return async (times) => {
     const before = performance.now();
@@ -44,27 +44,27 @@ export function elapsedTime(work: (times: number) => unknown): Cost {
   };
 }
 
-/** Measures both in turn. */
+/** Measures an operation and its baseline in alternating rounds. */
 export async function compare(
   name: string,
   own: Cost,
-  yardstick: string,
+  baseline: string,
   other: Cost | undefined,
 ): Promise<Comparison> {
   const costs = other === undefined ? [own] : [own, other];
   const times: number[] = [];
-  for (const cost of costs) times.push(await timesARound(cost));
+  for (const cost of costs) times.push(await calibrate(cost));
   const least = costs.map(() => Infinity);
   for (let round = 0; round < ROUNDS; round++) {
     for (const [at, cost] of costs.entries()) {
       least[at] = Math.min(least[at], await cost(times[at]) / times[at]);
     }
   }
-  return { name, yardstick, own: least[0], other: least[1] ?? null };
+  return { name, baseline, own: least[0], other: least[1] ?? null };
 }
 
-/** How often fills a round; finding out warms up what the runtime compiles. */
-async function timesARound(cost: Cost): Promise<number> {
+/** Finds the iteration count that fills a round, which also warms up the JIT. */
+async function calibrate(cost: Cost): Promise<number> {
   for (let times = 64;; times *= 2) {
     const begun = performance.now();
     await cost(times);

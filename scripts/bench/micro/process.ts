@@ -1,5 +1,5 @@
 /**
- * Measures one part on the runtime at hand, and prints its comparisons as JSON.
+ * Runs one microbenchmark on the current runtime and prints the results as JSON.
  *
  * @module
  */
@@ -12,8 +12,8 @@ import { benchLog } from "./log.ts";
 import type { Comparison } from "./measure.ts";
 import { benchStore } from "./store.ts";
 
-/** The parts by name. */
-export const PARTS: Readonly<Record<string, () => Promise<Comparison[]>>> = {
+/** Microbenchmarks by name. */
+export const BENCHMARKS: Readonly<Record<string, () => Promise<Comparison[]>>> = {
   core: benchCore,
   log: benchLog,
   codec: benchCodec,
@@ -22,6 +22,6 @@ export const PARTS: Readonly<Record<string, () => Promise<Comparison[]>>> = {
 };
 
 if (import.meta.main) {
-  console.log(JSON.stringify(await PARTS[process.argv[2]]()));
+  console.log(JSON.stringify(await BENCHMARKS[process.argv[2]]()));
   process.exit();
 }

@@ -1,6 +1,5 @@
 /**
- * What the key-value store costs, beside a table of SQLite with nothing but keys and values that is
- * committed and checkpointed as often.
+ * Compares the key-value store with a plain SQLite table that commits and checkpoints as often.
  *
  * @module
  */
@@ -10,7 +9,7 @@ import { connect, writeSettings } from "../../../src/base/sqlite.ts";
 import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/kv/mod.ts";
 import { rangeRequest } from "../../../src/kv/model/requests.ts";
 import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
-import { compare, type Comparison, processorTime } from "./measure.ts";
+import { compare, type Comparison, cpuTime } from "./measure.ts";
 
 const KEYS = 10_000;
 const VALUE = new Uint8Array(256).fill(0x61);
@@ -23,15 +22,15 @@ const keys = Array.from(
   (_, at) => new TextEncoder().encode(`bench/${at * 7919 % KEYS}`),
 );
 
-/** A function that returns one key after the other. */
-function keyAfterKey(): () => Uint8Array {
+/** Returns a function that cycles through the keys. */
+function keyCycle(): () => Uint8Array {
   let at = 0;
   return () => keys[at++ % KEYS];
 }
 
 function openStore(directory: string) {
   const store = KvStore.open({ directory });
-  const [written, read] = [keyAfterKey(), keyAfterKey()];
+  const [written, read] = [keyCycle(), keyCycle()];
   const put = async (times: number): Promise<void> => {
     for (let done = 0; done < times; done += COMMANDS) {
       const first = store.lastApplied() + 1;
@@ -56,7 +55,7 @@ function openTable(directory: string) {
   table.run("CREATE TABLE pairs (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID");
   const write = table.prepare("INSERT OR REPLACE INTO pairs VALUES (?, ?)");
   const select = table.prepare("SELECT value FROM pairs WHERE key = ?");
-  const [written, read] = [keyAfterKey(), keyAfterKey()];
+  const [written, read] = [keyCycle(), keyCycle()];
   let rows = 0;
   const put = (times: number): void => {
     for (let done = 0; done < times; done++) {
@@ -79,8 +78,8 @@ export function benchStore(): Promise<Comparison[]> {
     const [store, table] = [openStore(directory), openTable(directory)];
     const measured: Comparison[] = [];
     for (const call of ["put", "get"] as const) {
-      const [own, other] = [processorTime(store[call]), processorTime(table[call])];
-      measured.push(await compare(`store: a ${call}`, own, "a bare table of SQLite", other));
+      const [own, other] = [cpuTime(store[call]), cpuTime(table[call])];
+      measured.push(await compare(`store: a ${call}`, own, "plain SQLite table", other));
     }
     store.close();
     table.close();

@@ -1,6 +1,5 @@
 /**
- * The noisy clients, in a process of their own: each kind sends requests that are allowed, and as bad for
- * others as such requests can be, one after the other without a pause.
+ * Noisy clients: a child process that sends expensive but valid requests back to back.
  *
  * @module
  */
@@ -28,7 +27,7 @@ import { currentRuntime, runArguments } from "../../npm/runtimes.ts";
 
 const everything = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
-/** Sends one request of a kind, and resolves when it is answered, refused or given up. */
+/** Sends one expensive request and settles when it completes, fails or is cancelled. */
 type Noise = (client: EtcdClient, endpoint: string) => Promise<unknown>;
 
 const reading = (): TxnOperation => ({ kind: "range", request: rangeRequest(everything) });
@@ -37,14 +36,14 @@ function repeated<T>(count: number, make: () => T): T[] {
   return Array.from({ length: count }, make);
 }
 
-/** A comparison that holds for as many keys as it may look at, or nearly. */
+/** Returns a transaction comparison that succeeds and scans close to the maximum number of keys. */
 function comparisons(): TxnRequest["compare"] {
   const [key, rangeEnd] = ["key-1", "key-4"].map((text) => new TextEncoder().encode(text));
   const [target, result] = [CompareTarget.version, CompareResult.greater];
   return [{ key, rangeEnd, target, result, operand: 0 }];
 }
 
-/** The kinds. */
+/** Noisy clients by name. */
 export const NOISES: Readonly<Record<string, Noise>> = {
   ranges: (client) => client.range(rangeRequest(everything)),
   sorted: (client) => {
@@ -67,7 +66,7 @@ export const NOISES: Readonly<Record<string, Noise>> = {
   cancelled: (client) => client.range(rangeRequest(everything), { deadlineMs: 50 }),
 };
 
-/** Asks for everything again and again on one connection, and takes nothing of the answers. */
+/** Sends many full-range requests on one connection and never reads the responses. */
 async function abandon(endpoint: string): Promise<void> {
   const session = connect(`http://${endpoint}`);
   session.on("error", () => {});
@@ -90,10 +89,10 @@ async function abandon(endpoint: string): Promise<void> {
   session.destroy();
 }
 
-/** Starts the kinds that are named in another process, which ends with this one. */
+/** Starts the named noisy clients in a child process that exits with its parent. */
 export function startNoise(endpoints: readonly string[], names: readonly string[]): ChildProcess {
   for (const name of names) {
-    if (!(name in NOISES)) throw new Error(`there is no noise "${name}"`);
+    if (!(name in NOISES)) throw new Error(`unknown noisy client "${name}"`);
   }
   const program = runArguments(currentRuntime().name, fileURLToPath(import.meta.url));
   const args = [...program, endpoints.join(), names.join()];
@@ -103,13 +102,13 @@ export function startNoise(endpoints: readonly string[], names: readonly string[
 async function repeat(noise: Noise, endpoint: string): Promise<never> {
   const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: 60_000 });
   for (;;) {
-    // One that is refused waits a moment, as clients do.
+    // Back off after a failure, as real clients do.
     await noise(client, endpoint).catch(() => setTimeout(100));
   }
 }
 
 if (import.meta.main) {
-  // Such clients are on other machines: here they must not take the members' processors.
+  // Real clients run on other machines, so do not compete with the members for CPU.
   setPriority(constants.priority.PRIORITY_LOW);
   process.stdin.on("end", () => process.exit()).resume();
   const [endpoints, names] = process.argv.slice(-2).map((list) => list.split(",").filter(Boolean));

@@ -1,6 +1,6 @@
 /**
- * The other clients: they put small values at a steady pace, at every member, and note how long that
- * takes, who leads, and how much memory the members have.
+ * Well-behaved clients that put small values to every member at a constant rate, and record
+ * latency, term and member memory.
  *
  * @module
  */
@@ -14,7 +14,7 @@ const PUTS_PER_SECOND = 10;
 const REPORT_SECONDS = 10;
 const VALUE_BYTES = 2_048;
 
-/** What the others noticed. Times are in milliseconds. */
+/** Put statistics for one interval. Latencies are in milliseconds. */
 export interface Observation {
   readonly second: number;
   readonly puts: number;
@@ -23,11 +23,11 @@ export interface Observation {
   readonly p99: number;
   readonly longest: number;
   readonly term: number;
-  /** Of each member, resident. */
+  /** Resident memory of each member. */
   readonly memoryMib: readonly number[];
 }
 
-/** Stores so many keys. */
+/** Preloads `keys` keys. */
 export async function fill(endpoints: readonly string[], keys: number): Promise<void> {
   const client = new EtcdClient({ endpoints });
   for (let at = 0; at < keys; at += 100) {
@@ -38,13 +38,13 @@ export async function fill(endpoints: readonly string[], keys: number): Promise<
   client.close();
 }
 
-/** Puts for some seconds; a put that fails counts with the time that it took. */
+/** Sends puts for `seconds` and reports statistics. Latencies include failed puts. */
 export async function observe(
   cluster: Cluster,
   seconds: number,
   report: (observation: Observation) => void,
 ): Promise<{ first: Observation; all: Observation }> {
-  const { endpoints, pids } = cluster;
+  const { endpoints, members: { pids } } = cluster;
   const clients = endpoints.map((endpoint) => new EtcdClient({ endpoints: [endpoint] }));
   const status = new EtcdClient({ endpoints, deadlineMs: 60_000 });
   const all: number[] = [];
@@ -58,8 +58,8 @@ export async function observe(
     });
     recent.push(performance.now() - before);
   };
-  const look = async (times: readonly number[], failures: number): Promise<Observation> => {
-    cluster.checkRunning();
+  const summarize = async (times: readonly number[], failures: number): Promise<Observation> => {
+    cluster.members.checkRunning();
     term = Math.max(term, (await status.status()).raftTerm);
     const sorted = Float64Array.from(times).sort();
     return {
@@ -74,21 +74,21 @@ export async function observe(
     };
   };
   try {
-    const first = await look([], 0);
+    const first = await summarize([], 0);
     for (let number = 1; number <= seconds * PUTS_PER_SECOND; number++) {
-      const one = put(clients[number % clients.length], number);
-      inFlight.add(one);
-      one.finally(() => inFlight.delete(one));
+      const pending = put(clients[number % clients.length], number);
+      inFlight.add(pending);
+      pending.finally(() => inFlight.delete(pending));
       await setTimeout(Math.max(0, start + number * 1_000 / PUTS_PER_SECOND - performance.now()));
       if (number % (REPORT_SECONDS * PUTS_PER_SECOND) !== 0) continue;
       const [times, failures] = [recent, recentFailed];
       [recent, recentFailed] = [[], 0];
       all.push(...times);
-      report(await look(times, failures));
+      report(await summarize(times, failures));
     }
     await Promise.all(inFlight);
     all.push(...recent);
-    return { first, all: await look(all, failed) };
+    return { first, all: await summarize(all, failed) };
   } finally {
     for (const client of [...clients, status]) client.close();
   }

@@ -1,4 +1,8 @@
-// Generated from proto/ by `deno task generate`. Do not edit.
+/**
+ * Generated from proto/ by `deno task generate`. Do not edit.
+ *
+ * @module
+ */
 // deno-lint-ignore-file
 
 import { bundle, type Codec, type Method } from "../codec.ts";
@@ -169,7 +173,7 @@ export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(".f
 
 /** `flaredb.v1.Counter`. */
 export interface Counter {
-  /** such as `peer.proposalEntries`: the part that counts, and what it counts */
+  /** `<component>.<counter>`, such as `peer.proposalEntries`. */
   readonly name: string;
   /** `flaredb.v1.Counter.value`. */
   readonly value: number;
@@ -187,7 +191,7 @@ export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec("
 
 /** `flaredb.v1.SessionOpenRequest`. */
 export interface SessionOpenRequest {
-  /** how long it lives unused; 0: the server's default */
+  /** Idle timeout; 0 for the server's default. */
   readonly timeoutMs: number;
 }
 /** @ignore */
@@ -215,13 +219,13 @@ export interface SessionCloseResponse {
 /** @ignore */
 export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseResponse");
 
-/** Which write of a session it is. */
+/** Identifies a write within a session. */
 export interface SessionPosition {
   /** `flaredb.v1.SessionPosition.session`. */
   readonly id: string;
-  /** from 1, above acknowledged */
+  /** Starts at 1 and must exceed `acknowledged`. */
   readonly sequence: number;
-  /** the client waits for no answer to a number up to this one */
+  /** Responses up to this sequence number may be discarded. */
   readonly acknowledged: number;
 }
 /** @ignore */
@@ -259,9 +263,9 @@ export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec
 
 /** `flaredb.kv.Command`. */
 export interface Command {
-  /** of this envelope: 1 */
+  /** Envelope format version. Always 1. */
   readonly version: number;
-  /** absent: nobody */
+  /** Absent for an unauthenticated request. */
   readonly caller?: Caller;
   /** `flaredb.kv.Command.put`. */
   readonly put?: PutRequest;
@@ -321,31 +325,31 @@ export interface CommandVersion {
 /** @ignore */
 export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(".flaredb.kv.CommandVersion");
 
-/** On whose behalf a command is applied, as the member found out that was asked. */
+/** Identity of a command's caller, as authenticated by the member that received the request. */
 export interface Caller {
   /** `flaredb.kv.Caller.user`. */
   readonly user: string;
-  /** of users and roles, as of which the user logged in */
+  /** Auth revision at which the user logged in. */
   readonly revision: number;
-  /** a member itself, which may do everything */
+  /** True for a member's internal commands, which skip permission checks. */
   readonly isMember: boolean;
 }
 /** @ignore */
 export const Caller: Codec<Caller> = /* @__PURE__ */ codec(".flaredb.kv.Caller");
 
-/** A user has logged in: every member knows the token from then on. */
+/** Replicates a new auth token to all members. */
 export interface Login {
   /** `flaredb.kv.Login.user`. */
   readonly user: string;
-  /** of users and roles, as of which the password was checked */
+  /** Auth revision at which the password was verified. */
   readonly revision: number;
-  /** SHA-256, in base64 */
+  /** SHA-256 of the token, in base64. */
   readonly tokenHash: string;
 }
 /** @ignore */
 export const Login: Codec<Login> = /* @__PURE__ */ codec(".flaredb.kv.Login");
 
-/** The leader of a term found a lease to be over, having applied everything up to an index. In an entry of another term it means nothing, as the next leader begins the time anew, nor when the lease was renewed after that index. */
+/** Expires a lease. `term` and `index` are the leader's term and applied index when it detected the expiry. Ignored if the entry has another term, because a new leader resets all TTLs, or if the lease was renewed after `index`. */
 export interface LeaseExpiry {
   /** `flaredb.kv.LeaseExpiry.ID`. */
   readonly id: bigint;
@@ -357,7 +361,7 @@ export interface LeaseExpiry {
 /** @ignore */
 export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
 
-/** The time of leases begins anew. */
+/** Resets the TTLs of the given leases. */
 export interface LeaseRenewal {
   /** `flaredb.kv.LeaseRenewal.IDs`. */
   readonly ids: readonly bigint[];
@@ -487,7 +491,7 @@ export interface SnapshotRecord {
   readonly lease?: Lease;
   /** `flaredb.kv.SnapshotRecord.alarm`. */
   readonly alarm?: Alarm;
-  /** "state" with an AuthState, "user/NAME" with a User, "role/NAME" with a Role */
+  /** Maps "state" to AuthState, "user/NAME" to User, "role/NAME" to Role. */
   readonly auth?: NodeState;
   /** Name of the field that is set. Ignored when encoding. */
   readonly record?: "header" | "nodeState" | "version" | "end" | "lease" | "alarm" | "auth";
@@ -497,7 +501,7 @@ export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(".fla
 
 /** `flaredb.kv.SnapshotHeader`. */
 export interface SnapshotHeader {
-  /** of the stream: 1 */
+  /** Snapshot format version. Always 1. */
   readonly version: number;
   /** `flaredb.kv.SnapshotHeader.last_applied`. */
   readonly lastApplied: number;
@@ -505,11 +509,11 @@ export interface SnapshotHeader {
   readonly revision: number;
   /** `flaredb.kv.SnapshotHeader.compacted_revision`. */
   readonly compactedRevision: number;
-  /** of the version written last */
+  /** Sequence number of the most recently written key version. */
   readonly sequence: number;
-  /** up to where versions that compaction made unreadable are removed */
+  /** Compacted key versions are deleted up to this sequence number. */
   readonly purgedSequence: number;
-  /** what the removed ones would add to the sum that checks the links */
+  /** Contribution of the deleted versions to the checksum of history links. */
   readonly purgedLinks: number;
 }
 /** @ignore */
@@ -519,9 +523,9 @@ export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".fla
 export interface Lease {
   /** `flaredb.kv.Lease.id`. */
   readonly id: bigint;
-  /** seconds */
+  /** Granted TTL in seconds. */
   readonly ttl: number;
-  /** the log entry that granted or last renewed it */
+  /** Index of the log entry that granted or last renewed the lease. */
   readonly renewedIndex: number;
 }
 /** @ignore */
@@ -541,9 +545,9 @@ export const Alarm: Codec<Alarm> = /* @__PURE__ */ codec(".flaredb.kv.Alarm");
 export interface AuthState {
   /** `flaredb.kv.AuthState.is_enabled`. */
   readonly isEnabled: boolean;
-  /** one more with every change of users or roles */
+  /** Auth revision, incremented by every change to users or roles. */
   readonly revision: number;
-  /** the revision at which they last counted no more: earlier logins are void */
+  /** Auth revision at which auth was last disabled. Older tokens are invalid. */
   readonly since: number;
 }
 /** @ignore */
@@ -551,11 +555,11 @@ export const AuthState: Codec<AuthState> = /* @__PURE__ */ codec(".flaredb.kv.Au
 
 /** `flaredb.kv.User`. */
 export interface User {
-  /** its hash; empty for none */
+  /** Password hash; empty if the user has no password. */
   readonly password: string;
   /** `flaredb.kv.User.roles`. */
   readonly roles: readonly string[];
-  /** the revision of the last password: earlier logins are void */
+  /** Auth revision of the last password change. Older tokens are invalid. */
   readonly since: number;
 }
 /** @ignore */
@@ -579,7 +583,7 @@ export interface NodeState {
 /** @ignore */
 export const NodeState: Codec<NodeState> = /* @__PURE__ */ codec(".flaredb.kv.NodeState");
 
-/** One version of a key; version 0 is a tombstone. previous and jump are sequences of older ones. */
+/** One version of a key; version 0 is a tombstone. `previous` and `jump` link to older versions of the key by sequence number. */
 export interface Version {
   /** `flaredb.kv.Version.sequence`. */
   readonly sequence: number;
@@ -607,9 +611,9 @@ export const Version: Codec<Version> = /* @__PURE__ */ codec(".flaredb.kv.Versio
 
 /** `flaredb.kv.SnapshotEnd`. */
 export interface SnapshotEnd {
-  /** before this one */
+  /** Number of preceding records. */
   readonly records: number;
-  /** of every byte before this record's length */
+  /** Hash of all bytes before this record's length prefix. */
   readonly sha256: Uint8Array;
 }
 /** @ignore */
@@ -953,9 +957,9 @@ export const WatchResponse: Codec<WatchResponse> = /* @__PURE__ */ codec(".etcds
 
 /** `etcdserverpb.LeaseGrantRequest`. */
 export interface LeaseGrantRequest {
-  /** seconds */
+  /** Requested TTL in seconds. */
   readonly ttl: number;
-  /** 0: the server chooses */
+  /** If 0, the server chooses the lease ID. */
   readonly id: bigint;
 }
 /** @ignore */
@@ -1087,7 +1091,7 @@ export interface MemberAddRequest {
   readonly peerUrls: readonly string[];
   /** `etcdserverpb.MemberAddRequest.isLearner`. */
   readonly isLearner: boolean;
-  /** Of FlareDB: the member whose place the new one takes once it has caught up; 0: of none. */
+  /** FlareDB extension: ID of the member to replace once the new member has caught up, or 0. */
   readonly replaces: bigint;
 }
 /** @ignore */
@@ -1687,7 +1691,7 @@ export interface KeyValue {
 /** @ignore */
 export const KeyValue: Codec<KeyValue> = /* @__PURE__ */ codec(".mvccpb.KeyValue");
 
-/** A change, as watchers see it. */
+/** A put or deletion delivered to watchers. */
 export interface Event {
   /** `mvccpb.Event.type`. */
   readonly type: number;
@@ -1703,7 +1707,7 @@ export const Event: Codec<Event> = /* @__PURE__ */ codec(".mvccpb.Event");
 export interface CampaignRequest {
   /** `v3electionpb.CampaignRequest.name`. */
   readonly name: Uint8Array;
-  /** 0: the server grants one of 60 seconds */
+  /** If 0, the server grants a 60-second lease. */
   readonly lease: bigint;
   /** `v3electionpb.CampaignRequest.value`. */
   readonly value: Uint8Array;
@@ -1721,13 +1725,13 @@ export interface CampaignResponse {
 /** @ignore */
 export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(".v3electionpb.CampaignResponse");
 
-/** Proves that its bearer leads, for as long as the key exists. */
+/** Proof of election leadership, valid while the key exists. */
 export interface LeaderKey {
   /** `v3electionpb.LeaderKey.name`. */
   readonly name: Uint8Array;
   /** `v3electionpb.LeaderKey.key`. */
   readonly key: Uint8Array;
-  /** at which the key was created */
+  /** Create revision of the key. */
   readonly revision: number;
   /** `v3electionpb.LeaderKey.lease`. */
   readonly lease: bigint;
@@ -1747,7 +1751,7 @@ export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3ele
 export interface LeaderResponse {
   /** `v3electionpb.LeaderResponse.header`. */
   readonly header: ResponseHeader;
-  /** the leader's key, with what it has proclaimed */
+  /** The leader's key and proclaimed value. */
   readonly kv?: KeyValue;
 }
 /** @ignore */
@@ -1791,7 +1795,7 @@ export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec("
 export interface LockRequest {
   /** `v3lockpb.LockRequest.name`. */
   readonly name: Uint8Array;
-  /** 0: the server grants one of 60 seconds */
+  /** If 0, the server grants a 60-second lease. */
   readonly lease: bigint;
 }
 /** @ignore */
@@ -1801,7 +1805,7 @@ export const LockRequest: Codec<LockRequest> = /* @__PURE__ */ codec(".v3lockpb.
 export interface LockResponse {
   /** `v3lockpb.LockResponse.header`. */
   readonly header: ResponseHeader;
-  /** exists for as long as the lock is held */
+  /** Ownership key, which exists while the lock is held. */
   readonly key: Uint8Array;
 }
 /** @ignore */

@@ -1,4 +1,8 @@
-// Generated from proto/ by `deno task generate`. Do not edit.
+/**
+ * Generated from proto/ by `deno task generate`. Do not edit.
+ *
+ * @module
+ */
 // deno-lint-ignore-file
 
 import { bundle, type Codec, type Lazy, type Method } from "../codec.ts";
@@ -72,51 +76,51 @@ export interface Entry {
   readonly index: number;
   /** `eraftpb.Entry.data`. */
   readonly data: Uint8Array;
-  /** Once asked for a synced write. Every write is synced: ignored when read, never written. */
+  /** Ignored and never encoded, because every write is synced. */
   readonly syncLog: boolean;
-  /** Opaque bytes that travel beside the data. */
+  /** Opaque metadata that is replicated with the entry. */
   readonly context: Uint8Array;
 }
 /** @ignore */
 export const Entry: Codec<Entry> = /* @__PURE__ */ codec(".eraftpb.Entry");
 
-/** What a snapshot stands for. */
+/** Log position and membership of a snapshot. */
 export interface SnapshotMetadata {
-  /** the configuration as of the entry */
+  /** Configuration at `index`. */
   readonly confState: ConfState;
-  /** the last entry the snapshot includes */
+  /** Index of the last included entry. */
   readonly index: number;
-  /** the term of that entry */
+  /** Term of the last included entry. */
   readonly term: number;
-  /** Beyond tikv/raft-rs, which skips it. A receiver to whom it is absent keeps the list it has. */
+  /** Extension that tikv/raft-rs ignores. If absent, the receiver keeps its current member list. */
   readonly members?: MemberList;
 }
 /** @ignore */
 export const SnapshotMetadata: Codec<SnapshotMetadata> = /* @__PURE__ */ codec(".eraftpb.SnapshotMetadata");
 
-/** What a node keeps beside the configuration. */
+/** Membership metadata stored alongside the Raft configuration. */
 export interface MemberList {
-  /** those that a change has recorded */
+  /** Members recorded by configuration changes. */
   readonly records: readonly Member[];
-  /** ids of removed members, never to be used again */
+  /** IDs of removed members, which are never reused. */
   readonly removed: readonly number[];
 }
 /** @ignore */
 export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
 
-/** Where a member lives. */
+/** A member's IDs, addresses and pending promotion. */
 export interface Member {
   /** `eraftpb.Member.id`. */
   readonly peerId: number;
   /** `eraftpb.Member.node_id`. */
   readonly nodeId: number;
-  /** where its node listens for other nodes, host:port */
+  /** Peer address, as host:port. */
   readonly address: string;
-  /** where it listens for clients */
+  /** Address for client traffic. */
   readonly clientAddress: string;
-  /** whether the leader promotes this learner once it has caught up */
+  /** Whether the leader promotes this learner once it has caught up. */
   readonly becomesVoter: boolean;
-  /** the voter whose place it takes then, or 0 */
+  /** ID of the voter that this learner replaces on promotion, or 0. */
   readonly replaces: number;
 }
 /** @ignore */
@@ -144,7 +148,7 @@ export interface Message {
   readonly term: number;
   /** The term of the entry at `index`. */
   readonly logTerm: number;
-  /** Of an append: the entry before the first of `entries`. Of a response: the index it is about. */
+  /** In an append, the index preceding `entries`. In a response, the accepted or rejected index. */
   readonly index: number;
   /** `eraftpb.Message.entries`. */
   readonly entries: readonly Entry[];
@@ -158,9 +162,9 @@ export interface Message {
   readonly rejectHint: number;
   /** `eraftpb.Message.context`. */
   readonly context: Uint8Array;
-  /** The index from which a follower asks for a snapshot, or 0. */
+  /** Minimum index of the snapshot that a follower requests, or 0. */
   readonly requestSnapshot: number;
-  /** The priority before it could be negative. Written beside `priority` when that is positive; read when `priority` is absent. */
+  /** Legacy unsigned priority. Also encoded if `priority` is positive; used if `priority` is absent. */
   readonly deprecatedPriority: number;
   /** The term of the entry at `commit`, or 0. */
   readonly commitTerm: number;
@@ -198,7 +202,7 @@ export interface ConfState {
 /** @ignore */
 export const ConfState: Codec<ConfState> = /* @__PURE__ */ codec(".eraftpb.ConfState");
 
-/** A change of one peer; the data of an EntryConfChange. */
+/** A configuration change for one peer: the payload of an EntryConfChange. */
 export interface ConfChange {
   /** `eraftpb.ConfChange.id`. */
   readonly id: number;
@@ -222,7 +226,7 @@ export interface ConfChangeSingle {
 /** @ignore */
 export const ConfChangeSingle: Codec<ConfChangeSingle> = /* @__PURE__ */ codec(".eraftpb.ConfChangeSingle");
 
-/** A change of any number of peers; the data of an EntryConfChangeV2. */
+/** A configuration change for any number of peers: the payload of an EntryConfChangeV2. */
 export interface ConfChangeV2 {
   /** `eraftpb.ConfChangeV2.transition`. */
   readonly transition: number;
@@ -374,7 +378,7 @@ export const MemberChangeResult: Codec<MemberChangeResult> = /* @__PURE__ */ cod
 
 /** `flaredb.raft.v1.MemberChangeError`. */
 export interface MemberChangeError {
-  /** An error code from docs/operations/maintenance.md, such as NOT_LEADER or QUORUM_AT_RISK. */
+  /** An error code from docs/reference/error-codes.md, such as NOT_LEADER or QUORUM_AT_RISK. */
   readonly code: string;
   /** `flaredb.raft.v1.MemberChangeError.message`. */
   readonly message: string;
@@ -518,7 +522,7 @@ export interface DashboardHistogram {
 /** @ignore */
 export const DashboardHistogram: Codec<DashboardHistogram> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardHistogram");
 
-/** What one node asks another, and who asks whom. */
+/** A peer request with its handshake. */
 export interface AskRequest {
   /** `flaredb.raft.v1.AskRequest.hello`. */
   readonly hello?: Hello;
@@ -536,55 +540,55 @@ export interface AskResponse {
 /** @ignore */
 export const AskResponse: Codec<AskResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskResponse");
 
-/** What a dialer sends: a hello or a batch. */
+/** A message from the dialer: either the handshake or a batch of Raft messages. */
 export interface Frame {
   /** `flaredb.raft.v1.Frame.hello`. */
   readonly hello?: Hello;
-  /** In the order in which they were sent. At most 65,536. */
+  /** Raft messages in send order. At most 65,536. */
   readonly messages: readonly Lazy<RegionMessage>[];
 }
 /** @ignore */
 export const Frame: Codec<Frame> = /* @__PURE__ */ codec(".flaredb.raft.v1.Frame");
 
-/** What a listener sends. */
+/** A message from the listener: the handshake response or an acknowledgement. */
 export interface Reply {
   /** `flaredb.raft.v1.Reply.welcome`. */
   readonly welcome?: Welcome;
-  /** Bytes of all frames after the hello that the listener is done with. Said at the latest when a quarter of the window more has come. */
+  /** Total bytes of the frames processed since the handshake. Sent at least once per quarter window. */
   readonly receivedBytes: number;
 }
 /** @ignore */
 export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply");
 
-/** Who calls, and whom it means to reach. */
+/** Handshake request that identifies the sender and the intended receiver. */
 export interface Hello {
-  /** 1. Any other is refused. */
+  /** Must be 1. Other versions are rejected. */
   readonly protocolVersion: number;
-  /** The same on all nodes of a cluster: at most 128 bytes of UTF-8. */
+  /** Cluster name, equal on all nodes. At most 128 bytes of UTF-8. */
   readonly clusterId: string;
   /** `flaredb.raft.v1.Hello.from_node`. */
   readonly fromNode: number;
   /** `flaredb.raft.v1.Hello.to_node`. */
   readonly toNode: number;
-  /** What the dialer understands beyond this version; names the listener does not know are ignored. At most 64, each at most 128 bytes. `client-sessions`: it can apply entries of client sessions, whose context has version 128. A region's first session requires it in the Welcome of every member. */
+  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `client-sessions`: the node can apply client session entries (context version 128). A region's first session requires this feature in every member's Welcome. */
   readonly features: readonly string[];
-  /** Names the cluster as it was founded: 32 hexadecimal digits. Two clusters of one name differ in it. Empty on a node that takes no part yet: it may only ask. */
+  /** Cluster identity assigned at bootstrap: 32 hexadecimal digits. Distinguishes clusters with the same name. Empty until the node has bootstrapped or joined; such a node may only call Ask. */
   readonly identity: string;
 }
 /** @ignore */
 export const Hello: Codec<Hello> = /* @__PURE__ */ codec(".flaredb.raft.v1.Hello");
 
-/** The listener accepts the stream. */
+/** Handshake response that accepts the stream. */
 export interface Welcome {
   /** `flaredb.raft.v1.Welcome.protocol_version`. */
   readonly protocolVersion: number;
   /** `flaredb.raft.v1.Welcome.node`. */
   readonly node: number;
-  /** What the listener understands beyond this version. */
+  /** Optional features that the listener supports. */
   readonly features: readonly string[];
-  /** The largest message the listener takes, in bytes as an eraftpb.Message; 0 when it does not say. */
+  /** Maximum encoded size of an eraftpb.Message that the listener accepts; 0 if unspecified. */
   readonly messageBytesMax: number;
-  /** The dialer sends no further frame while this many bytes or more are under way, that is, beyond the last `received_bytes`; 0: it need not wait. */
+  /** Flow-control window: the dialer pauses while at least this many bytes are unacknowledged. 0 disables flow control. */
   readonly windowBytes: number;
 }
 /** @ignore */
@@ -592,7 +596,7 @@ export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.W
 
 /** A message between two peers (`message.from`, `message.to`) of a region. */
 export interface RegionMessage {
-  /** From 1. */
+  /** ID of the Raft group. At least 1. */
   readonly regionId: number;
   /** `flaredb.raft.v1.RegionMessage.message`. */
   readonly message?: Lazy<Message>;
@@ -600,7 +604,7 @@ export interface RegionMessage {
 /** @ignore */
 export const RegionMessage: Codec<RegionMessage> = /* @__PURE__ */ codec(".flaredb.raft.v1.RegionMessage");
 
-/** What the sender of a snapshot sends: exactly one of these. */
+/** A message from the snapshot sender. Exactly one field is set. */
 export interface SnapshotFrame {
   /** `flaredb.raft.v1.SnapshotFrame.hello`. */
   readonly hello?: Hello;
@@ -610,7 +614,7 @@ export interface SnapshotFrame {
   readonly chunk?: SnapshotChunk;
   /** `flaredb.raft.v1.SnapshotFrame.end`. */
   readonly end?: SnapshotEnd;
-  /** The sender gives the transfer up: why, in at most 512 bytes. */
+  /** Aborts the transfer with this reason. At most 512 bytes. */
   readonly abort?: string;
   /** Name of the field that is set. Ignored when encoding. */
   readonly _abort?: "abort";
@@ -618,19 +622,19 @@ export interface SnapshotFrame {
 /** @ignore */
 export const SnapshotFrame: Codec<SnapshotFrame> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotFrame");
 
-/** Which snapshot it is. */
+/** Starts or resumes a snapshot transfer. */
 export interface SnapshotBegin {
-  /** Names the transfer over all its connections: 16 random bytes. */
+  /** 16 random bytes that identify the transfer across reconnections. */
   readonly transferId: Uint8Array;
-  /** From 1. */
+  /** ID of the Raft group. At least 1. */
   readonly regionId: number;
-  /** Of type MsgSnapshot, without data: what the receiver handles once the state has arrived. */
+  /** The MsgSnapshot, without data. The receiver processes it after all chunks have arrived. */
   readonly message?: Message;
 }
 /** @ignore */
 export const SnapshotBegin: Codec<SnapshotBegin> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotBegin");
 
-/** A piece of the state. */
+/** A chunk of snapshot data. */
 export interface SnapshotChunk {
   /** `flaredb.raft.v1.SnapshotChunk.offset`. */
   readonly offset: number;
@@ -642,23 +646,23 @@ export interface SnapshotChunk {
 /** @ignore */
 export const SnapshotChunk: Codec<SnapshotChunk> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotChunk");
 
-/** Nothing follows. */
+/** Marks the end of the snapshot data. */
 export interface SnapshotEnd {
   /** `flaredb.raft.v1.SnapshotEnd.total_bytes`. */
   readonly totalBytes: number;
-  /** Of all data. */
+  /** SHA-256 of all snapshot data. */
   readonly sha256: Uint8Array;
 }
 /** @ignore */
 export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotEnd");
 
-/** What the receiver of a snapshot sends. */
+/** A message from the snapshot receiver. */
 export interface SnapshotReply {
   /** `flaredb.raft.v1.SnapshotReply.welcome`. */
   readonly welcome?: Welcome;
-  /** From the beginning. */
+  /** Total bytes stored since the start of the transfer. */
   readonly storedBytes: number;
-  /** All of it arrived, is sound, and was handed on. */
+  /** True once the snapshot has been received, verified and delivered. */
   readonly done: boolean;
 }
 /** @ignore */

@@ -1,31 +1,30 @@
 /**
- * The rules of the core whose breaking endangers data or answers, of those that `deno task mutation`
- * breaks under the core's own tests: here the simulator must notice.
+ * Mutants of the Raft core, and the subset that the simulator must kill.
  *
- * Six are left out, as breaking one of them alone does no harm that a cluster could show:
+ * Six safety-related mutants are not in the subset, because each is harmless in isolation:
  *
- * - "replaces committed entries": an assertion. No leader sends what would replace one.
- * - "changes two voters without a joint configuration": a second check. The encoding of a change of more
- *   than one step enters a joint configuration already.
- * - "throws away acknowledged entries for an old snapshot": concerns snapshots on request, and `Peer`
- *   never asks for one.
- * - "commits beyond the last new entry": a refusal leads the leader to where the two logs part, so the
- *   first append of a term that a follower takes cuts off what may not match.
- * - "takes entries for stable that were never written": an answer counts in its own term only, and within
- *   a term the log of its leader only grows.
- * - "takes an old write's answer for the newest (ABA)": entries of an earlier term come back only from a
- *   leader that was refused, and a refusal leaves when all writes before it are durable.
+ * - "replaces committed entries": removes an assertion that no correct leader triggers.
+ * - "changes two voters without a joint configuration": removes a redundant check. A multi-step
+ *   change is already encoded as a joint change.
+ * - "discards acknowledged entries for an old snapshot": affects only requested snapshots, which
+ *   `Peer` does not use.
+ * - "commits beyond the last new entry": rejections lead the leader to the point of divergence, so
+ *   the first accepted append of a term truncates any mismatch.
+ * - "marks unwritten entries as stable": a storage response counts only in its own term, during
+ *   which the leader's log only grows.
+ * - "mistakes an old write's response for the newest (ABA)": entries of an earlier term return only
+ *   after a rejection, which is sent once all earlier writes are durable.
  *
  * @module
  */
 
-import { ELECTION_RULES } from "./election_rules.ts";
-import { MEMBERSHIP_RULES } from "./membership_rules.ts";
-import { REPLICATION_RULES } from "./replication_rules.ts";
-import type { Rule } from "./rule.ts";
+import { ELECTION_MUTANTS } from "./election_mutants.ts";
+import { MEMBERSHIP_MUTANTS } from "./membership_mutants.ts";
+import { REPLICATION_MUTANTS } from "./replication_mutants.ts";
+import type { Mutant } from "./mutant.ts";
 
 const NAMES: readonly string[] = [
-  "votes for every candidate of a term",
+  "votes forevery candidate of a term",
   "votes for a candidate with a shorter log",
   "does not remember its vote",
   "forgets its vote within a term",
@@ -33,22 +32,22 @@ const NAMES: readonly string[] = [
   "leads without an entry of its own term",
   "does not step down for a later term",
   "handles messages of earlier terms",
-  "takes a configuration change before the log it inherited is applied",
+  "accepts a configuration change before the log it inherited is applied",
   "asks only the incoming voters for their vote",
   "campaigns with committed configuration changes to apply",
   "appends after an entry that does not match",
   "keeps entries that conflict with the leader's",
-  "cuts off entries that it has already",
+  "truncates entries that it has already",
   "commits entries of older terms by counting",
   "prefers the longer log to the later term",
-  "takes any log of the same last term for up to date",
+  "treats any log of the same last term as up to date",
   "applies entries that are not stable although writes are asynchronous",
   "applies entries before the snapshot under them",
   "reads unstable entries from storage",
-  "takes replaced entries for stable",
-  "does not write what replaces entries under way",
+  "treats replaced entries as stable",
+  "does not write what replaces entries in flight",
   "does not hand the vote to the append thread",
-  "lets an answer overtake the writes before it",
+  "lets a response overtake the writes before it",
   "tells a peer to commit what it may not have",
   "installs a snapshot without committing it",
   "installs a snapshot from before its commit index",
@@ -58,13 +57,13 @@ const NAMES: readonly string[] = [
   "forgets at a restart what it voted",
   "keeps what it knew about peers over terms",
   "counts old acknowledgements in a new term",
-  "takes half of the voters for a majority",
+  "treats half of the voters as a majority",
   "commits without the outgoing majority",
   "elects without the outgoing majority",
   "counts learners in the quorum",
-  "forgets an outgoing voter at once",
+  "forgets an outgoing voter immediately",
   "does not know outgoing voters after a restart",
-  "takes a second change before the first is applied",
+  "accepts a second change before the first is applied",
   "leaves a joint configuration before it is applied",
   "counts a pre-vote as its vote",
   "serves reads before its term's first commit",
@@ -74,10 +73,16 @@ const NAMES: readonly string[] = [
   "serves reads of an earlier term",
 ];
 
-/** Files are from `src`. */
-export const CORE_MUTANTS: readonly Rule[] = NAMES.map((name) => {
-  const all = [...ELECTION_RULES, ...REPLICATION_RULES, ...MEMBERSHIP_RULES];
-  const rule = all.find((each) => each.name === name);
-  if (rule === undefined) throw new Error(`the core has no rule that is called "${name}"`);
-  return { ...rule, file: `raft/${rule.file}` };
+/** All mutants of the core. The core's own tests must kill each. */
+export const CORE_MUTANTS: readonly Mutant[] = [
+  ...ELECTION_MUTANTS,
+  ...REPLICATION_MUTANTS,
+  ...MEMBERSHIP_MUTANTS,
+];
+
+/** The core mutants that violate safety. The simulator must kill each. */
+export const SAFETY_MUTANTS: readonly Mutant[] = NAMES.map((name) => {
+  const mutant = CORE_MUTANTS.find((mutant) => mutant.name === name);
+  if (mutant === undefined) throw new Error(`unknown core mutant "${name}"`);
+  return mutant;
 });

@@ -1,62 +1,59 @@
 /**
- * The mutation task: breaks each of the core's rules in turn, on copies of the sources, and runs the
- * tests on them. A rule whose breaking no test notices is a missing test, and fails the task.
+ * `deno task mutation <core|sim>`: checks that the core's tests, or the simulator, kill every mutant.
  *
  * @module
  */
 
 import process from "node:process";
-import { task } from "../../../scripts/options.ts";
-import { ELECTION_RULES } from "./election_rules.ts";
-import { MEMBERSHIP_RULES } from "./membership_rules.ts";
-import { REPLICATION_RULES } from "./replication_rules.ts";
-import type { Rule } from "./rule.ts";
-import { checkRules, Workspace } from "./workspace.ts";
+import { Argument } from "commander";
+import { integer, task } from "../../../scripts/options.ts";
+import { CORE_MUTANTS, SAFETY_MUTANTS } from "./core_mutants.ts";
+import type { Mutant } from "./mutant.ts";
+import { checkMutants, runMutant, runMutants } from "./runner.ts";
+import { simDetector } from "./sim_detector.ts";
+import { testDetector } from "./test_detector.ts";
+import { NODE_MUTANTS } from "./node_mutants.ts";
+import { SESSION_MUTANTS } from "./session_mutants.ts";
+import { STORE_MUTANTS } from "./store_mutants.ts";
+import { WORLD_MUTANTS } from "./world_mutants.ts";
 
-/** Copies that are tried at the same time. */
-const WORKERS = 2;
+/** Number of seeds that must pass on the unmodified sources first. */
+const BASELINE_SEEDS = 100;
 
-/** Every rule that is broken. */
-export const RULES: readonly Rule[] = [
-  ...ELECTION_RULES,
-  ...REPLICATION_RULES,
-  ...MEMBERSHIP_RULES,
+/** The mutants that the simulator must kill. */
+export const SIM_MUTANTS: readonly Mutant[] = [
+  ...SAFETY_MUTANTS,
+  ...NODE_MUTANTS,
+  ...SESSION_MUTANTS,
+  ...STORE_MUTANTS,
+  ...WORLD_MUTANTS,
 ];
 
-async function work(workspace: Workspace, waiting: Rule[], survivors: Rule[]): Promise<void> {
-  for (let rule = waiting.shift(); rule !== undefined; rule = waiting.shift()) {
-    const { caughtBy, seconds } = await workspace.try(rule);
-    if (caughtBy === undefined) survivors.push(rule);
-    const verdict = caughtBy === undefined ? "SURVIVED" : `caught by: ${caughtBy}`;
-    console.log(`${rule.file}: ${rule.name}\n    ${verdict} (${seconds.toFixed(1)} s)`);
-  }
-}
-
-async function main(chosen: readonly Rule[]): Promise<void> {
-  checkRules(RULES, "src/raft");
-  const waiting = [...chosen];
-  const survivors: Rule[] = [];
-  const workspaces = Array.from({ length: WORKERS }, () => new Workspace());
-  try {
-    const { caughtBy } = await workspaces[0].test();
-    if (caughtBy !== undefined) throw new Error(`the tests fail on the intact core: ${caughtBy}`);
-    await Promise.all(workspaces.map((workspace) => work(workspace, waiting, survivors)));
-  } finally {
-    for (const workspace of workspaces) workspace.close();
-  }
-  console.log(`${chosen.length - survivors.length} of ${chosen.length} broken rules caught`);
-  for (const { file, name } of survivors) console.error(`SURVIVED: ${file}: ${name}`);
-  if (survivors.length > 0) process.exitCode = 1;
-}
-
-if (import.meta.main) {
+async function main(): Promise<void> {
   const command = task("mutation")
-    .argument("[filters...]", "substrings of rule names or files (default: all rules)")
+    .description("Tests each mutant. Fails if one survives or does not run.")
+    .addArgument(new Argument("<suite>", "core tests or simulator").choices(["core", "sim"]))
+    .argument("[filters...]", "substrings of mutant names or files (default: all mutants)")
+    .option("--jobs <n>", "concurrent mutants", integer(1, 256), 2)
+    .option("--seeds <n>", "sim: maximum seeds per mutant", integer(1), 4000)
+    .option("--minutes <n>", "sim: timeout per seed", integer(1, 1440), 5)
     .parse();
-  const filters = command.args;
-  const chosen = RULES.filter(({ name, file }) =>
+  const [suite, ...filters] = command.args;
+  const { seeds, jobs, minutes } = command.opts();
+  const mutants = suite === "core" ? CORE_MUTANTS : SIM_MUTANTS;
+  const detector = (seedsMax: number) =>
+    suite === "core" ? testDetector : simDetector({ seedsMax, seedTimeoutMs: minutes * 60_000 });
+  const selected = mutants.filter(({ name, file }) =>
     filters.length === 0 || filters.some((text) => name.includes(text) || file.includes(text))
   );
-  if (chosen.length === 0) command.error(`error: no rule matches "${filters.join('" or "')}"`);
-  await main(chosen);
+  if (selected.length === 0) command.error(`error: no mutant matches "${filters.join('" or "')}"`);
+  checkMutants(mutants);
+  const baseline = await runMutant(undefined, detector(BASELINE_SEEDS));
+  if (baseline.kind !== "survived") throw new Error(`unmodified sources fail: ${baseline.message}`);
+  const failures = await runMutants(selected, jobs, detector(seeds), console.log);
+  console.log(`${selected.length - failures.length} of ${selected.length} mutants killed`);
+  for (const failure of failures) console.error(failure);
+  if (failures.length > 0) process.exitCode = 1;
 }
+
+if (import.meta.main) await main();

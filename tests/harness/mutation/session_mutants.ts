@@ -1,26 +1,26 @@
 /**
- * Rules of client sessions, broken: what makes a command take effect once, and its result be kept.
+ * Mutants of command deduplication, result caching and session expiry.
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-/** Files are from `src`. */
-export const SESSION_MUTANTS: readonly Rule[] = [
-  ...rulesOf("node/sessions/table.ts", [
+/** Mutants of client sessions. */
+export const SESSION_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("node/sessions/table.ts", [
     [
       "applies a command of a session again",
-      "if (kept !== undefined) {",
-      "if (kept !== undefined && sequence < 0) {",
+      "if (cached !== undefined) {",
+      "if (cached !== undefined && sequence < 0) {",
     ],
     [
-      "applies a command whose result nobody waits for any more",
-      'if (sequence <= session.acknowledged) return this.#refuse("SEQUENCE_PASSED");',
+      "applies a command whose result was already acknowledged",
+      'if (sequence <= session.acknowledged) return this.#reject("SEQUENCE_PASSED");',
       "",
     ],
     [
-      "takes sequence numbers that are too far ahead",
+      "accepts sequence numbers that are too far ahead",
       "if (sequence > session.acknowledged + SESSION_WINDOW) return",
       "if (sequence < 0) return",
     ],
@@ -80,12 +80,12 @@ export const SESSION_MUTANTS: readonly Rule[] = [
       "",
     ],
     [
-      "answers with the place of the second attempt",
-      'return { type: "duplicate", kept };',
-      'return { type: "duplicate", kept: { ...kept, index: entry.index } };',
+      "answers with the log position of the second attempt",
+      'return { type: "duplicate", cached };',
+      'return { type: "duplicate", cached: { ...cached, index: entry.index } };',
     ],
   ]),
-  ...rulesOf("node/sessions/session.ts", [
+  ...mutantsOf("node/sessions/session.ts", [
     [
       "forgets at a restart what is acknowledged",
       "return { ...session, index,",
@@ -97,7 +97,7 @@ export const SESSION_MUTANTS: readonly Rule[] = [
       "return { ...session, usedMs: 0, index,",
     ],
   ]),
-  ...rulesOf("node/sessions/machine.ts", [
+  ...mutantsOf("node/sessions/machine.ts", [
     [
       "forgets the sessions at a restart and when it installs a snapshot",
       "this.#table.replace(this.#machine.sessionRows?.() ?? new Map());",
@@ -114,7 +114,7 @@ export const SESSION_MUTANTS: readonly Rule[] = [
       'commands.filter((_, at) => outcomes[at].type === "apply" || outcomes[at].type === "duplicate")',
     ],
   ]),
-  ...rulesOf("node/sessions/session.ts", [
+  ...mutantsOf("node/sessions/session.ts", [
     [
       "keeps results by what is kept when the batch is over",
       "for (const { bytes } of released) this.#add(session, -(bytes?.length ?? 0));",
@@ -131,17 +131,17 @@ export const SESSION_MUTANTS: readonly Rule[] = [
       ";",
     ],
   ]),
-  ...rulesOf("node/sessions/rows.ts", [
+  ...mutantsOf("node/sessions/rows.ts", [
     [
       "a session is forgotten in a snapshot",
       "rows: [...rows].map(",
       "rows: [...rows].slice(1).map(",
     ],
   ]),
-  ...rulesOf("sim/cluster/replicated_state.ts", [
+  ...mutantsOf("sim/cluster/replicated_state.ts", [
     [
       "the state machine commits nothing of what sessions keep",
-      "this.keepRows(batch.sessionChanges?.(results) ?? []);",
+      "this.updateRows(batch.sessionChanges?.(results) ?? []);",
       "batch.sessionChanges?.(results) ?? [];",
     ],
   ]),

@@ -1,22 +1,21 @@
 /**
- * Rules of the key-value store and of its server, broken: what commands do, what watchers are told, how
- * long leases live, and what compaction may take away.
+ * Mutants of store commands, watch delivery, lease expiry and compaction.
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-/** Files are from `src`. */
-export const STORE_MUTANTS: readonly Rule[] = [
-  ...rulesOf("kv/watch/dispatcher.ts", [
+/** Mutants of the key-value store and the etcd server. */
+export const STORE_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("kv/watch/dispatcher.ts", [
     [
-      "tells watchers that have no room",
+      "ignores watcher backpressure",
       "if (watcher.sink.isFull) this.#fallBehind(watcher, events[0].pair.modRevision);\n      else ",
       "",
     ],
     [
-      "forgets what a watcher had no room for",
+      "drops events under watcher backpressure",
       "this.#fallBehind(watcher, events[0].pair.modRevision)",
       "this.#fallBehind(watcher, this.#meta.revision + 1)",
     ],
@@ -26,17 +25,17 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "watcher.revision = Math.max(watcher.revision, this.#meta.revision + 2);",
     ],
     [
-      "begins with what is left where something is compacted",
+      "silently skips compacted revisions",
       "if (this.#isCompacted(next)) {",
       "if (next.revision < 0) {",
     ],
     [
-      "takes the compacted revision itself for gone",
+      "treats the compacted revision itself as gone",
       "return watcher.revision < this.#meta.compactedRevision;",
       "return watcher.revision <= this.#meta.compactedRevision;",
     ],
     [
-      "tells a part of a revision",
+      "delivers a partial revision",
       "if (row.revision !== revision) {",
       "if (row.revision > 0) {",
     ],
@@ -46,48 +45,48 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "",
     ],
     [
-      "passes over what a page of the history ends with",
+      "skips the end of a history page",
       "last === undefined ? this.#meta.sequence + 1 : last.sequence + 1",
       "last === undefined ? this.#meta.sequence + 1 : last.sequence + 2",
     ],
     [
-      "says that a watcher was told of all that is behind",
+      "reports progress to an unsynced watcher",
       'return watcher.state === "synced" && ',
       "return ",
     ],
     [
-      "says that a watcher was told of all before it is",
+      "reports progress before delivering events",
       "    if (watcher.pending.length > 0) this.flush();\n    return watcher",
       "    return watcher",
     ],
     [
-      "does not go on with watchers after a snapshot where they stopped",
+      "does not resume watchers after a snapshot where they stopped",
       "const next = (this.#meta?.revision ?? 0) + 1;",
       "const next = meta.revision + 1;",
     ],
   ]),
-  ...rulesOf("kv/watch/watcher.ts", [
+  ...mutantsOf("kv/watch/watcher.ts", [
     [
-      "tells of changes before the first revision of interest",
+      "delivers events before the start revision",
       "if (pair.modRevision < this.revision) return false;",
       "",
     ],
     [
-      "tells watchers of deletions they do not want",
+      "ignores the NODELETE filter",
       "return pair.version > 0 ? !this.request.noPut : !this.request.noDelete;",
       "return pair.version > 0 ? !this.request.noPut : true;",
     ],
   ]),
-  ...rulesOf("kv/watch/watcher_index.ts", [
+  ...mutantsOf("kv/watch/watcher_index.ts", [
     [
       "finds no ranges that begin at a key",
       "if (interval.high !== name) watchers",
       "if (interval.high !== name && interval.low !== name) watchers",
     ],
   ]),
-  ...rulesOf("kv/mvcc/event_reader.ts", [
+  ...mutantsOf("kv/mvcc/event_reader.ts", [
     [
-      "takes an earlier write of the same revision for what was before it",
+      "treats an earlier write of the same revision as the previous value",
       "while (before?.revision === modRevision) before = this.#versions.row(before.previous);",
       "",
     ],
@@ -102,20 +101,20 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "if (link === undefined || link.revision <= revision) return written.reverse();",
     ],
   ]),
-  ...rulesOf("kv/store/executor.ts", [
+  ...mutantsOf("kv/store/executor.ts", [
     [
-      "ends a lease that was renewed while its end was on the way",
-      "return renewedIndex > index ? this.#done() : yield* this.#endLease(id);",
-      "return renewedIndex < 0 ? this.#done() : yield* this.#endLease(id);",
+      "expires a lease renewed while its expiry was in flight",
+      "return renewedIndex > index ? this.#done() : yield* this.#revokeLease(id);",
+      "return renewedIndex < 0 ? this.#done() : yield* this.#revokeLease(id);",
     ],
     [
-      "ends leases as a leader of before finds",
+      "applies lease expiry from a former leader",
       "if (term !== entryTerm) return this.#done();",
       "if (term > entryTerm) return this.#done();",
     ],
     [
       "keeps the keys of a lease that has ended",
-      "yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_AT_A_TIME, after));",
+      "yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_PER_STEP, after));",
       "",
     ],
     [
@@ -124,56 +123,56 @@ export const STORE_MUTANTS: readonly Rule[] = [
       "if (request.lease < NO_LEASE) {",
     ],
     [
-      "compacts what is yet to come",
+      "compacts a future revision",
       "if (revision > newest) {",
       "if (revision > newest + 2) {",
     ],
   ]),
-  ...rulesOf("kv/store/kv_store.ts", [
+  ...mutantsOf("kv/store/kv_store.ts", [
     [
-      "does not tell that a snapshot has brought other leases",
+      "does not report leases restored from a snapshot",
       "    this.onLeaseChange?.(undefined);\n",
       "",
     ],
   ]),
-  ...rulesOf("etcd/member/lease_expiry.ts", [
+  ...mutantsOf("etcd/member/lease_expiry.ts", [
     [
-      "gives leases no time of their own when it begins to lead",
-      "if (ledTerm !== 0) this.#beginAll(GRACE_MS);",
+      "does not extend leases on becoming leader",
+      "if (leaderTerm !== 0) this.#resetDeadlines(GRACE_MS);",
       "",
     ],
     [
-      "takes a clock that jumps at its word",
+      "trusts a clock jump",
       "Math.min(TICK_MS_MAX, this.#clock.now() - this.#tickedAt)",
       "this.#clock.now() - this.#tickedAt",
     ],
     [
-      "keeps the old end of a lease that is renewed",
+      "keeps the old deadline of a lease that is renewed",
       "    this.#forget(id);\n    const lease",
       "    const lease",
     ],
     [
-      "ends no lease",
-      "if (ledTerm !== 0 && this.#over.size > 0 && !this.#isEnding) void this.#endAll();",
-      "",
+      "never expires leases",
+      "if (leaderTerm !== 0 && this.#expired.size > 0 && !this.#isExpiring) {",
+      "if (false) {",
     ],
     [
-      "tells that leases live on without asking the log",
+      "confirms lease renewals without consulting the log",
       "await this.#node.propose(command, { deadlineMs: DEADLINE_MS });\n      for",
       "for",
     ],
     [
-      "does not begin the time of a lease anew",
+      "does not restart a lease's TTL",
       "const end = this.#now() + lease.ttl * 1000 + graceMs;",
       "const end = this.#ends.get(id) ?? this.#now() + lease.ttl * 500 + graceMs;",
     ],
     [
-      "gives up after a lease could not be ended once",
-      "    this.#isEnding = false;\n",
+      "does not retry a failed lease expiry",
+      "    this.#isExpiring = false;\n",
       "",
     ],
   ]),
-  ...rulesOf("etcd/member/auto_compaction.ts", [
+  ...mutantsOf("etcd/member/auto_compaction.ts", [
     [
       "compacts all but the newest revision",
       "return store.revision - (autoCompaction?.retentionRevisions ?? Infinity);",

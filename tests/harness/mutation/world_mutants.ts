@@ -1,21 +1,21 @@
 /**
- * Promises of disk, storage, state machine and operator, broken: that they are broken must show.
+ * Mutants that violate the contracts of the disk, the storage and the state machine.
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-/** Files are from `src`. */
-export const WORLD_MUTANTS: readonly Rule[] = [
-  ...rulesOf("sim/cluster/disk.ts", [
+/** Mutants of the components that a node depends on. */
+export const WORLD_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("sim/cluster/disk.ts", [
     [
       "the disk reports writes before they are durable",
       "    this.#waiting.push(write);",
       "    this.#waiting.push({ commit: write.commit, done: () => {} });\n    this.#world.schedule(0, write.done);",
     ],
     [
-      "a failed write is taken for done",
+      "a failed write is treated as successful",
       "if (failure !== undefined) return this.#fail(failure);",
       "if (failure !== undefined) this.#inFlight = this.#inFlight!.map(({ done }) => ({ commit: () => {}, done }));",
     ],
@@ -25,7 +25,7 @@ export const WORLD_MUTANTS: readonly Rule[] = [
       "lost[lost.length - 1].commit();",
     ],
   ]),
-  ...rulesOf("storage/region_state.ts", [
+  ...mutantsOf("storage/region_state.ts", [
     [
       "the storage forgets the vote",
       "hardState: withCommit(hardState, old.commitIndex)",
@@ -37,7 +37,7 @@ export const WORLD_MUTANTS: readonly Rule[] = [
       "return { ...state, hardState, confStateIndex: index, members };",
     ],
   ]),
-  ...rulesOf("storage/log_image.ts", [
+  ...mutantsOf("storage/log_image.ts", [
     ["the storage keeps what a write replaces", "this.entries.length = kept;", ""],
     [
       "compaction takes one entry too many",
@@ -45,14 +45,14 @@ export const WORLD_MUTANTS: readonly Rule[] = [
       "this.entries.splice(0, next.truncatedIndex - this.truncatedIndex + 1);",
     ],
   ]),
-  ...rulesOf("sim/cluster/replica.ts", [
+  ...mutantsOf("sim/cluster/replica.ts", [
     [
-      "damage of the disk goes unnoticed",
+      "disk corruption goes undetected",
       "if (!this.isIntact || !durable.entries.every((entry) => oracle.isIntact(entry))) return false;",
       "",
     ],
   ]),
-  ...rulesOf("sim/workload/kv_machine.ts", [
+  ...mutantsOf("sim/workload/kv_machine.ts", [
     [
       "the state machine depends on the batch",
       "this.#lastApplied = batch.lastApplied;\n    return results;",

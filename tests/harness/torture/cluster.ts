@@ -1,193 +1,203 @@
 /**
- * Three real processes of `flaredb start`, with real files, each behind the fault proxies of the
- * others. A member has one of three places, where its clients reach it; when it is lost or removed,
- * another member takes the place. The logs are read as they are written: for elections, for snapshots,
- * for errors that nobody expects, and into files.
+ * Adds fault proxies and log monitoring to a process cluster. Each member occupies a slot with a
+ * fixed client address, which its replacement inherits. Member logs are saved to files and scanned
+ * for elections, snapshots and unexpected errors.
  *
  * @module
  */
 
-import { createWriteStream, rmSync, type WriteStream } from "node:fs";
+import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { type Address, formatAddress } from "../../../src/cli/common/addresses.ts";
-import { ChildNode } from "../../../src/cli/dev/child_node.ts";
 import { type Credentials, memberIdOf } from "../../../src/etcd/mod.ts";
-import { reservePorts } from "../reserved_ports.ts";
 import { TortureNetwork } from "./network.ts";
+import {
+  allocateMembers,
+  flaredbArguments,
+  type MemberConfig,
+  memberList,
+  ProcessCluster,
+} from "../process_cluster.ts";
+import { TestProcess } from "../process.ts";
+import { selfCommand } from "../../../src/cli/common/self_command.ts";
 
 const HOST = "127.0.0.1";
 const CLUSTER_ID = "torture";
 const TICK_MS = 50;
-const STOP_DEADLINE_MS = 20_000;
 
-/** A log with more entries is compacted. */
+/** Log length that triggers compaction. */
 const LOG_ENTRIES_MAX = 60;
 
 /**
- * Who lacks more than this share of all entries there ever were gets a snapshot. The store keeps every
- * revision, so a snapshot takes longer and longer; whoever installs one must not need the next by then.
+ * Fraction of all entries that is retained for lagging followers. The store keeps every revision,
+ * so snapshots keep growing; a follower must not need another snapshot by the time it installs one.
  */
 const KEPT_SHARE = 1 / 40;
 
-/** The longest time without a leader before one of the others campaigns. */
+/** Upper bound of the randomized election timeout. */
 export const ELECTION_TIMEOUT_MS = 2 * 10 * TICK_MS;
 
-/** Where one member at a time runs. */
-interface Place {
-  /** Where its process listens for the others. */
+/** A set of addresses used by one member at a time. */
+interface Slot {
+  /** Peer listen address. */
   readonly listen: Address;
   readonly client: Address;
   /**
-   * Where the others reach it: proxies before `listen`. A member that replaces another takes the one
-   * that the other did not have, as no two members are recorded with one address.
+   * Proxies in front of `listen`. A replacement member uses the proxy that its predecessor did not,
+   * because peer addresses must be unique.
    */
   readonly proxies: readonly [Address, Address];
 }
 
-/** A member that runs, or is to run again. */
+/** A member that is running or will be restarted. */
 export interface Member {
   readonly id: number;
-  readonly place: Place;
-  /** Where the others reach it. */
+  readonly slot: Slot;
+  /** Advertised peer address, which is one of the slot's proxies. */
   readonly peer: Address;
   readonly data: string;
-  readonly log: WriteStream;
-  /** Whether it was added to the cluster when that ran already. */
+  /** Whether the member was added after bootstrap. */
   readonly joins: boolean;
-  /** What it is started with, always: the members as they were when it came. */
+  /** Value of `--members` at every start: the membership when this member was added. */
   knownMembers: string;
-  /** Whether it has a log. */
-  hasBegun: boolean;
-  child: ChildNode | undefined;
-  /** How its process may end: not at all, in any way, or as of one that was removed. */
-  mayEnd: "never" | "anyhow" | "removed";
-  /** Called when its process serves, or has ended. */
+  /** Whether the member has a log, from bootstrap or from its first snapshot. */
+  hasLog: boolean;
+  /** Which process exits are expected: none, any, or only an exit due to removal. */
+  expectedExit: "never" | "any" | "removed";
+  /** Called when the member starts serving clients or exits. */
   onServing: () => void;
 }
 
-/** The cluster. */
+/** A cluster whose peer traffic passes through fault proxies. */
 export class TortureCluster {
   readonly network: TortureNetwork;
-  /** How often a node became leader. */
+  /** Number of elections won. */
   elections = 0;
-  /** How often a new member began with a snapshot of a leader. */
+  /** Number of snapshots installed by new members. */
   snapshotsToNew = 0;
-  /** How often a member was so far behind that it began its log anew at a snapshot of a leader. */
+  /** Number of snapshots installed by lagging members. */
   snapshotsToLagging = 0;
-  /** How often a process was killed while it installed one, and went on after its restart. */
+  /** Number of snapshot installations resumed after a crash. */
   snapshotsResumed = 0;
-  /** What should not have happened, such as a process that ended by itself. */
+  /** Unexpected process exits and logged errors. */
   readonly problems: string[] = [];
-  /** Entries of the log; what is kept for members that are behind depends on it. */
+  /** Latest known applied index, which determines log retention for lagging members. */
   appliedIndex = 0;
-  /** Who changes members, where users count. */
+  /** Credentials for membership changes, if authentication is enabled. */
   credentials: Credentials | undefined;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #hasShortLogs: boolean;
-  readonly #places: readonly Place[];
+  readonly #slots: readonly Slot[];
   readonly #members = new Map<number, Member>();
-  readonly #logs: WriteStream[] = [];
+  readonly #processes = new ProcessCluster([], (config) => this.#launch(config));
   #leader = 0;
   #leaderTerm = 0;
-  /** A process that stands still would outlive this one. */
-  readonly #atExit = (): void => this.ids.forEach((id) => this.signal(id, "SIGKILL"));
 
   private constructor(
-    folder: string,
-    places: readonly Place[],
+    directory: string,
+    slots: readonly Slot[],
     network: TortureNetwork,
     hasShortLogs: boolean,
   ) {
-    this.#folder = folder;
+    this.#directory = directory;
     this.#hasShortLogs = hasShortLogs;
-    this.#places = places;
+    this.#slots = slots;
     this.network = network;
   }
 
   /**
-   * Starts `count` processes, with ids from 1.
+   * Starts members 1 to `count`, with data and logs in `directory`.
    *
-   * @param folder holds their data and logs.
-   * @param hasShortLogs so that members that lag need snapshots; else logs are as long as users have them.
+   * @param hasShortLogs Whether to compact aggressively, so that lagging members need snapshots.
    */
-  static async start(folder: string, count: number, hasShortLogs = true): Promise<TortureCluster> {
-    const ports = await reservePorts(2 * count);
+  static async start(
+    directory: string,
+    count: number,
+    hasShortLogs = true,
+  ): Promise<TortureCluster> {
     const network = new TortureNetwork(CLUSTER_ID);
-    const places: Place[] = [];
-    for (let at = 0; at < count; at++) {
-      const [listen, client] = ports.splice(0, 2).map(addressOf);
+    const slots: Slot[] = [];
+    for (const config of await allocateMembers(directory, count)) {
+      const [listen, client] = [config.peer, config.client].map((address) =>
+        addressOf(Number(address.split(":")[1]))
+      );
       const proxies = [await network.listen(listen), await network.listen(listen)] as const;
-      places.push({ listen, client, proxies: [addressOf(proxies[0]), addressOf(proxies[1])] });
+      slots.push({ listen, client, proxies: [addressOf(proxies[0]), addressOf(proxies[1])] });
     }
-    const cluster = new TortureCluster(folder, places, network, hasShortLogs);
-    process.once("exit", cluster.#atExit);
-    places.forEach((place, at) => cluster.#enroll(at + 1, place, place.proxies[0], false));
+    const cluster = new TortureCluster(directory, slots, network, hasShortLogs);
+    slots.forEach((slot, at) => cluster.#enroll(at + 1, slot, slot.proxies[0], false));
     for (const member of cluster.#members.values()) member.knownMembers = cluster.#list();
     for (const id of cluster.ids) void cluster.startNode(id);
     return cluster;
   }
 
-  /** The members that run or are to run again, in ascending order. */
+  /** IDs of the current members, running or not, in ascending order. */
   get ids(): number[] {
-    return [...this.#members.keys()].sort((one, other) => one - other);
+    return [...this.#members.keys()].sort((a, b) => a - b);
   }
 
-  /** The id that a member has in the API. */
+  /** Returns a node's member ID in the etcd API. */
   memberId(id: number): bigint {
     return memberIdOf(CLUSTER_ID, id);
   }
 
-  /** Where clients reach the nodes, the same at all times. */
+  /** Client addresses, which stay fixed across membership changes. */
   get endpoints(): string[] {
-    return this.#places.map(({ client }) => formatAddress(client));
+    return this.#slots.map(({ client }) => formatAddress(client));
   }
 
-  /** The data folders of the members. */
+  /** Data directories of the members. */
   get folders(): string[] {
     return [...this.#members.values()].map(({ data }) => data);
   }
 
-  /** @throws Error when something happened that should not have. */
+  /** Throws if a member has exited unexpectedly or logged an error. */
   check(): void {
     if (this.problems.length > 0) throw new Error(this.problems.join("\n"));
   }
 
-  /** The member that last became leader, in the highest term; 0 before the first, or when it is gone. */
+  /** ID of the leader with the highest term, or 0 if none was elected or it has been removed. */
   get leader(): number {
     return this.#members.has(this.#leader) ? this.#leader : 0;
   }
 
-  /** Starts a node that does not run. Resolves when it serves, or has ended before. */
+  /** Starts a stopped node. Resolves when it serves clients or exits. */
   startNode(id: number): Promise<void> {
     const member = this.#member(id);
     const serving = new Promise<void>((resolve) => member.onServing = resolve);
-    const { listen, client } = member.place;
-    const child = new ChildNode({
-      id,
-      clusterId: CLUSTER_ID,
-      data: member.data,
-      peer: listen,
-      client,
-      peers: [listen, ...this.#places.flatMap(({ proxies }) => proxies)],
-      members: member.knownMembers,
-      extraArguments: [
-        ...["--tick-ms", String(TICK_MS)],
-        ...this.#compaction(),
-        ...member.joins ? ["--join"] : [],
-      ],
-    }, (line) => this.#read(member, line));
-    member.child = child;
-    member.mayEnd = "never";
-    void child.ended.then((how) => {
-      member.log.write(`--- process ${child.pid} has ended: ${how}\n`);
-      const { mayEnd } = member;
-      if (mayEnd === "never" || (mayEnd === "removed" && how !== "exit code 4")) {
-        this.problems.push(`node ${id} has ended by itself: ${how}`);
+    const child = this.#processes.run(configOf(member)).process;
+    member.expectedExit = "never";
+    void child.ended.then((code) => {
+      appendFileSync(`${member.data}.log`, `--- process ${child.pid} exited: ${child.status}\n`);
+      const { expectedExit } = member;
+      if (expectedExit === "never" || (expectedExit === "removed" && code !== 4)) {
+        this.problems.push(`node ${id} exited unexpectedly: ${child.status}`);
       }
-      if (member.child === child) member.onServing();
+      if (this.#process(id) === child) member.onServing();
     });
     return serving;
+  }
+
+  #launch(config: MemberConfig): TestProcess {
+    const member = this.#member(config.id);
+    const listen = formatAddress(member.slot.listen);
+    const proxies = this.#slots.flatMap(({ proxies }) => proxies).map(formatAddress);
+    const [program, args] = selfCommand([
+      ...flaredbArguments(CLUSTER_ID, config),
+      ...["--peer-listen", listen, "--client-listen", config.client],
+      ...["--members", member.knownMembers, "--tick-ms", String(TICK_MS), "--stop-with-stdin"],
+      ...this.#compaction(),
+      ...member.joins ? ["--join"] : [],
+    ], { net: [config.client, listen, ...proxies], directories: [member.data] });
+    return new TestProcess(program, args, {
+      logFile: `${member.data}.log`,
+      onLine: (line) => this.#read(member, line),
+    });
+  }
+
+  /** Returns the member's latest process, which may have exited. */
+  #process(id: number): TestProcess | undefined {
+    return this.#processes.running.get(id)?.process;
   }
 
   #compaction(): string[] {
@@ -200,74 +210,65 @@ export class TortureCluster {
     ];
   }
 
-  /** Ends a node as a power cut would. */
+  /** Kills a node with SIGKILL. */
   async kill(id: number): Promise<void> {
     const member = this.#member(id);
-    member.mayEnd = "anyhow";
-    this.signal(id, "SIGKILL");
-    await member.child?.ended;
+    member.expectedExit = "any";
+    await this.#process(id)?.stop("SIGKILL");
   }
 
-  /** Kills a node and takes its disk away; it will not run again. */
+  /** Kills a node permanently and deletes its data. */
   async lose(id: number): Promise<Member> {
     const member = this.#member(id);
     await this.kill(id);
     this.#members.delete(id);
+    this.#processes.running.delete(id);
     rmSync(member.data, { recursive: true, force: true });
     return member;
   }
 
-  /** A node is to be removed, and may end as one that was. */
+  /** Allows a node to exit with the code that signals its removal. */
   expectRemoval(id: number): void {
-    this.#member(id).mayEnd = "removed";
+    this.#member(id).expectedExit = "removed";
   }
 
   /**
-   * A node was removed: it ends by itself, or when it does not learn of that before `deadlineMs`, by
-   * force. Its disk is taken away.
+   * Waits up to `deadlineMs` for a removed node to exit, kills it if needed, and deletes its data.
    */
   async retire(id: number, deadlineMs: number): Promise<Member> {
-    const member = this.#member(id);
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise((resolve) => timer = setTimeout(resolve, deadlineMs));
-    await Promise.race([member.child!.ended, late]);
+    await Promise.race([this.#process(id)!.ended, late]);
     clearTimeout(timer);
     return await this.lose(id);
   }
 
-  /** Starts a member that was added. @param peer where the others reach it */
-  join(id: number, place: Place, peer: Address): Promise<void> {
-    this.#enroll(id, place, peer, true);
+  /** Starts a newly added member whose advertised address is `peer`. */
+  join(id: number, slot: Slot, peer: Address): Promise<void> {
+    this.#enroll(id, slot, peer, true);
     this.#member(id).knownMembers = this.#list();
     return this.startNode(id);
   }
 
-  /** Sends a signal to a node that runs. */
+  /** Sends a signal to a node if it is running. */
   signal(id: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
-    const { child } = this.#member(id);
-    if (child === undefined || !child.isRunning || child.pid === 0) return;
-    try {
-      process.kill(child.pid, signal);
-    } catch {
-      // It has ended this moment.
-    }
+    this.#process(id)?.kill(signal);
   }
 
-  /** Ends all nodes as an operator would, and says how each ended. */
+  /** Stops all nodes gracefully and returns their exit statuses. */
   async stop(): Promise<string[]> {
     return await Promise.all([...this.#members.values()].map(async (member) => {
-      member.mayEnd = "anyhow";
-      await member.child?.stop(STOP_DEADLINE_MS);
-      return await member.child?.ended ?? "never started";
+      member.expectedExit = "any";
+      const child = this.#process(member.id);
+      await child?.stop("SIGTERM");
+      return child?.status ?? "never started";
     }));
   }
 
-  /** Ends everything by force, and closes the files. */
+  /** Kills all nodes and closes the proxies. */
   async close(): Promise<void> {
-    process.off("exit", this.#atExit);
     await Promise.all(this.ids.map((id) => this.kill(id)));
     await this.network.close();
-    await Promise.all(this.#logs.map((log) => new Promise((resolve) => log.end(resolve))));
   }
 
   #member(id: number): Member {
@@ -276,38 +277,34 @@ export class TortureCluster {
     return member;
   }
 
-  #enroll(id: number, place: Place, peer: Address, joins: boolean): void {
-    const log = createWriteStream(join(this.#folder, `node-${id}.log`), { flags: "a" });
-    this.#logs.push(log);
-    const data = join(this.#folder, `node-${id}`);
+  #enroll(id: number, slot: Slot, peer: Address, joins: boolean): void {
+    const data = join(this.#directory, `node-${id}`);
     this.#members.set(id, {
-      ...{ id, place, peer, data, log, joins },
+      ...{ id, slot, peer, data, joins },
       knownMembers: "",
-      hasBegun: !joins,
-      child: undefined,
-      mayEnd: "never",
+      hasLog: !joins,
+      expectedExit: "never",
       onServing: () => {},
     });
   }
 
-  /** The members, as `--members` takes them. */
+  /** Formats the current members for `--members`. */
   #list(): string {
-    return [...this.#members.values()].map(({ id, peer, place }) =>
-      `${id}=${formatAddress(peer)}/${formatAddress(place.client)}`
-    ).join(",");
+    return memberList([...this.#members.values()].map(configOf));
   }
 
   #read(member: Member, line: string): void {
-    member.log.write(`${line}\n`);
     const [, level, text = ""] = /^\S+ (\w+) +(.*)$/.exec(line) ?? [];
     if (level === "error") this.problems.push(`node ${member.id} logged an error: ${text}`);
     if (text.startsWith("serving clients on ")) member.onServing();
-    if (/ restored snapshot \d+\/\d+$/.test(text)) {
-      if (member.hasBegun) this.snapshotsToLagging++;
+    if (/ restored snapshot \(term \d+, index \d+\)$/.test(text)) {
+      if (member.hasLog) this.snapshotsToLagging++;
       else this.snapshotsToNew++;
-      member.hasBegun = true;
+      member.hasLog = true;
     }
-    if (/installs the snapshot of index \d+, as it had begun$/.test(text)) this.snapshotsResumed++;
+    if (/resuming the installation of the snapshot of index \d+$/.test(text)) {
+      this.snapshotsResumed++;
+    }
     const term = Number(/ became leader at term (\d+)/.exec(text)?.[1] ?? 0);
     if (term === 0) return;
     this.elections++;
@@ -319,4 +316,8 @@ export class TortureCluster {
 
 function addressOf(port: number): Address {
   return { host: HOST, port };
+}
+
+function configOf({ id, peer, slot, data }: Member): MemberConfig {
+  return { id, peer: formatAddress(peer), client: formatAddress(slot.client), data };
 }

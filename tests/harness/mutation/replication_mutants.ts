@@ -1,20 +1,20 @@
 /**
- * Rules of the log, its replication and snapshots (Raft §5.3, §5.4.2, §7; thesis §10.2.1).
+ * Mutants of the log, replication and snapshots (Raft §5.3, §5.4.2, §7; thesis §10.2.1).
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-export const REPLICATION_RULES: readonly Rule[] = [
-  ...rulesOf("log/raft_log.ts", [
+export const REPLICATION_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("raft/log/raft_log.ts", [
     [
       "appends after an entry that does not match",
       "if (!this.matchesTerm(previousIndex, previousTerm)) return undefined;",
       "if (previousIndex > this.lastIndex()) return undefined;",
     ],
     [
-      "cuts off entries that it has already",
+      "truncates entries that it has already",
       "while (i < entries.length && this.matchesTerm(entries[i].index, entries[i].term)) i++;",
       "",
     ],
@@ -45,7 +45,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "return lastIndex > this.lastIndex() || (lastIndex === this.lastIndex() && lastTerm >= ourTerm);",
     ],
     [
-      "takes any log of the same last term for up to date",
+      "treats any log of the same last term as up to date",
       "(lastTerm === ourTerm && lastIndex >= this.lastIndex())",
       "lastTerm === ourTerm",
     ],
@@ -80,29 +80,29 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("log/unstable.ts", [
+  ...mutantsOf("raft/log/unstable.ts", [
     [
-      "takes replaced entries for stable",
+      "treats replaced entries as stable",
       "if (this.term(index) !== term) return;",
       "",
     ],
     [
-      "takes entries for stable that were never written",
+      "marks unwritten entries as stable",
       "index < this.#offset || index >= this.#offsetInProgress",
       "index < this.#offset || index >= this.#offset + this.#entries.length",
     ],
     [
-      "does not write what replaces entries under way",
+      "does not write what replaces entries in flight",
       "this.#offsetInProgress = Math.min(this.#offsetInProgress, from);",
       "",
     ],
     [
-      "does not write what replaces all entries under way",
+      "does not write what replaces all entries in flight",
       "this.#offset = from;\n      this.#offsetInProgress = from;",
       "this.#offset = from;",
     ],
     [
-      "takes any snapshot's answer for that of the newest",
+      "treats any snapshot's response as that of the newest",
       "if (this.#snapshot?.metadata.index !== index) return;",
       "",
     ],
@@ -112,9 +112,9 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "return this.#snapshot;",
     ],
   ]),
-  ...rulesOf("storage_messages.ts", [
+  ...mutantsOf("raft/storage_messages.ts", [
     [
-      "takes an old write's answer for the newest (ABA)",
+      "mistakes an old write's response for the newest (ABA)",
       "from: APPEND_THREAD,\n    term: raft.term,",
       "from: APPEND_THREAD,\n    term: 0,",
     ],
@@ -129,7 +129,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "[acknowledgement, ...responses]",
     ],
     [
-      "lets an answer overtake the writes before it",
+      "lets a response overtake the writes before it",
       "write.snapshot !== undefined || raft.messagesAfterAppend.length > 0;",
       "write.snapshot !== undefined;",
     ],
@@ -139,10 +139,10 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("step.ts", [
+  ...mutantsOf("raft/step.ts", [
     [
-      "forgets a snapshot whose answer comes in a later term",
-      "// not count as stable. A snapshot is committed, whatever the term.\n    noteSnapshotApplied(raft, message.snapshot);",
+      "forgets a snapshot whose response comes in a later term",
+      "valid in any term.\n    noteSnapshotApplied(raft, message.snapshot);",
       "",
     ],
     [
@@ -151,9 +151,9 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("raft.ts", [
+  ...mutantsOf("raft/raft.ts", [
     [
-      "takes proposals beyond the quota",
+      "accepts proposals beyond the quota",
       "if (this.uncommittedSize > 0 && size > 0 && total > this.config.maxUncommittedSize) {",
       "if (this.term < 0) {",
     ],
@@ -180,7 +180,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "if (state.commitIndex > this.log.lastIndex()) state = { ...state, commitIndex: 0 };\n    if (this.term < 0) {",
     ],
   ]),
-  ...rulesOf("roles/follower.ts", [
+  ...mutantsOf("raft/roles/follower.ts", [
     [
       "answers an append from before its commit index as a new one",
       "if (index < log.committed) {",
@@ -207,7 +207,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       'raft.send({ type: "heartbeat-response", to: message.from });',
     ],
     [
-      "forwards proposals when told not to",
+      "forwards proposals when configured not to",
       "if (raft.config.disableProposalForwarding) {",
       "if (raft.term < 0) {",
     ],
@@ -217,17 +217,17 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "if (raft.term < 0) {",
     ],
     [
-      "asks with pre-vote when the leader hands over",
+      "asks with pre-vote when the leader transfers leadership",
       'startCampaign(raft, "transfer");',
       'startCampaign(raft, raft.config.preVote ? "pre-election" : "transfer");',
     ],
     [
-      "appends although it asked for a snapshot",
+      "appends although it requested a snapshot",
       "if (raft.pendingRequestSnapshot !== 0) {\n    sendSnapshotRequest(raft);\n    return;\n  }\n  if (index",
       "if (index",
     ],
     [
-      "answers heartbeats although it asked for a snapshot",
+      "answers heartbeats although it requested a snapshot",
       'if (raft.pendingRequestSnapshot !== 0) {\n    sendSnapshotRequest(raft);\n    return;\n  }\n  raft.send({ type: "heartbeat',
       'raft.send({ type: "heartbeat',
     ],
@@ -237,15 +237,15 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "rejectHint: index,",
     ],
   ]),
-  ...rulesOf("roles/leader.ts", [
+  ...mutantsOf("raft/roles/leader.ts", [
     [
-      "goes on sending to an unreachable peer",
+      "continues sending to an unreachable peer",
       'peer?.state === "replicate") peer.becomeProbe();',
       "peer === undefined) return;",
     ],
-    ["takes a failed snapshot for one that arrived", "if (!ok) peer.pendingSnapshot = 0;", ""],
+    ["treats a failed snapshot as one that arrived", "if (!ok) peer.pendingSnapshot = 0;", ""],
     [
-      "sends at once after a snapshot's report",
+      "sends immediately after a snapshot's report",
       "peer.becomeProbe();\n  peer.appendPaused = true;",
       "peer.becomeProbe();",
     ],
@@ -266,12 +266,12 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "} else if (raft) {",
     ],
     [
-      "ignores the answer to a probe that brings nothing new",
+      "ignores the response to a probe that brings nothing new",
       '(peer.state === "probe" || (peer',
       "((peer",
     ],
     [
-      "waits for ever for a snapshot that brought nothing new",
+      "waits forever for a snapshot that brought nothing new",
       'peer.state === "probe" || (peer.state === "snapshot" && index >= peer.pendingSnapshot)',
       'peer.state === "probe"',
     ],
@@ -296,7 +296,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "raft.term < 0",
     ],
     [
-      "keeps probing a peer that refused while replicating",
+      "keeps probing a peer that rejected while replicating",
       'if (peer.state === "replicate") peer.becomeProbe();\n  sendAppend',
       "sendAppend",
     ],
@@ -306,7 +306,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "peer.matchIndex < raft.log.lastIndex() ||",
     ],
   ]),
-  ...rulesOf("roles/sending.ts", [
+  ...mutantsOf("raft/roles/send.ts", [
     [
       "sends to a paused peer",
       "if (peer.isPaused()) return false;",
@@ -324,7 +324,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "peer.pendingRequestSnapshot",
     ],
     [
-      "sends a snapshot older than asked for",
+      "sends a snapshot older than requested",
       "Math.max(peer.pendingRequestSnapshot, peer.matchIndex)",
       "peer.matchIndex",
     ],
@@ -339,7 +339,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("roles/installing.ts", [
+  ...mutantsOf("raft/roles/install_snapshot.ts", [
     [
       "installs a snapshot that leaves it out",
       "if (!includes(confState, raft.id)) {",
@@ -361,21 +361,21 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "if (raft.term < 0) {",
     ],
     [
-      "throws away acknowledged entries for an old snapshot",
+      "discards acknowledged entries for an old snapshot",
       "raft.pendingRequestSnapshot !== 0 && index >= raft.pendingRequestSnapshot",
       "raft.pendingRequestSnapshot !== 0",
     ],
     ["keeps its configuration", "raft.tracker.use(restored, progress);", ""],
-    ["asks for a snapshot for ever", "raft.pendingRequestSnapshot = 0;", ""],
+    ["requests a snapshot forever", "raft.pendingRequestSnapshot = 0;", ""],
   ]),
-  ...rulesOf("replication/replication_state.ts", [
+  ...mutantsOf("raft/replication/replication_state.ts", [
     [
-      "takes a stale refusal while replicating",
+      "accepts a stale rejection while replicating",
       "if (rejected <= this.matchIndex) return false;",
       "",
     ],
     [
-      "takes a stale refusal while probing",
+      "accepts a stale rejection while probing",
       "if (this.nextIndex - 1 !== rejected) return false;",
       "",
     ],
@@ -390,7 +390,7 @@ export const REPLICATION_RULES: readonly Rule[] = [
       "this.matchIndex + 1",
     ],
     ["counts old acknowledgements in a new term", "    this.matchIndex = 0;\n", ""],
-    ["sends many probes at once", "if (count > 0) this.appendPaused = true;", ""],
+    ["sends many probes immediately", "if (count > 0) this.appendPaused = true;", ""],
     ["lets the window overflow", "this.appendPaused = this.inflights.isFull();", ""],
     [
       "tells the same commit index again",
@@ -399,12 +399,12 @@ export const REPLICATION_RULES: readonly Rule[] = [
     ],
     ["forgets what was sent", "        this.nextIndex += count;\n", ""],
     [
-      "takes an old request for a snapshot",
+      "accepts an old request for a snapshot",
       'if (this.state === "replicate" && rejected < this.matchIndex) return false;',
       "",
     ],
   ]),
-  ...rulesOf("replication/inflights.ts", [
+  ...mutantsOf("raft/replication/inflights.ts", [
     ["counts no bytes", "|| this.#bytes >= this.bytesMax", ""],
     ["counts no messages", "this.count >= this.countMax ||", ""],
     [

@@ -1,15 +1,15 @@
 /**
- * Rules of elections, terms and roles (Raft §5.1, §5.2, §5.4.1; thesis §3.10, §6, §9.6).
+ * Mutants of elections, terms and roles (Raft §5.1, §5.2, §5.4.1; thesis §3.10, §6, §9.6).
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-export const ELECTION_RULES: readonly Rule[] = [
-  ...rulesOf("roles/election.ts", [
+export const ELECTION_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("raft/roles/election.ts", [
     [
-      "votes for every candidate of a term",
+      "votes forevery candidate of a term",
       "const canVote = raft.vote === message.from ||",
       "const canVote = message.term === raft.term ||",
     ],
@@ -82,7 +82,7 @@ export const ELECTION_RULES: readonly Rule[] = [
       "raft.tracker.voters.incoming.ids",
     ],
     [
-      "goes on with a lost campaign",
+      "continues a lost campaign",
       '} else if (result === "lost") {',
       "} else if (raft.term < 0) {",
     ],
@@ -92,27 +92,27 @@ export const ELECTION_RULES: readonly Rule[] = [
       "return true ||",
     ],
     [
-      "refuses a longer log of a lower priority",
+      "rejects a longer log of a lower priority",
       "raft.priority <= message.priority || message.index !== raft.log.lastIndex()",
       "raft.priority <= message.priority",
     ],
     [
-      "believes commit indices in votes when not told to",
+      "trusts commit indices in votes when not configured to",
       "if (!raft.config.commitByVote || message.commitTerm === 0 ||",
       "if (message.commitTerm === 0 ||",
     ],
     [
-      "tells commit indices in votes when not told to",
+      "sends commit indices in votes when not configured to",
       "raft.config.commitByVote ? raft.log.term(commit) : undefined",
       "raft.log.term(commit)",
     ],
     [
-      "goes on with a campaign whose quorum may be another",
+      "continues a campaign whose quorum may have changed",
       'if (raft.role !== "follower" && hasUnappliedConfChange(raft, before)) {',
       "if (raft.term < 0) {",
     ],
   ]),
-  ...rulesOf("roles/candidate.ts", [
+  ...mutantsOf("raft/roles/candidate.ts", [
     [
       "counts a stale pre-vote as a vote",
       'if (raft.role === "precandidate") handleVoteResponse',
@@ -124,20 +124,20 @@ export const ELECTION_RULES: readonly Rule[] = [
       "",
     ],
     [
-      "takes proposals without a leader",
+      "accepts proposals without a leader",
       'return new ProposalDroppedError("no leader is known");',
       "return undefined;",
     ],
   ]),
-  ...rulesOf("roles/roles.ts", [
-    ["votes for nobody as a candidate", "raft.vote = raft.id;", ""],
+  ...mutantsOf("raft/roles/transitions.ts", [
+    ["does not vote for itself as a candidate", "raft.vote = raft.id;", ""],
     [
       "leads without an entry of its own term",
       "if (!raft.appendEntries([createEntry({})])) {",
       "if (raft.term < 0) {",
     ],
     [
-      "takes a configuration change before the log it inherited is applied",
+      "accepts a configuration change before the log it inherited is applied",
       "raft.pendingConfIndex = raft.log.lastIndex();",
       "",
     ],
@@ -147,18 +147,18 @@ export const ELECTION_RULES: readonly Rule[] = [
       "raft.config.logger.info(`${raft.id} became pre-candidate",
     ],
     [
-      "asks for a snapshot as a candidate",
+      "requests a snapshot as a candidate",
       "raft.vote = raft.id;\n  raft.pendingRequestSnapshot = 0;",
       "raft.vote = raft.id;",
     ],
   ]),
-  ...rulesOf("step.ts", [
+  ...mutantsOf("raft/step.ts", [
     [
       "does not step down for a later term",
       "becomeFollower(raft, term, fromLeader ? from : NO_PEER);",
       "",
     ],
-    ["takes whoever has a later term for a leader", "fromLeader ? from : NO_PEER", "from"],
+    ["treats any sender with a later term as leader", "fromLeader ? from : NO_PEER", "from"],
     [
       "enters the term of a pre-vote",
       'if (type === "pre-vote" || (type',
@@ -180,7 +180,7 @@ export const ELECTION_RULES: readonly Rule[] = [
       "if (raft.term < 0 &&",
     ],
     [
-      "leaves a candidate from the past without an answer",
+      "does not respond to a stale candidate",
       "rejectPreVote(raft, message);",
       "",
     ],
@@ -190,21 +190,21 @@ export const ELECTION_RULES: readonly Rule[] = [
       "isInLease(raft)",
     ],
   ]),
-  ...rulesOf("tick.ts", [
+  ...mutantsOf("raft/tick.ts", [
     [
       "campaigns after the shortest timeout",
       "raft.electionElapsed >= raft.randomizedElectionTimeout",
       "raft.electionElapsed >= raft.config.electionTick",
     ],
     ["never checks its quorum", "if (raft.config.checkQuorum) checkQuorum(raft);", ""],
-    ["never gives up a transfer", "endTransfer(raft);", ""],
+    ["never abandons a transfer", "endTransfer(raft);", ""],
     [
       "sends heartbeats at every tick",
       "raft.heartbeatElapsed >= raft.config.heartbeatTick",
       "raft.heartbeatElapsed >= 1",
     ],
   ]),
-  ...rulesOf("raft.ts", [
+  ...mutantsOf("raft/raft.ts", [
     [
       "lets a learner campaign",
       "self !== undefined && !self.isLearner &&",
@@ -247,7 +247,7 @@ export const ELECTION_RULES: readonly Rule[] = [
       'return (type === "append-response" && message.to === this.id) ||',
     ],
     [
-      "asks for votes before its own is durable",
+      "requests votes before its own is durable",
       ' || (type === "vote" && !this.config.asyncStorageWrites)',
       "",
     ],
@@ -257,28 +257,28 @@ export const ELECTION_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("roles/leader.ts", [
+  ...mutantsOf("raft/roles/leader.ts", [
     [
-      "leads on without a quorum",
+      "keeps leading without a quorum",
       "if (!raft.tracker.isQuorumActive()) {",
       "if (raft.term < 0) {",
     ],
     [
-      "counts an old sign of life for ever",
+      "counts stale peer activity forever",
       "if (peer.id !== raft.id) peer.recentActive = false;",
       "",
     ],
     [
-      "hands over to a peer that has not everything",
+      "transfers leadership to a peer that is not caught up",
       "if (target.matchIndex === raft.log.lastIndex()) {",
       "if (raft) {",
     ],
     [
-      "tells the transferee to campaign at its first word",
+      "tells the transferee to campaign at its first response",
       "peer.id === raft.leadTransferee && peer.matchIndex === raft.log.lastIndex()",
       "peer.id === raft.leadTransferee",
     ],
-    ["hands over to a learner", "if (target.isLearner || target", "if (target"],
+    ["transfers leadership to a learner", "if (target.isLearner || target", "if (target"],
     [
       "gives a transfer more time when asked again",
       "target.isLearner || target.id === raft.leadTransferee",

@@ -1,15 +1,15 @@
 /**
- * Rules of quorums, configuration changes, reads, and of what is refused (Raft §6, §8; thesis §4, §6.4).
+ * Mutants of quorums, configuration changes, reads and validation (Raft §6, §8; thesis §4, §6.4).
  *
  * @module
  */
 
-import { type Rule, rulesOf } from "./rule.ts";
+import { type Mutant, mutantsOf } from "./mutant.ts";
 
-export const MEMBERSHIP_RULES: readonly Rule[] = [
-  ...rulesOf("quorum/majority.ts", [
+export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("raft/quorum/majority.ts", [
     [
-      "takes half of the voters for a majority",
+      "treats half of the voters as a majority",
       "return (this.ids.length >> 1) + 1;",
       "return (this.ids.length + 1) >> 1;",
     ],
@@ -24,12 +24,12 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "quorumIndex",
     ],
     [
-      "takes missing votes for refusals",
+      "treats missing votes as rejections",
       'return granted + missing >= this.size ? "pending" : "lost";',
       'return missing > this.size ? "pending" : "lost";',
     ],
   ]),
-  ...rulesOf("quorum/joint.ts", [
+  ...mutantsOf("raft/quorum/joint.ts", [
     [
       "commits without the outgoing majority",
       "return Math.min(incoming, this.outgoing.committedIndex(acked));",
@@ -46,16 +46,16 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "return incoming;",
     ],
   ]),
-  ...rulesOf("replication/tracker.ts", [
+  ...mutantsOf("raft/replication/tracker.ts", [
     [
       "counts learners in the quorum",
       "new MajorityQuorum(confState.voters)",
       "new MajorityQuorum([...confState.voters, ...confState.learners])",
     ],
-    ["lets a voter change its answer", "if (!this.#votes.has(id)) this", "this"],
+    ["lets a voter change its response", "if (!this.#votes.has(id)) this", "this"],
     ["ignores commit groups", "return this.groupCommit\n", "return this.#peers.length < 0\n"],
   ]),
-  ...rulesOf("membership/changer.ts", [
+  ...mutantsOf("raft/membership/changer.ts", [
     [
       "changes two voters without a joint configuration",
       "symmetricDifference(from.confState.voters, draft.incoming) > 1",
@@ -82,7 +82,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "if (this.outgoing.size < 0) {\n      this.learnersNext.add(id);",
     ],
     [
-      "forgets an outgoing voter at once",
+      "forgets an outgoing voter immediately",
       "if (!this.outgoing.has(id)) this.progress.delete(id);",
       "this.progress.delete(id);",
     ],
@@ -101,7 +101,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "state.recentActive = true;\n    this.progress.set(id, state);",
       "this.progress.set(id, state);",
     ],
-    ["takes a voided step for a peer", "if (peerId === 0) continue;", ""],
+    ["treats a voided step as a peer", "if (peerId === 0) continue;", ""],
     [
       "makes every joint configuration wait for the application",
       'transition !== "joint-explicit", changes',
@@ -113,7 +113,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("membership/restore.ts", [
+  ...mutantsOf("raft/membership/restore.ts", [
     [
       "restores a learner that votes",
       'if (learners.some(isVoter)) throw invalid("a learner is also a voter");',
@@ -130,7 +130,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("membership/codec.ts", [
+  ...mutantsOf("raft/membership/codec.ts", [
     [
       "confuses removing and adding a learner",
       '["add-node", "remove-node", "add-learner"]',
@@ -147,20 +147,20 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("roles/proposing.ts", [
+  ...mutantsOf("raft/roles/propose.ts", [
     [
-      "takes a second change before the first is applied",
+      "accepts a second change before the first is applied",
       "if (pendingConfIndex > applied) {",
       "if (applied < 0) {",
     ],
     ["does not note a change as pending", "raft.pendingConfIndex = pendingConfIndex;", ""],
     [
-      "takes proposals while leadership is being transferred",
+      "accepts proposals while leadership is being transferred",
       'if (raft.leadTransferee !== 0) return new ProposalDroppedError("leadership is being transferred");',
       "",
     ],
     [
-      "takes proposals after its removal",
+      "accepts proposals after its removal",
       'if (raft.self() === undefined) return new ProposalDroppedError("not a member any more");',
       "",
     ],
@@ -171,7 +171,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "if (change instanceof ConfChangeError) continue;",
     ],
     [
-      "drops a refused change with its place",
+      "drops a rejected change along with its log slot",
       "entries = entries.with(i, createEntry({}));",
       "entries = entries.filter((_, at) => at !== i);",
     ],
@@ -181,7 +181,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "",
     ],
   ]),
-  ...rulesOf("roles/committing.ts", [
+  ...mutantsOf("raft/roles/commit.ts", [
     [
       "leaves a joint configuration before it is applied",
       "if (raft.log.applied < raft.pendingConfIndex) return;",
@@ -208,9 +208,9 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "return true;",
     ],
     ["never releases postponed reads", "releasePostponedReads(raft);", ""],
-    ["takes a snapshot for applied that is not", "raft.log.unstable.stableSnapshotTo(index);", ""],
+    ["treats an unapplied snapshot as applied", "raft.log.unstable.stableSnapshotTo(index);", ""],
   ]),
-  ...rulesOf("roles/reconfiguring.ts", [
+  ...mutantsOf("raft/roles/conf_change.ts", [
     [
       "does not see what a smaller quorum has committed",
       "if (!advanceCommit(raft)) {",
@@ -218,12 +218,12 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
     ],
     ["leaves new peers waiting", "if (peer.id !== raft.id) sendAppend(raft, peer, false);", ""],
     [
-      "leads on after its removal when told to step down",
+      "keeps leading after its removal when configured to step down",
       "if (raft.config.stepDownOnRemoval) becomeFollower(raft, raft.term, NO_PEER);",
       "",
     ],
     [
-      "steps down at its removal when not told to",
+      "steps down at its removal when not configured to",
       "if (raft.config.stepDownOnRemoval) becomeFollower",
       "becomeFollower",
     ],
@@ -234,7 +234,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "if (raft.leadTransferee !== NO_PEER) {",
     ],
   ]),
-  ...rulesOf("roles/reading.ts", [
+  ...mutantsOf("raft/roles/read_index.ts", [
     [
       "serves reads before its term's first commit",
       "if (raft.hasCommittedInTerm()) confirmRead(raft, message);",
@@ -242,11 +242,11 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
     ],
     [
       "serves reads without a quorum",
-      "isConfirmedByAsking(raft, request)) {",
+      "isConfirmedByRequest(raft, request)) {",
       "request) {",
     ],
     [
-      "takes any request for a read as an answer to a heartbeat",
+      "treats any read request as a heartbeat response",
       "peer === from && context !== undefined",
       "peer === from",
     ],
@@ -261,9 +261,9 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "request.from >= 0",
     ],
   ]),
-  ...rulesOf("read_only.ts", [
+  ...mutantsOf("raft/read_only.ts", [
     [
-      "believes positions that it never issued",
+      "trusts positions that it never issued",
       "if (position === undefined || position > this.#issued) return;",
       "if (position === undefined) return;",
     ],
@@ -279,31 +279,31 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "this.#unconfirmed.splice(0)",
     ],
   ]),
-  ...rulesOf("raft.ts", [
+  ...mutantsOf("raft/raft.ts", [
     [
       "serves reads of an earlier term",
       "this.uncommittedSize = 0;\n    this.readOnly = new ReadOnly();",
       "this.uncommittedSize = 0;",
     ],
   ]),
-  ...rulesOf("message_check.ts", [
+  ...mutantsOf("raft/message_check.ts", [
     [
-      "takes an answer in its own name",
-      "if (message.reject && message.from === raft.id) return OF_ITSELF;",
+      "accepts a response from its own ID",
+      "if (message.reject && message.from === raft.id) return FROM_SELF;",
       "",
     ],
     [
-      "takes an acknowledgement of what it does not have",
+      "accepts an acknowledgement of what it does not have",
       "if (!message.reject && message.index > lastIndex) {",
       "if (lastIndex < 0) {",
     ],
     [
-      "takes a log with a gap",
+      "accepts a log with a gap",
       "if (entry.index !== index + 1 + i) {",
       "if (entry.index < 0) {",
     ],
     [
-      "takes a log whose terms fall",
+      "accepts a log whose terms fall",
       "entry.term < previousTerm || entry.term > term",
       "entry.term > term",
     ],
@@ -313,7 +313,7 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "if (lastIndex >= 0) return undefined;",
     ],
     [
-      "takes a message without a term",
+      "accepts a message without a term",
       'return message.term === 0 ? "the term is missing" : undefined;',
       "return undefined;",
     ],
@@ -323,25 +323,25 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "message.term === raft.term",
     ],
     [
-      "takes a term after which no election is possible",
+      "accepts a term after which no election is possible",
       "(message.term > TERM_MAX",
       "(message.term < 0",
     ],
     [
-      "takes an answer of the storage to what was not asked",
-      "if (wrong !== undefined || last.index <= raft.log.applying) return wrong;",
-      "if (wrong !== undefined || last.index <= raft.log.committed) return wrong;",
+      "accepts an unsolicited storage response",
+      "if (problem !== undefined || last.index <= raft.log.applying) return problem;",
+      "if (problem !== undefined || last.index <= raft.log.committed) return problem;",
     ],
     [
-      "takes a number that is none",
+      "accepts an invalid number",
       "return Number.isSafeInteger(value) && value >= 0\n",
       "return value >= 0\n",
     ],
   ]),
-  ...rulesOf("raw_node.ts", [
-    ["takes local messages from peers", "if (LOCAL_TYPES.has(type) || STORAGE", "if (STORAGE"],
+  ...mutantsOf("raft/raw_node.ts", [
+    ["accepts local messages from peers", "if (LOCAL_TYPES.has(type) || STORAGE", "if (STORAGE"],
     [
-      "takes answers from strangers",
+      "accepts responses from unknown peers",
       "if (RESPONSE_TYPES.has(type) && !this.#mayRespond(type, from)) {",
       "if (this.#raft.term < 0) {",
     ],
@@ -371,14 +371,14 @@ export const MEMBERSHIP_RULES: readonly Rule[] = [
       "saved.commitIndex >= 0",
     ],
     [
-      "asks for a snapshot of a term whose entries it lacks",
+      "requests a snapshot of a term whose entries it lacks",
       ": raft.log.lastTerm() !== raft.term\n",
       ": raft.term < 0\n",
     ],
   ]),
-  ...rulesOf("config.ts", [
+  ...mutantsOf("raft/config.ts", [
     [
-      "serves reads by a lease that nobody keeps",
+      "serves reads by a lease without check-quorum",
       'if (checked.readOnly === "lease-based" && !checked.checkQuorum) {',
       "if (checked.electionTick < 0) {",
     ],

@@ -1,0 +1,143 @@
+/**
+ * Dispatches `deno task TASK [SUBCOMMAND] [ARGUMENTS...]` to the program that implements it.
+ *
+ * @module
+ */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import process from "node:process";
+
+/** Arguments of one `deno` invocation. */
+type Step = readonly string[];
+
+interface Task {
+  /** Steps by subcommand. The user's arguments are appended to the first step. */
+  readonly subcommands: Readonly<Record<string, readonly Step[]>>;
+  /** Program that receives the arguments if they name no subcommand. */
+  readonly main?: Step;
+  /** Subcommands to run if there are no arguments. */
+  readonly defaults?: readonly string[];
+}
+
+const run = (...args: string[]): Step => ["run", "-A", ...args];
+
+/** The tasks of `deno.json` that have subcommands. */
+export const TASKS: Readonly<Record<string, Task>> = {
+  test: { main: run("scripts/test.ts"), subcommands: { coverage: [run("scripts/coverage.ts")] } },
+  check: {
+    defaults: ["words", "types", "docs", "exports", "purity", "imports"],
+    subcommands: {
+      words: [run("scripts/check/words.ts")],
+      types: [["check", "--quiet", "."]],
+      docs: [
+        run("scripts/check/docs.ts"),
+        ["check", "--doc-only", "README.md", "docs/**/*.md"],
+        ["test", "-A", "--doc", "--permit-no-files", "mod.ts", "src/"],
+      ],
+      exports: [run("scripts/check/exports.ts")],
+      purity: [run("scripts/check/purity.ts")],
+      imports: [run(
+        "node_modules/dependency-cruiser/bin/dependency-cruiser.mjs",
+        ...["--output-type", "err-long", "src", "scripts", "tests/harness"],
+      )],
+    },
+  },
+  generate: {
+    defaults: ["proto", "error-codes", "dashboard"],
+    subcommands: {
+      proto: [run("scripts/generate/proto.ts")],
+      "error-codes": [
+        run("scripts/generate/error_codes.ts"),
+        ["fmt", "--quiet", "docs/reference/error-codes.md"],
+      ],
+      dashboard: [run("scripts/generate/dashboard.ts")],
+      screenshots: [run("scripts/generate/screenshots.ts")],
+    },
+  },
+  "build:npm": {
+    main: run("scripts/npm/main.ts", "--check"),
+    subcommands: { size: [run("scripts/npm/size.ts")] },
+  },
+  bench: {
+    subcommands: {
+      micro: [run("scripts/bench/micro/main.ts")],
+      cluster: [run("scripts/bench/cluster/main.ts")],
+      loads: [run("scripts/bench/loads/main.ts")],
+      loop: [run("scripts/bench/loop/main.ts")],
+      "noisy-clients": [run("scripts/bench/noisy_clients/main.ts")],
+    },
+  },
+  sim: {
+    main: run("tests/harness/sim/cli.ts"),
+    subcommands: { fuzz: [run("tests/harness/sim/fuzz/main.ts")] },
+  },
+  sweep: {
+    subcommands: {
+      crash: [run("tests/harness/sweeps/crash_sweep.ts")],
+      install: [run("tests/harness/sweeps/install_sweep.ts")],
+      disk: [run("tests/harness/sweeps/disk_sweep.ts")],
+      corruption: [run("tests/harness/sweeps/corruption_sweep.ts")],
+      fault: [run("tests/harness/sweeps/fault_sweep.ts")],
+    },
+  },
+  torture: {
+    main: run("tests/harness/torture/cli.ts"),
+    subcommands: {
+      endurance: [run("tests/harness/torture/endurance/main.ts")],
+      "large-snapshot": [run("tests/harness/torture/large_snapshot/main.ts")],
+    },
+  },
+  compat: {
+    subcommands: {
+      conformance: [run("tests/harness/compat/conformance/cli.ts")],
+      etcd: [run("tests/harness/compat/etcd/main.ts")],
+      etcdctl: [run("tests/harness/compat/etcdctl/main.ts")],
+      clients: [run("tests/harness/compat/clients/main.ts")],
+      kubernetes: [run("tests/harness/compat/kubernetes/main.ts")],
+      "raft-rs": [["test", "-A", "--no-check", "tests/harness/compat/raft_rs/scenarios.ts"]],
+    },
+  },
+};
+
+/** Returns the steps for a command line, or `undefined` if it selects none. */
+export function stepsOf(
+  { subcommands, main, defaults }: Task,
+  args: readonly string[],
+): Step[] | undefined {
+  if (Object.hasOwn(subcommands, args[0])) {
+    const [first, ...rest] = subcommands[args[0]];
+    return [[...first, ...args.slice(1)], ...rest];
+  }
+  if (main !== undefined) return [[...main, ...args]];
+  return args.length === 0 ? defaults?.flatMap((name) => subcommands[name]) : undefined;
+}
+
+async function runStep(step: Step): Promise<number> {
+  const child = spawn(process.execPath, step, { stdio: "inherit" });
+  const forward = () => void process.kill(child.pid!, "SIGTERM");
+  process.on("SIGTERM", forward);
+  const [code, signal] = await once(child, "exit");
+  process.off("SIGTERM", forward);
+  return code ?? 128 + constants.signals[signal as keyof typeof constants.signals];
+}
+
+async function main([name, ...args]: readonly string[]): Promise<number> {
+  const steps = stepsOf(TASKS[name], args);
+  const usage = `Usage: deno task ${name} <${Object.keys(TASKS[name].subcommands).join("|")}>`;
+  if (args[0] === "--help" || args[0] === "-h") {
+    console.log(usage);
+  } else if (steps === undefined) {
+    const problem = args.length === 0 ? "missing subcommand" : `unknown subcommand "${args[0]}"`;
+    console.error(`error: ${problem}\n\n${usage}`);
+    return 2;
+  }
+  for (const step of steps ?? []) {
+    const code = await runStep(step);
+    if (code !== 0) return code;
+  }
+  return 0;
+}
+
+if (import.meta.main) process.exitCode = await main(process.argv.slice(2));
