@@ -5,7 +5,7 @@
  * @module
  */
 
-import { requestStanding, type Standing } from "../node/mod.ts";
+import { type MemberRole, requestMemberRole } from "../node/mod.ts";
 import { type Logger, RaftError } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import { ServerError } from "./errors.ts";
@@ -37,9 +37,9 @@ export async function checkJoining(
     );
   }
   for (const other of others) transport.addNode(other.nodeId, other.peer);
-  const responses = await Promise.all(others.map(async (other): Promise<Standing | undefined> => {
+  const responses = await Promise.all(others.map(async (other): Promise<MemberRole | undefined> => {
     try {
-      return await requestStanding(transport, other.nodeId, STORE_REGION, nodeId, REQUEST_MS);
+      return await requestMemberRole(transport, other.nodeId, STORE_REGION, nodeId, REQUEST_MS);
     } catch (error) {
       if (error instanceof RaftError) return undefined;
       throw error;
@@ -55,9 +55,10 @@ export async function checkJoining(
 
 function rejectionOf(
   options: ServerOptions,
-  roles: readonly Standing[],
+  roles: readonly MemberRole[],
 ): ServerError | undefined {
-  const is = (role: Standing["role"]): boolean => roles.some((response) => response.role === role);
+  const is = (role: MemberRole["role"]): boolean =>
+    roles.some((response) => response.role === role);
   if (is("removed")) return removedError(options);
   if (is("voter")) return lostDataError(options);
   if (roles.length === 0 || is("learner")) return undefined;

@@ -29,15 +29,15 @@ export interface Survivor {
  * Verifies the data directory of a stopped member and reads its Raft state.
  *
  * @param scratchDirectory Directory for temporary database copies.
- * @throws ServerError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or has an empty log.
+ * @throws ServerError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or empty.
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  const { sound, locked, problems, identity, regions } = verifyDataDirectory(directory, {
+  const { valid, locked, problems, identity, regions } = verifyDataDirectory(directory, {
     scratchDirectory,
   });
   if (locked) throw new ServerError("SURVIVOR_UNUSABLE", problems[0]);
-  if (!sound) {
+  if (!valid) {
     throw new ServerError(
       "SURVIVOR_UNUSABLE",
       `${directory} failed verification: ${problems[0]}. If it is corrupted, use the ` +
@@ -68,7 +68,7 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
 
 /**
  * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
- * directory is not modified. **Acknowledged writes that it never received are lost.** The old members
+ * directory is not modified. **Acknowledged writes that it never received are lost.** Old members
  * must never be restarted with their old data.
  *
  * @throws ServerError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.

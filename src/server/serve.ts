@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { errorMessage } from "../base/error_message.ts";
 import { isOpenToOthers, makePrivateDirectory } from "../base/files.ts";
-import { CallTimes, type Counters, EtcdServer, Tracing } from "../etcd/mod.ts";
+import { type Counters, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { Node } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
@@ -137,7 +137,7 @@ interface Components {
   readonly storage: SqliteNodeStorage;
   readonly transport: ReportingTransport;
   readonly elections: ElectionLog;
-  readonly callTimes: CallTimes;
+  readonly requestLatency: RequestLatency;
   readonly tracing: Tracing | undefined;
 }
 
@@ -176,8 +176,8 @@ async function openNode(
     observer: Object.assign(elections, tracing?.observer),
     logger,
   });
-  const callTimes = new CallTimes();
-  const components = { node, store, storage, transport, elections, callTimes, tracing };
+  const requestLatency = new RequestLatency();
+  const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
   return components;
 }
@@ -303,7 +303,7 @@ async function openApi(
   components: Components,
   space: DiskSpaceMonitor,
 ): Promise<EtcdServer> {
-  const { node, store, transport, callTimes, tracing } = components;
+  const { node, store, transport, requestLatency, tracing } = components;
   const { clientCertificates, clientNames, hostNames } = options.tls;
   const etcd = new EtcdServer({
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
@@ -321,7 +321,7 @@ async function openApi(
       etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
       etcd_disk_backend_commit_duration_seconds: store.commitDurations,
     }),
-    callTimes,
+    requestLatency,
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
     clusterId: options.clusterId,
     members: () => membersOf(node, options),

@@ -149,7 +149,7 @@ test("an unreachable endpoint results in exit code 3 and a hint", async () => {
     assert.match(
       errors,
       new RegExp(
-        `cannot connect to 127\\.0\\.0\\.1:${port}: nothing listens there. Is a node running`,
+        `cannot connect to 127\\.0\\.0\\.1:${port}: connection refused. Is a node running`,
       ),
     );
     assert.doesNotMatch(errors, /may have taken effect/);

@@ -23,14 +23,14 @@ async function failedGet(
 test("a hung node is distinguished from a lost quorum", () =>
   withListener(() => {}, async (address) => {
     const text = await failedGet(address);
-    assert.match(text, /takes the connection and does not answer: its process hangs/);
+    assert.match(text, /accepts connections but does not respond; it may be hung/);
     assert.doesNotMatch(text, /majority|is a node running/i);
   }));
 
 test("a node at its connection limit is distinguished from a stopped node", () =>
   withListener((socket) => socket.destroy(), async (address) => {
     const text = await failedGet(address);
-    assert.match(text, /closes new connections at once: .* as many clients as it takes/);
+    assert.match(text, /closed the connection immediately; .* at its connection limit/);
     assert.doesNotMatch(text, /majority|is a node running/i);
   }));
 
@@ -56,6 +56,6 @@ test("a member waiting to bootstrap reports the missing members", () =>
     node.failure = new TimedOutError("read", false);
     node.status = () => status;
     assert.match(await failedGet(address), /has no leader. Check that a majority of the nodes/);
-    node.status = () => ({ ...status, waitsFor: "it waits for node 3" });
-    assert.match(await failedGet(address), /the cluster is not founded: it waits for node 3\n$/);
+    node.status = () => ({ ...status, waitsFor: "waiting for node 3" });
+    assert.match(await failedGet(address), /the cluster is not bootstrapped: waiting for node 3\n$/);
   }));

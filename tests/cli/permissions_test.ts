@@ -38,7 +38,7 @@ test("a node with a log writer thread needs only its addresses, data and worker 
 }, () =>
   withSandbox(async (sandbox) => {
     const [client, peer] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
-    const data = join(sandbox.folder, "data");
+    const data = join(sandbox.directory, "data");
     const start = ["start", "--id", "1", "--cluster-id", "alone", "--data", data];
     start.push("--members", `1=${peer}/${client}`, "--tick-ms", "50", "--storage-writer", "worker");
     const [program, args] = selfCommand(start, { net: [client, peer], directories: [data] });
@@ -56,7 +56,7 @@ test("a node with a log writer thread needs only its addresses, data and worker 
       if (!node.isRunning) throw new Error(node.transcript());
       return node.standardError.includes("serving clients");
     });
-    assert.match(node.standardError, /storage: writes to .* in a thread of its own: as asked for/);
+    assert.match(node.standardError, /storage: writes to .* in a worker thread: as configured/);
     const endpoint = ["--endpoints", client, "--timeout-ms", "30000"];
     const put = await sandbox.run(["put", "greeting", "hello", ...endpoint]);
     assert.equal(put.code, 0, put.stderr + node.transcript());

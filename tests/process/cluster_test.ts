@@ -86,7 +86,7 @@ async function currentLeader(nodes: readonly DevNode[]): Promise<DevNode> {
 /** Watches all keys and fails on a skipped, repeated or out-of-order revision. */
 async function followAll(client: EtcdClient, count: number): Promise<void> {
   const watch = client.watch("", { prefix: true });
-  let last = await watch.begun;
+  let last = await watch.created;
   const end = last + count;
   for await (const { kv } of watch) {
     assert.equal(kv.modRevision, last + 1, "the next revision");
@@ -105,9 +105,9 @@ fullTest(
   "acknowledged keys survive killing the leader during a load, then all nodes",
   () =>
     withSandbox(async (sandbox) => {
-      const data = join(sandbox.folder, "data");
-      const input = join(sandbox.folder, "words.tsv");
-      const acknowledgedFile = join(sandbox.folder, "acknowledged.jsonl");
+      const data = join(sandbox.directory, "data");
+      const input = join(sandbox.directory, "words.tsv");
+      const acknowledgedFile = join(sandbox.directory, "acknowledged.jsonl");
       writeFileSync(input, words().map((word) => `${word}\t${valueOf(word)}\n`).join(""));
       const inputBytes = statSync(input).size;
 

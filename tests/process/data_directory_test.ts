@@ -20,7 +20,7 @@ interface OneNode {
 async function oneNode(sandbox: Sandbox): Promise<OneNode> {
   const [peerPort, clientPort] = await reservePorts(2);
   const client = `127.0.0.1:${clientPort}`;
-  const data = join(sandbox.folder, "data");
+  const data = join(sandbox.directory, "data");
   const options: Record<string, string> = {
     id: "1",
     "cluster-id": "shop",
@@ -120,7 +120,7 @@ test("start reports an address that is in use", () =>
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());
     await untilServing(sandbox, node, first);
-    const second = await sandbox.run(node.arguments({ data: join(sandbox.folder, "other") }));
+    const second = await sandbox.run(node.arguments({ data: join(sandbox.directory, "other") }));
     assert.equal(second.code, 1, second.stderr);
     assert.match(second.stderr, /cannot start: .*127\.0\.0\.1:\d+/);
     await stopCleanly(first);
@@ -181,7 +181,7 @@ fullTest(
       }
       await until("most of the log is gone", () => {
         const lines = started.standardError.matchAll(
-          /the log is compacted up to .*, (\d+) entries/g,
+          /compacting the log up to .* \((\d+) entries/g,
         );
         return [...lines].reduce((sum, [, entries]) => sum + Number(entries), 0) >= 80;
       });

@@ -75,7 +75,7 @@ fullTest(
   "dev keeps its data between runs and never restarts a node",
   () =>
     withSandbox(async (sandbox) => {
-      const data = join(sandbox.folder, "data");
+      const data = join(sandbox.directory, "data");
       const first = await sandbox.dev(["--data", data]);
       const [node1, node2, node3] = first.nodes;
       const put = await sandbox.run(["put", "a", "1", "--endpoints", node1.client]);
@@ -104,7 +104,7 @@ fullTest(
 
 test("dev nodes on automatically chosen ports exit when their parent is killed", () =>
   withSandbox(async (sandbox) => {
-    const dev = await sandbox.dev(["--data", join(sandbox.folder, "data")], 0);
+    const dev = await sandbox.dev(["--data", join(sandbox.directory, "data")], 0);
     dev.process.kill("SIGKILL");
     await until("the end of all nodes", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
   }));

@@ -8,8 +8,8 @@ import { withSandbox } from "./support.ts";
 fullTest(
   "a watcher sees every revision once, in order, while each member is killed",
   () =>
-    withSandbox(async ({ folder }) => {
-      const run = { folder, puts: 100, calmMs: 0, log: () => {} };
+    withSandbox(async ({ directory }) => {
+      const run = { directory, puts: 100, calmMs: 0, log: () => {} };
       const { revisions, kills } = await watchThroughKills(run);
       assert.ok(revisions > 100 && kills >= 3, `${revisions} revisions, ${kills} kills`);
     }),

@@ -12,7 +12,7 @@ test("every JSON log line has the same fields, including the fatal error", () =>
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(client, "127.0.0.1", resolve));
     const { code, stderr } = await sandbox.run([
-      ...["start", "--id", "7", "--cluster-id", "shop", "--data", join(sandbox.folder, "7")],
+      ...["start", "--id", "7", "--cluster-id", "shop", "--data", join(sandbox.directory, "7")],
       ...["--members", `7=127.0.0.1:${peer}/127.0.0.1:${client}`, "--log-format", "json"],
     ]);
     other.close();

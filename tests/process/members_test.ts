@@ -140,7 +140,7 @@ fullTest(
         why,
       );
       const [notJoining, text] = await outcome(["--members", both]);
-      assert.deepEqual([notJoining, /runs already.*--join/.test(text)], [1, true], text);
+      assert.deepEqual([notJoining, /already bootstrapped.*--join/.test(text)], [1, true], text);
       const [noList, usage] = await outcome([]);
       assert.deepEqual([noList, /--members is required/.test(usage)], [2, true], usage);
 
@@ -154,11 +154,11 @@ fullTest(
   "joining over TLS requires the node's own certificate, signed by the cluster's CA",
   () =>
     withSandbox(async (sandbox) => {
-      const certificates = join(sandbox.folder, "certificates");
-      const foreign = join(sandbox.folder, "strange");
-      for (const folder of [certificates, foreign]) {
-        mkdirSync(folder);
-        const dir = ["--dir", folder];
+      const certificates = join(sandbox.directory, "certificates");
+      const foreign = join(sandbox.directory, "foreign");
+      for (const directory of [certificates, foreign]) {
+        mkdirSync(directory);
+        const dir = ["--dir", directory];
         assert.equal((await sandbox.run(["cert", "ca", ...dir])).code, 0);
         for (const id of ["1", "2"]) {
           const node = ["cert", "node", "--id", id, "--cluster-id", CLUSTER, ...dir];
@@ -171,7 +171,7 @@ fullTest(
       const plain = await withClient(
         nodes.endpoints,
         (client) => client.memberAdd(`http://${second.peer}`).catch((error) => error),
-        ca,
+        { tls: nodes.tls },
       );
       assert.match(plain.reason, /given member URLs are invalid: .* requires https URLs/);
       const add = [

@@ -32,7 +32,7 @@ fullTest(
       assert.equal(dryRun.code, 1);
       assert.match(dryRun.stdout, /^Missing: every write after index \d+/m);
       assert.match(dryRun.stderr, /no changes were made/);
-      const data = join(sandbox.folder, "recovered");
+      const data = join(sandbox.directory, "recovered");
       const recovered = await sandbox.run(["recover", survivor.data, "--data", data, "--yes"]);
       assert.equal(recovered.code, 0, recovered.stderr);
 
@@ -50,7 +50,7 @@ fullTest(
       const { process } = nodes.run(old, ["--members", members]);
       nodes.running.delete(returning);
       const rejection = new RegExp(
-        `node ${returning} is of another cluster that is called "shop" too`,
+        `node ${returning} belongs to another cluster named "shop"`,
       );
       await until(
         () => `the rejection\n${process.transcript()}\n${nodes.transcripts()}`,

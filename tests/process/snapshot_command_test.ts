@@ -77,13 +77,15 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
     for (const length of [3, 300]) {
       const cut = join(directory, `cut-${length}.db`);
       await writeFile(cut, bytes.subarray(0, length));
-      assert.ok((await restore(3, cut)).errors.includes(`Cannot read ${cut} as it is cut short`));
+      assert.ok(
+        (await restore(3, cut)).errors.includes(`Cannot read ${cut}: the file is truncated`),
+      );
     }
     bytes[bytes.length >> 1] ^= 1;
     await writeFile(join(directory, "corrupted.db"), bytes);
     assert.match(
       (await restore(3, join(directory, "corrupted.db"))).errors,
-      /checksum does not hold/,
+      /checksum or length mismatch/,
     );
 
     assert.equal((await restore(3)).code, 0);
@@ -128,7 +130,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
       return errors.find((error) => error.includes("disagree"));
     });
     client.close();
-    assert.match(reason, /node 1 begins with .* for 1\), and node 2 begins with .* for 1, 2\)$/);
+    assert.match(reason, /node 1 has restored .* for 1\), and node 2 has restored .* for 1, 2\)$/);
   } finally {
     for (const server of running) await server.stop();
     await rm(directory, { recursive: true, force: true });
@@ -149,7 +151,7 @@ fullTest(
       const save = ["snapshot", "save", file, "--endpoints", member.client];
       // Inject the fsync failure only for the directory, not for the file.
       const strace = ["-f", "-qq", "-o", "/dev/null", "-P", backups, "-e", "trace=fsync"];
-      const command = commandOf("../../src/cli/main.ts", save);
+      const command = commandOf("../../../src/cli/main.ts", save);
       const failed = await runProcess([
         "strace",
         ...strace,

@@ -33,8 +33,8 @@ fullTest(
   "the checker detects a stale serializable read from a partitioned member",
   LONG,
   () =>
-    withSandbox(async ({ folder }) => {
-      const cluster = await TortureCluster.start(folder, 3);
+    withSandbox(async ({ directory }) => {
+      const cluster = await TortureCluster.start(directory, 3);
       const { endpoints, network, ids } = cluster;
       const client = new EtcdClient({ endpoints });
       try {

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { explainServerError } from "../../src/cli/start/server_errors.ts";
-import { encodeStanding, type Standing } from "../../src/node/membership/request_codec.ts";
+import { encodeMemberRole, type MemberRole } from "../../src/node/membership/request_codec.ts";
 import { checkJoining } from "../../src/server/join.ts";
 import { ServerError } from "../../src/server/mod.ts";
 import type { ServerOptions } from "../../src/server/options.ts";
 import { NoResponseError } from "../../src/transport/mod.ts";
 import { Lines } from "../transport/support.ts";
 
-type Responses = Readonly<Record<number, Partial<Standing> | undefined>>;
+type Responses = Readonly<Record<number, Partial<MemberRole> | undefined>>;
 
 /** Runs node 4's join check against these responses from nodes 1 and 2 (absent: unreachable). */
 async function start(
@@ -24,7 +24,7 @@ async function start(
       return response === undefined
         ? Promise.reject(new NoResponseError(nodeId, "unreachable", false))
         : Promise.resolve(
-          encodeStanding({ role: "none", members: [], ...response }),
+          encodeMemberRole({ role: "none", members: [], ...response }),
         );
     },
   };
@@ -56,7 +56,7 @@ test("a node can join only after it has been added", async () => {
 test("a joining node that reaches no member warns and waits", async () => {
   const { exitCode, warnings } = await start({});
   assert.equal(exitCode, 0);
-  assert.match(warnings.join(), /none of the others in --members responses: it waits/);
+  assert.match(warnings.join(), /cannot reach any member to join the cluster; waiting/);
 });
 
 test("a node without data cannot join as a voter or with a removed ID", async () => {

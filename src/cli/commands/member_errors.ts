@@ -55,11 +55,11 @@ function messageFor(
     return `invalid peer address ${address}: ` +
       reason.replace(/^.*member URLs are invalid(: )?/, "");
   }
-  if (/another change of the members/.test(reason)) {
+  if (/another membership change/.test(reason)) {
     return "another membership change is still in progress. Check that a quorum of voters is " +
       "running (see `flaredb member list`), then retry";
   }
-  if (/does not serve/.test(reason)) {
+  if (/does not implement/.test(reason)) {
     return `the server does not support membership changes: ${reason}`;
   }
   return undefined;

@@ -16,7 +16,7 @@ import {
   EtcdSession,
   EtcdStatus,
   GrpcStatus,
-  type UnreachedEndpoint,
+  type UnreachableEndpoint,
 } from "../../etcd/client/mod.ts";
 import { parseEndpoints } from "./addresses.ts";
 import { type ClientTlsFlags, clientTlsOf, environment } from "./client_tls.ts";
@@ -179,8 +179,8 @@ export function explain(error: EtcdError, interrupted: boolean): CommandFailedEr
 
 /** Describes a failed request and how to troubleshoot it, omitting the outcome of a write. */
 export function describeFailure(error: EtcdError): string {
-  const { endpoint, reason, status, unreached } = error;
-  if (unreached.length > 0) return describeConnectionFailures(unreached);
+  const { endpoint, reason, status, unreachable } = error;
+  if (unreachable.length > 0) return describeConnectionFailures(unreachable);
   if (reason === EtcdStatus.noLeader.details) {
     return `${endpoint} has no leader. Check that a majority of the nodes are running and can ` +
       "reach each other.";
@@ -216,9 +216,9 @@ const HINTS: Readonly<Record<ConnectionProblemKind, string>> = {
   "tls": "Check --cacert, --cert and --key, and https:// in --endpoints.",
 };
 
-function describeConnectionFailures(unreached: readonly UnreachedEndpoint[]): string {
-  const failures = unreached.map(({ endpoint, text }) => `${endpoint}: ${text}`);
-  const hints = new Set(unreached.map(({ kind }) => HINTS[kind]));
+function describeConnectionFailures(unreachable: readonly UnreachableEndpoint[]): string {
+  const failures = unreachable.map(({ endpoint, text }) => `${endpoint}: ${text}`);
+  const hints = new Set(unreachable.map(({ kind }) => HINTS[kind]));
   return `cannot connect to ${failures.join("; ")}. ${[...hints].join(" ")}`;
 }
 

@@ -75,10 +75,10 @@ async function examineMember(member: Member, options: EtcdClientOptions): Promis
     return { member, status, counters, aheadMs };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    const unreached = error.unreached.map(({ endpoint, text }) => `${endpoint}: ${text}`).join(
+    const unreachable = error.unreachable.map(({ endpoint, text }) => `${endpoint}: ${text}`).join(
       "; ",
     );
-    return { member, error: unreached || describeFailure(error).replace(/\.$/, "") };
+    return { member, error: unreachable || describeFailure(error).replace(/\.$/, "") };
   } finally {
     client.close();
   }
@@ -150,7 +150,7 @@ function checkMember(
   const name = memberName(member);
   const subject = `Member ${name}`;
   // Distinguish a TLS failure, such as an expired certificate, from a node that is down.
-  if (error !== undefined && /no secure connection|show a certificate/.test(error)) {
+  if (error !== undefined && /TLS handshake failed|requires a client certificate/.test(error)) {
     return [
       `${subject} has a TLS problem: ${error}. Check its certificates, --cacert and --cert.`,
     ];

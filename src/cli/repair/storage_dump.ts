@@ -100,7 +100,7 @@ function textLine(record: DumpRecord): string | undefined {
         formatValue(record.command)
       }${context}`;
     }
-    case "damaged":
+    case "corrupt":
       return `  CORRUPTED row in ${record.table}: ${record.row.map(formatValue).join(" ")}`;
   }
 }

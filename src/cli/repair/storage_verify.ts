@@ -29,7 +29,7 @@ export function runVerify(
   });
   const text = (): string => describe(report, flags.logOnly ?? false);
   terminal.out(flags.json ? JSON.stringify(report) + "\n" : text());
-  return report.sound ? EXIT_CODE.ok : EXIT_CODE.failed;
+  return report.valid ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
 function describe(report: DataDirectoryReport, logOnly: boolean): string {
@@ -38,7 +38,7 @@ function describe(report: DataDirectoryReport, logOnly: boolean): string {
   if (!report.locked) lines.push(...describeFiles(report, logOnly));
   if (report.regions.length > 0) lines.push("", describeRegions(report.regions).trimEnd());
   lines.push("");
-  if (report.sound) lines.push("OK: no problems found");
+  if (report.valid) lines.push("OK: no problems found");
   else {
     for (const problem of problems) lines.push(`! ${problem}`);
     if (problemsOmitted > 0) lines.push(`! … and ${problemsOmitted} more`);

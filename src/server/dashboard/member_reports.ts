@@ -6,7 +6,7 @@
  */
 
 import process from "node:process";
-import type { CallTimes, Histogram } from "../../etcd/mod.ts";
+import type { Histogram, RequestLatency } from "../../etcd/mod.ts";
 import type { KvStore } from "../../kv/mod.ts";
 import type { Node, Observer } from "../../node/mod.ts";
 import { DashboardReport, PeerRequest } from "../../proto/generated/raft.ts";
@@ -69,15 +69,15 @@ export interface ReportSources {
   readonly store: KvStore;
   readonly storage: SqliteNodeStorage;
   readonly elections: ElectionLog;
-  readonly callTimes: CallTimes;
+  readonly requestLatency: RequestLatency;
 }
 
 /** Builds the local member's report. */
-export function reportOf({ node, store, storage, elections, callTimes }: ReportSources) {
+export function reportOf({ node, store, storage, elections, requestLatency }: ReportSources) {
   const status = node.status();
   const { nodeId, role, term, leaderNodeId, commitIndex, lastApplied, lastIndex } = status;
   const { problem, waitsFor, progress } = status;
-  const { reads, writes } = callTimes.look();
+  const { reads, writes } = requestLatency.poll();
   const nodes = new Map(node.members().map((member) => [member.peerId, member.nodeId]));
   const { user, system } = process.cpuUsage();
   return {

@@ -99,7 +99,7 @@ test("cert reports missing and invalid input", () =>
     };
     await fails(
       1,
-      /cannot read the caCertificate: .*`flaredb cert ca` makes one/,
+      /cannot read the CA: .*Create it with `flaredb cert ca`/,
       "client",
       ...CLIENT,
     );
@@ -115,7 +115,7 @@ test("cert reports missing and invalid input", () =>
     await fails(1, /must be lower-case/, "node", "--id", "1", "--cluster-id", "Shop");
     await fails(
       1,
-      /cluster's id must be lower-case letters/,
+      /cluster ID must be lower-case letters/,
       "node",
       "--id",
       "1",
@@ -127,7 +127,7 @@ test("cert reports missing and invalid input", () =>
     writeFileSync(join(root, "ca.key"), "broken");
     await fails(
       1,
-      /caCertificate must be a certificate and an ECDSA P-256 key/,
+      /CA must be a certificate and an ECDSA P-256 key/,
       "client",
       ...CLIENT,
     );

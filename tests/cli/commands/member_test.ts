@@ -96,7 +96,7 @@ async function withMembers(
       size: () => ({ bytes: 1, inUseBytes: 1 }),
       leases: new Map(),
       alarms: [],
-      as: () => ({ requireStanding: () => {} }),
+      as: () => ({ requirePrivilege: () => {} }),
     } as unknown as ReadableStore,
     clusterId: "shop",
     members: () => [
@@ -196,7 +196,7 @@ test("rejected membership changes produce actionable messages", () =>
     await fails(/member 2 is already a voter/, "promote", "2");
     rejectWith("QUORUM_AT_RISK");
     await fails(/removing member 2 would leave too few .* quorum/, "remove", "2");
-    rejectWith("CHANGE_UNDER_WAY");
+    rejectWith("CHANGE_IN_PROGRESS");
     const { code, err } = await member("remove", "2", "--timeout-ms", "400");
     assert.ok(code === EXIT_CODE.failed || code === EXIT_CODE.unavailable, err);
   }));

@@ -79,7 +79,7 @@ test("compact, defrag and alarm perform maintenance", () =>
     for (const value of ["1", "2", "3"]) await run("put", "a", value);
     assert.equal((await run("compact", "3", "--physical")).out, "compacted revision 3\n");
     assert.match((await run("compact", "3")).err, /required revision has been compacted/);
-    assert.match((await run("watch", "a", "--rev", "2")).err, /before revision 3 is gone/);
+    assert.match((await run("watch", "a", "--rev", "2")).err, /oldest available revision is 3/);
     assert.match((await run("defrag")).out, /^finished defragmenting 127\.0\.0\.1:\d+\n$/);
     assert.equal((await run("alarm", "list")).out, "");
     await node.propose(

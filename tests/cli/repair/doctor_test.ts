@@ -61,7 +61,7 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
   ],
   [
     "an expired certificate",
-    { status: undefined, error: "10.0.0.3:2379: no secure connection: certificate has expired" },
+    { status: undefined, error: "10.0.0.3:2379: TLS handshake failed: certificate has expired" },
     /^Member 3 has a TLS problem: .*has expired\. Check its certificates, --cacert and --cert\.$/,
   ],
   [
@@ -188,7 +188,11 @@ test("a healthy data directory has no findings", () =>
 
 const [region] = DIRECTORY.data.regions;
 const DIRECTORY_FAULTS: readonly (readonly [string, Partial<DirectoryReport>, RegExp])[] = [
-  ["an open folder", { isOpenToOthers: true }, /^All local users .*`a world-accessible directory`/],
+  [
+    "a world-accessible directory",
+    { isOpenToOthers: true },
+    /^All local users .*`chmod o= \/data`/,
+  ],
   [
     "a directory owned by another user",
     { syncMs: "EACCES" },

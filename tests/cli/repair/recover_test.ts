@@ -125,7 +125,7 @@ test("the survivor with the most up-to-date log must be listed first", () =>
     const wrong = await recover(one, two, "--data", join(root, "new"), "--yes");
     assert.equal(wrong.code, 1);
     assert.ok(wrong.output.includes(`${two} has a more up-to-date log than ${one}`), wrong.output);
-    assert.match(wrong.output, /Name that root first/);
+    assert.match(wrong.output, /List that directory first/);
     assert.match((await recover(two, one)).output, /^Missing: every write after index 3\./m);
     const shorter = await makeNode(join(root, "3"), 3, late.slice(0, 1), 2, five);
     assert.match((await recover(shorter, one)).output, /has a more up-to-date log than/);

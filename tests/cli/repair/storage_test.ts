@@ -53,7 +53,7 @@ test("storage verify reports valid data as text and JSON", () =>
     assert.match(output, /1 +3 +4 +3 +1\.\.2 +1 +2 +2 /);
     assert.match(output, /\nOK: no problems found\n$/);
     const report = JSON.parse((await run("verify", data, "--json")).output);
-    assert.equal(report.sound, true);
+    assert.equal(report.valid, true);
     assert.deepEqual(report.problems, []);
     assert.equal(report.regions[0].appliedIndex, 2);
   }));
@@ -109,7 +109,7 @@ test("storage verify accepts an interrupted snapshot installation that a restart
     const sealed = async (index: number, term: number): Promise<string> => {
       const writer = await snapshots.create(1, { index, term, confState: createConfState() });
       await writer.write(new Uint8Array(5000).fill(7));
-      return (await writer.seal()).place;
+      return (await writer.seal()).location;
     };
     const verified = async () => (await run("verify", data)).output;
     const gone = /^! .*applied index 2, but .* begins at 10/m;
@@ -123,10 +123,10 @@ test("storage verify accepts an interrupted snapshot installation that a restart
     assert.equal(code, 0, output);
     const bytes = readFileSync(path);
     const corruptions = [
-      ["", /its footer is damaged/],
-      ["garbage", /its footer is damaged/],
-      [bytes.subarray(0, -1), /its footer is damaged/],
-      [Buffer.from(bytes).fill(8, 4000, 4001), /its checksum does not hold/],
+      ["", /its footer is corrupt/],
+      ["garbage", /its footer is corrupt/],
+      [bytes.subarray(0, -1), /its footer is corrupt/],
+      [Buffer.from(bytes).fill(8, 4000, 4001), /checksum or length mismatch/],
     ] as const;
     for (const [content, found] of corruptions) {
       writeFileSync(path, content);
@@ -137,7 +137,7 @@ test("storage verify accepts an interrupted snapshot installation that a restart
     }
     const startError = await startOf(data);
     assert.ok(startError.includes(`index 9 (${path}): `), startError);
-    assert.match(startError, /if it cannot either, replace this member by a new one/);
+    assert.match(startError, /if that also fails, replace this member with a new one/);
   }));
 
 test("storage verify detects a gap between a missing or empty store and the log", () =>
@@ -151,7 +151,7 @@ test("storage verify detects a gap between a missing or empty store and the log"
     assert.equal(code, 0, output);
     assert.match(output, /key-value store +not found/);
     await installInLog(data, 100);
-    const gone = /^! .*applied index 0, but .* begins at 101: the entries between are gone$/m;
+    const gone = /^! .*applied index 0, but .* begins at 101: the entries in between are missing$/m;
     assert.match((await run("verify", data)).output, gone);
     assert.match((await run("dump", data)).errors, gone);
     for (const args of [["verify", data, "--log-only"], ["dump", data, "--log-only"]]) {
@@ -161,7 +161,7 @@ test("storage verify detects a gap between a missing or empty store and the log"
     const empty = await run("verify", data);
     assert.match(empty.output, gone);
     assert.match(empty.output, /key-value store +has no tables yet/);
-    assert.match(await startOf(data), /the log begins at 101: the entries between are gone/);
+    assert.match(await startOf(data), /the log begins at 101: the entries in between are missing/);
   }));
 
 test("storage verify detects a store without a Raft log", async () => {
@@ -235,7 +235,7 @@ test("storage dump reports a corrupted WAL frame and exits with 1", () =>
     const { code, output, errors } = await run("dump", crashed);
     assert.equal(code, 1);
     assert.match(errors, /^warning: verification failed/);
-    assert.match(errors, /^! Frame 1 of the write-ahead log .* is damaged .*frame \d+ after/m);
+    assert.match(errors, /^! Frame 1 of the write-ahead log .* is corrupt .*frame \d+ of a later/m);
     // SQLite discards the corrupted WAL, so the dump shows the last checkpoint.
     assert.match(output, /log 1\.\.2,/);
     const json = await run("dump", crashed, "--json");

@@ -63,7 +63,7 @@ test("non-loopback TLS without client certificates requires --open-client", asyn
 });
 
 test("every documented TLS start command is valid and requires client certificates", () =>
-  withDirectory(async (folder) => {
+  withDirectory(async (directory) => {
     const texts = [
       ...[
         "docs/operations/deployment.md",
@@ -79,7 +79,7 @@ test("every documented TLS start command is valid and requires client certificat
     assert.ok(lines.length >= 3, "expected examples in the docs and the help");
     for (const line of lines) {
       const args = line.replace("…", `--data d --members ${REMOTE}`).split(/\s+/).slice(1);
-      args[args.indexOf("--data") + 1] = folder;
+      args[args.indexOf("--data") + 1] = directory;
       const terminal = new FakeTerminal();
       // The flags are valid, so the command fails only on the missing certificate files.
       assert.equal(await runCommandLine(args, terminal), 1, `${line}: ${terminal.errors}`);
