@@ -233,6 +233,8 @@ export async function stopComponents(
   for (const { stateMachine } of checked.regions) {
     await closeOrWarn("a state machine", () => stateMachine.close?.());
   }
+  // Closing the storage unlocks the data directory, so snapshot deletions must finish first.
+  await components.snapshots.close();
   await closeOrWarn("the storage", () => options.storage.close());
   notifier.stopped(error);
 }

@@ -32,10 +32,32 @@ const READ_BYTES = 256 * 1024;
  */
 const SYNC_BYTES = 1024 * 1024;
 
+/** Tracks in-flight changes to the snapshot directory, so that none outlives the store. */
+class DirectoryChanges {
+  readonly #pending = new Set<Promise<unknown>>();
+  #closed = false;
+
+  track<Result>(change: Promise<Result>): Promise<Result> {
+    this.#pending.add(change);
+    return change.finally(() => this.#pending.delete(change));
+  }
+
+  /** Deletes a file unless the store is closed. Leftover files are deleted at the next start. */
+  async remove(path: string): Promise<void> {
+    if (!this.#closed) await this.track(rm(path, { force: true }).catch(() => {}));
+  }
+
+  async close(): Promise<void> {
+    while (this.#pending.size > 0) await Promise.allSettled(this.#pending);
+    this.#closed = true;
+  }
+}
+
 /** Stores snapshots as files in one directory, which is created on demand. */
 export class FileSnapshotStore implements SnapshotStore {
   readonly isDurable = true;
   readonly #directory: string;
+  readonly #changes = new DirectoryChanges();
   #serial = 0;
   /** Whether the directory's creation has been synced. */
   #directoryIsDurable = false;
@@ -51,8 +73,8 @@ export class FileSnapshotStore implements SnapshotStore {
     const operation = `store the snapshot of index ${index} of region ${regionId}`;
     try {
       this.#makeDirectory();
-      const handle = await createPrivateFile(path + ARRIVING);
-      return new FileWriter(handle, path, { regionId, metadata });
+      const handle = await this.#changes.track(createPrivateFile(path + ARRIVING));
+      return new FileWriter(handle, path, { regionId, metadata }, this.#changes);
     } catch (cause) {
       throw fileError(operation, cause);
     }
@@ -72,8 +94,9 @@ export class FileSnapshotStore implements SnapshotStore {
       const location = join(this.#directory, name);
       const footer = footerOf(location);
       if (footer === "gone") continue;
-      if (footer?.regionId === regionId) valid.push(new FileSnapshot(location, footer));
-      else corrupt.push({ index: Number(name.split("-")[2]), location });
+      if (footer?.regionId === regionId) {
+        valid.push(new FileSnapshot(location, footer, this.#changes));
+      } else corrupt.push({ index: Number(name.split("-")[2]), location });
     }
     return { valid, corrupt };
   }
@@ -82,8 +105,12 @@ export class FileSnapshotStore implements SnapshotStore {
     const locations = new Set(kept.map(({ location }) => location));
     for (const name of await this.#names()) {
       const path = join(this.#directory, name);
-      if (!locations.has(path)) await removeQuietly(path);
+      if (!locations.has(path)) await this.#changes.remove(path);
     }
+  }
+
+  close(): Promise<void> {
+    return this.#changes.close();
   }
 
   async #names(): Promise<string[]> {
@@ -103,6 +130,7 @@ class FileWriter implements SnapshotWriter {
   readonly #handle: FileHandle;
   readonly #path: string;
   readonly #identity: Pick<Footer, "regionId" | "metadata">;
+  readonly #changes: DirectoryChanges;
   #bytes = 0;
   #unsyncedBytes = 0;
   #checksum = 0;
@@ -114,10 +142,12 @@ class FileWriter implements SnapshotWriter {
     handle: FileHandle,
     path: string,
     identity: Pick<Footer, "regionId" | "metadata">,
+    changes: DirectoryChanges,
   ) {
     this.#handle = handle;
     this.#path = path;
     this.#identity = identity;
+    this.#changes = changes;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
@@ -143,24 +173,28 @@ class FileWriter implements SnapshotWriter {
       syncDirectory(dirname(this.#path));
     });
     this.#sealed = true;
-    return new FileSnapshot(this.#path + SEALED, footer);
+    return new FileSnapshot(this.#path + SEALED, footer, this.#changes);
   }
 
-  async discard(): Promise<void> {
+  discard(): Promise<void> {
+    return this.#changes.track(this.#discard());
+  }
+
+  async #discard(): Promise<void> {
     try {
       if (this.#open) await this.#handle.close();
     } catch {
       // The file is deleted even if closing fails.
     }
     this.#open = false;
-    await removeQuietly(this.#path + ARRIVING);
+    await this.#changes.remove(this.#path + ARRIVING);
     // `seal` may have failed after the rename. A successfully sealed file belongs to the caller.
-    if (!this.#sealed) await removeQuietly(this.#path + SEALED);
+    if (!this.#sealed) await this.#changes.remove(this.#path + SEALED);
   }
 
   async #guard(action: () => Promise<void>): Promise<void> {
     try {
-      await action();
+      await this.#changes.track(action());
     } catch (cause) {
       throw fileError(`write ${this.#path}`, cause);
     }
@@ -173,16 +207,18 @@ class FileSnapshot implements StoredSnapshot {
   readonly bytes: number;
   readonly location: string;
   readonly #checksum: number;
+  readonly #changes: DirectoryChanges;
   /** Number of open readers. Deletion is deferred until the last one finishes. */
   #readers = 0;
   #isRemoved = false;
 
-  constructor(path: string, footer: Footer) {
+  constructor(path: string, footer: Footer, changes: DirectoryChanges) {
     this.regionId = footer.regionId;
     this.metadata = footer.metadata;
     this.bytes = footer.bytes;
     this.location = path;
     this.#checksum = footer.checksum;
+    this.#changes = changes;
   }
 
   read(): SnapshotChunks {
@@ -221,13 +257,13 @@ class FileSnapshot implements StoredSnapshot {
       }
     } finally {
       await handle.close();
-      if (--this.#readers === 0 && this.#isRemoved) await removeQuietly(this.location);
+      if (--this.#readers === 0 && this.#isRemoved) await this.#changes.remove(this.location);
     }
   }
 
   async remove(): Promise<void> {
     this.#isRemoved = true;
-    if (this.#readers === 0) await removeQuietly(this.location);
+    if (this.#readers === 0) await this.#changes.remove(this.location);
   }
 
   async #fill(handle: FileHandle, into: Uint8Array, position: number): Promise<void> {
@@ -258,12 +294,4 @@ async function readAll(handle: FileHandle, into: Uint8Array, position: number): 
     start += bytesRead;
   }
   return true;
-}
-
-async function removeQuietly(path: string): Promise<void> {
-  try {
-    await rm(path, { force: true });
-  } catch {
-    // Leftover files are deleted at the next start.
-  }
 }

@@ -47,6 +47,10 @@ export class MemorySnapshotStore implements SnapshotStore {
   clean(): Promise<void> {
     return Promise.resolve();
   }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
 }
 
 function sealed(

@@ -69,4 +69,6 @@ export interface SnapshotStore {
   list(regionId: number): Promise<StoredSnapshots>;
   /** Deletes all snapshots except those in `kept`. */
   clean(kept: readonly StoredSnapshot[]): Promise<void>;
+  /** Waits for in-flight writes and deletions. Nothing is deleted afterwards. Never rejects. */
+  close(): Promise<void>;
 }
