@@ -89,7 +89,7 @@ export function decodeBootstrapRecord(text: string): BootstrapRecord {
 }
 
 /**
- * Creates the record to pass to `NodeStorage.saveBootstrapRecord` after restoring a backup. Bootstrap
+ * Creates the record for `NodeStorage.saveBootstrapRecord` after restoring a backup. Bootstrap
  * then runs as usual, and completes only if all initial members have the same origin.
  *
  * @param origin Identifies the restored data and its member set, for example by a hash.
@@ -99,7 +99,7 @@ export function restoredBootstrap(origin: string): string {
 }
 
 /**
- * Creates the record to pass to `NodeStorage.saveBootstrapRecord` to force a new single-node cluster.
+ * Creates the record for `NodeStorage.saveBootstrapRecord` to force a new single-node cluster.
  * Nodes of the old cluster are then rejected, even if the cluster name is unchanged.
  */
 export function soleBootstrap(nodeId: number): string {

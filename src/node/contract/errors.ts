@@ -128,7 +128,7 @@ export class ApplyError extends RequestError {
  * Reasons why a membership change failed:
  *
  * - `CHANGE_IN_PROGRESS`: another change has not been applied yet. Retry.
- * - `NOT_ACCEPTED`: the leader is not accepting proposals, for example during a leadership transfer.
+ * - `NOT_ACCEPTED`: the leader is not accepting proposals, as during a leadership transfer.
  * - `DROPPED`: the change was lost in a leader change.
  * - `ALREADY_MEMBER`, `UNKNOWN_PEER`, `NOT_A_LEARNER`: the change is invalid for this peer.
  * - `PEER_ID_USED`: the ID belonged to a removed member.

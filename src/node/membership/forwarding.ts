@@ -62,7 +62,7 @@ export class MemberForwarding {
   /**
    * Submits a membership change to the region's leader. See `Node.addLearner` for errors.
    *
-   * @param retryTransient Also retry while a learner is catching up or another change is in progress.
+   * @param retryTransient Also retry while a learner lags or another change is in progress.
    */
   async change(
     region: Region,

@@ -103,7 +103,7 @@ export class SessionMachine {
   }
 
   /**
-   * Applies a batch. A session command may yield an `DuplicateResult` or a `SessionError`. Opening a
+   * Applies a batch. A session command may yield a `DuplicateResult` or a `SessionError`. Opening a
    * session yields its `SessionKey`.
    */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {

@@ -142,7 +142,7 @@ test("a non-member may query only its own role", async () => {
       assert.equal(decodeMemberRole(own).role, "none");
       await assert.rejects(
         transport.request(leader, query(leader), 1_000),
-        /may not query of peer/,
+        /may not query peer/,
       );
     });
   });

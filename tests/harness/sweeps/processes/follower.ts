@@ -22,7 +22,7 @@ const options: FollowerOptions = {
   directory,
   writer: writer as FollowerOptions["writer"],
   snapshots,
-  log: (text) => /stops: |given up/.test(text) && failures.push(text),
+  log: (text) => /is stopping: |aborted after/.test(text) && failures.push(text),
 };
 
 function say(line: string): void {
@@ -63,7 +63,7 @@ try {
   say("done");
 } catch (error) {
   if (!(error instanceof RaftError)) throw error;
-  const stops = failures.filter((text) => text.includes("stops: ")).length;
+  const stops = failures.filter((text) => text.includes("is stopping: ")).length;
   const said = error.code === "SNAPSHOT_STORE" && stops === 0 ? failures.length : stops;
   say(`failed ${codesOf(error)} ${phase} ${said}`);
 }

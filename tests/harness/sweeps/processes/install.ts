@@ -1,7 +1,7 @@
 /**
  * A follower on the real parts that is killed while it installs a snapshot:
  * `install.ts <directory> <leader's address> <own address>`. It prints `arriving` when a
- * snapshot begins to arrive, `restoring` when its store begins to install it, and `applied <index>` as
+ * snapshot is being received from, `restoring` when its store begins to install it, and `applied <index>` as
  * that goes on.
  *
  * @module
@@ -26,7 +26,7 @@ store.restore = (chunks, lastApplied) => {
   return restore(chunks, lastApplied);
 };
 const note = (text: string): void => {
-  if (text.includes("begins to arrive")) writeSync(1, "arriving\n");
+  if (text.includes("is being received from")) writeSync(1, "arriving\n");
 };
 let last = -1;
 setInterval(() => {
