@@ -330,11 +330,11 @@ export class RawNode {
   requestSnapshot(): void {
     const raft = this.#raft;
     const reason = raft.role === "leader"
-      ? "this replica is the leader"
+      ? "this replica leads"
       : raft.leader === NO_PEER
       ? "no leader is known"
       : raft.log.unstable.snapshot !== undefined || raft.pendingRequestSnapshot !== 0
-      ? "a snapshot is already pending"
+      ? "one is pending"
       : raft.log.lastTerm() !== raft.term
       ? "no entry of the current term has arrived"
       : undefined;

@@ -153,7 +153,7 @@ test("leader and candidate messages need a term and another replica's id", () =>
     assertRejectedByAll(
       message(type, { from: 1, term: 9 }),
       "MESSAGE_REJECTED",
-      /this replica's own id/,
+      /this very replica/,
     );
     assertRejectedByAll(message(type, { term: 0 }), "MESSAGE_REJECTED", /term is missing/);
   }
@@ -183,12 +183,12 @@ test("a self-addressed response is rejected if it would trigger a send to self",
   assertRejectedByAll(
     message("heartbeat-response", { from: 1, term: 4 }),
     "MESSAGE_REJECTED",
-    /this replica's own id/,
+    /this very replica/,
   );
   assertRejectedByAll(
     message("append-response", { from: 1, term: 4, reject: true, index: 9, requestSnapshot: 3 }),
     "MESSAGE_REJECTED",
-    /this replica's own id/,
+    /this very replica/,
   );
 });
 
@@ -260,7 +260,7 @@ test("acknowledgements and snapshot requests beyond the leader's log are rejecte
     reject: true,
     requestSnapshot: 5,
   });
-  assertRejected(leader(), request, "MESSAGE_REJECTED", /snapshot of 5 is beyond/);
+  assertRejected(leader(), request, "MESSAGE_REJECTED", /requested snapshot 5 is beyond/);
   assert.equal(leader().step(message("append-response", { term: 4, index: 4 })), undefined);
 });
 
@@ -292,7 +292,7 @@ test("storage responses for work that was never issued are rejected", () => {
     follower(),
     stored({ snapshot: snapshot(3, 2) }),
     "MESSAGE_REJECTED",
-    /handed out/,
+    /never part of a Ready/,
   );
   const entries = [createEntry({ index: 3, term: 2 })];
   assertRejected(
@@ -305,8 +305,8 @@ test("storage responses for work that was never issued are rejected", () => {
   assertRejected(follower(), stored({ snapshot: half }), "MESSAGE_REJECTED", /snapshot index must/);
   const odd = [createEntry({ index: 1.5, term: 2 })];
   assertRejected(follower(), applied({ entries: odd }), "MESSAGE_REJECTED", /entry index must be/);
-  assertRejectedByAll(stored({ term: 9 }), "MESSAGE_REJECTED", /term 9 is beyond/);
-  assertRejectedByAll(applied({ term: 9 }), "MESSAGE_REJECTED", /term 9 is beyond/);
+  assertRejectedByAll(stored({ term: 9 }), "MESSAGE_REJECTED", /term 9 exceeds/);
+  assertRejectedByAll(applied({ term: 9 }), "MESSAGE_REJECTED", /term 9 exceeds/);
 });
 
 test("entries can be reported as applied only after they were part of a Ready", () => {

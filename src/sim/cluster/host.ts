@@ -19,10 +19,10 @@ import {
 import {
   checkNodeOptions,
   createComponents,
-  stopComponents,
   type NodeComponents,
   openRegions,
   startTicking,
+  stopComponents,
 } from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";

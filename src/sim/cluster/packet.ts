@@ -27,9 +27,9 @@ export function encodePacket(packet: Packet): Packet {
 /** Returns a packet's messages, decoding the frame if present. */
 export function messagesOf({ frame, batch }: Packet): readonly RegionMessage[] {
   if (frame === undefined) return batch;
-  const { messages, refused } = decodeFrame(frame);
+  const { messages, rejected } = decodeFrame(frame);
   if (messages.length !== batch.length) {
-    violated("no-exception", `decoding a frame dropped messages: ${refused[0]}`);
+    violated("no-exception", `decoding a frame dropped messages: ${rejected[0]}`);
   }
   return messages;
 }

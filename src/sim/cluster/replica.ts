@@ -150,11 +150,11 @@ export class Replica {
   /** Adds the peer's counters to the run's coverage. Called when the peer or the run stops. */
   count(): void {
     if (this.peer === undefined) return;
-    const { readRoundsRetried, proposalsRetried, diskHangs } = this.peer.counters;
+    const { readRoundsRetried, proposalsRetried, diskStalls } = this.peer.counters;
     const { coverage } = this.world;
     coverage.add("read rounds repeated", readRoundsRetried);
     coverage.add("proposals repeated", proposalsRetried);
-    coverage.add("disks that hung", diskHangs);
+    coverage.add("disks that hung", diskStalls);
   }
 
   /** Erases the replica's disk, resetting it to its initial state. */

@@ -72,8 +72,9 @@ export function* withholdSnapshot(context: FaultContext, leader: Replica): Scrip
   context.push(leader, { type: "unreachable", peerId: follower.peerId });
   const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
   for (const replica of rest) context.sever([replica], context.allExcept(replica));
-  const { diskHangs } = leader.peer!.counters;
-  const hangs = (): boolean => context.leads(leader) && leader.peer!.counters.diskHangs > diskHangs;
+  const { diskStalls } = leader.peer!.counters;
+  const hangs = (): boolean =>
+    context.leads(leader) && leader.peer!.counters.diskStalls > diskStalls;
   if (!(yield until(hangs, 3 * context.electionTimeoutUs))) return;
   releaseResponses();
   yield delay(2 * context.tickUs);
