@@ -126,7 +126,7 @@ test("storage verify accepts an interrupted snapshot installation that a restart
       ["", /its footer is corrupt/],
       ["garbage", /its footer is corrupt/],
       [bytes.subarray(0, -1), /its footer is corrupt/],
-      [Buffer.from(bytes).fill(8, 4000, 4001), /checksum or length mismatch/],
+      [Buffer.from(bytes).fill(8, 4000, 4001), /its checksum does not match/],
     ] as const;
     for (const [content, found] of corruptions) {
       writeFileSync(path, content);
