@@ -21,12 +21,12 @@ export function traceTurn(
   effects: PeerEffects,
 ): void {
   const { term, commitIndex, lastApplied } = replica.peer!;
-  const { messages, snapshots, appends, rejected } = effects;
+  const { messages, snapshots, appends, messageErrors } = effects;
   trace.add(replica.peerId);
   trace.add(term);
   trace.add(commitIndex);
   trace.add(lastApplied);
-  trace.add(mix(mix(events, appends.length), rejected.length));
+  trace.add(mix(mix(events, appends.length), messageErrors.length));
   for (const message of messages) trace.add(hashMessage(message));
   for (const message of snapshots) trace.add(hashMessage(message));
 }
