@@ -30,12 +30,16 @@ export interface ServedPage {
 
 /** Builds and serves the demo. Port 0 selects a free port. */
 export async function servePage(port: number): Promise<ServedPage> {
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-browser-"));
-  const scripts = compile({ entries: ["examples/browser/main.ts"], folder, declarations: false });
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-browser-"));
+  const scripts = compile({
+    entries: ["examples/browser/main.ts"],
+    directory,
+    declarations: false,
+  });
   const files = new Map<string, string>([
     ["/", join(HERE, "index.html")],
     ["/style.css", join(HERE, "style.css")],
-    ...scripts.map((path): [string, string] => [`/${path}`, join(folder, path)]),
+    ...scripts.map((path): [string, string] => [`/${path}`, join(directory, path)]),
   ]);
   const server = await listen(files, port);
   const address = server.address();
@@ -45,7 +49,7 @@ export async function servePage(port: number): Promise<ServedPage> {
     close: async () => {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     },
   };
 }

@@ -63,10 +63,10 @@ export class JournalStorage implements storage.NodeStorage {
     return this.#memory.bootstrapRecord();
   }
 
-  saveBootstrapRecord(bootstrap: string): Promise<void> {
+  saveBootstrapRecord(record: string): Promise<void> {
     return this.#write(
-      [0, "saveBootstrapRecord", bootstrap],
-      () => this.#memory.saveBootstrapRecord(bootstrap),
+      [0, "saveBootstrapRecord", record],
+      () => this.#memory.saveBootstrapRecord(record),
     );
   }
 
@@ -80,14 +80,14 @@ export class JournalStorage implements storage.NodeStorage {
     return this.#regions.get(regionId);
   }
 
-  createRegion(bootstrap: storage.RegionInit): Promise<storage.RaftStorage> {
-    const { regionId } = bootstrap;
+  createRegion(init: storage.RegionInit): Promise<storage.RaftStorage> {
+    const { regionId } = init;
     // deno-lint-ignore require-await -- rejects instead of throwing.
-    return this.#write([regionId, "createRegion", bootstrap], async () => {
+    return this.#write([regionId, "createRegion", init], async () => {
       if (this.regionIds().includes(regionId)) {
         throw new storage.StorageError("STORAGE_REGION_EXISTS", `Region ${regionId} exists`);
       }
-      const region = new storage.MemoryStorage(bootstrap, this.#memory);
+      const region = new storage.MemoryStorage(init, this.#memory);
       for (const method of ["append", "saveConfState", "compact"] as const) {
         const change = region[method].bind(region) as (...all: unknown[]) => Promise<void>;
         const journaled = (...all: unknown[]): Promise<void> =>

@@ -7,7 +7,7 @@ import { JobClient } from "../../examples/job_queue/client.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { json, type LogCommand } from "../../mod.ts";
-import { type Chance, simulate, simulated } from "../../src/sim/mod.ts";
+import { type RandomStream, simulate, simulated } from "../../src/sim/mod.ts";
 import { type Command, JobQueue, type Result } from "../../examples/job_queue/queue.ts";
 import { withSandbox } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -78,7 +78,7 @@ fullTest(
 /** Codec and random command generator for the simulator. */
 const QUEUE = {
   commands: json<Command>(),
-  next: (random: Chance): Command =>
+  next: (random: RandomStream): Command =>
     random.pick<() => Command>([
       () => ({ type: "add", task: `task ${random.below(10)}` }),
       () => ({ type: "take", nowMs: random.below(1_000), limitMs: random.between(1, 100) }),
