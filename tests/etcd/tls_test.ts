@@ -124,7 +124,7 @@ test("the error for a missing client certificate says that one is required", asy
   await withServer(async ({ address }) => {
     const client = new EtcdClient({ endpoints: [address], tls: { ca } });
     const rejection = client.put("a", "1", { deadlineMs: 1_000 });
-    await assert.rejects(rejection, /it serves only clients that show a certificate/);
+    await assert.rejects(rejection, /the server requires a client certificate/);
     client.close();
   }, { tls: { certificates: trusting(authority, server) } });
 });

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { KeyValue, Reading } from "../../kv/mod.ts";
+import type { IncrementalRead, KeyValue } from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { ResponseOperation, TxnResponse } from "./messages.ts";
 
@@ -51,7 +51,7 @@ function operationToProto(operation: ResponseOperation): pb.ResponseOp {
 }
 
 /** Encodes the response of an operation, yielding between chunks. */
-export function* encodeResponse(operation: ResponseOperation): Reading<Encoded> {
+export function* encodeResponse(operation: ResponseOperation): IncrementalRead<Encoded> {
   const isSmall = remainingBytes(operation, CHUNK_BYTES) > 0;
   switch (operation.kind) {
     case "put":
@@ -84,7 +84,7 @@ export function* encodeResponse(operation: ResponseOperation): Reading<Encoded> 
 function* encodePairs(
   pairs: readonly KeyValue[],
   encode: (pairs: readonly KeyValue[]) => Uint8Array,
-): Reading<Encoded> {
+): IncrementalRead<Encoded> {
   const chunks: Uint8Array[] = [];
   for (let start = 0, end = 0; start < pairs.length; start = end) {
     if (start > 0) yield;
@@ -95,7 +95,7 @@ function* encodePairs(
   return chunks;
 }
 
-function* encodeLargeTxn({ header, succeeded, responses }: TxnResponse): Reading<Encoded> {
+function* encodeLargeTxn({ header, succeeded, responses }: TxnResponse): IncrementalRead<Encoded> {
   const chunks = [pb.TxnResponse.encode({ header, succeeded })];
   for (const operation of responses) {
     if (chunks.length > 1) yield;

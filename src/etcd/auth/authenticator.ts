@@ -6,7 +6,7 @@
  */
 
 import { type Call, CallRejection, type Method, type StreamCall } from "../../grpc/mod.ts";
-import { type Caller, NOBODY } from "../../kv/mod.ts";
+import { ANONYMOUS, type Caller } from "../../kv/mod.ts";
 import { certificateCommonName } from "../../tls/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { JwtTokens } from "./jwt.ts";
@@ -48,7 +48,7 @@ export class Authenticator {
    * @throws CallRejection if the token is invalid.
    */
   of(call: CallCredentials): Caller {
-    return this.#options.store.authState.isEnabled ? this.#identify(call) : NOBODY;
+    return this.#options.store.authState.isEnabled ? this.#identify(call) : ANONYMOUS;
   }
 
   /**
@@ -62,7 +62,7 @@ export class Authenticator {
       return this.#identify(call);
     } catch (error) {
       if (this.#options.store.authState.isEnabled) throw error;
-      return NOBODY;
+      return ANONYMOUS;
     }
   }
 
@@ -127,11 +127,11 @@ export class Authenticator {
       return caller;
     }
     const { certificate } = call;
-    if (certificate === undefined) return NOBODY;
+    if (certificate === undefined) return ANONYMOUS;
     let caller = this.#byCertificate.get(certificate);
     if (caller === undefined) {
       const name = certificateCommonName(certificate);
-      caller = name === undefined ? NOBODY : certificateCaller(name);
+      caller = name === undefined ? ANONYMOUS : certificateCaller(name);
       this.#byCertificate.set(certificate, caller);
     }
     return caller;

@@ -6,7 +6,7 @@
  */
 
 import { createHash, randomBytes } from "node:crypto";
-import { ALWAYS, type Caller, type Login } from "../../kv/mod.ts";
+import { type Caller, CERTIFICATE_REVISION, type Login } from "../../kv/mod.ts";
 
 /** Issues auth tokens and resolves them to users. */
 export interface Tokens {
@@ -91,5 +91,5 @@ function hashOf(token: string): string {
 
 /** Returns the caller for a client certificate, which is valid at every auth revision. */
 export function certificateCaller(user: string): Caller {
-  return { user, revision: ALWAYS };
+  return { user, revision: CERTIFICATE_REVISION };
 }

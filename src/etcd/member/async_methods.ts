@@ -6,7 +6,7 @@
  */
 
 import { type Call, CallRejection, type Method } from "../../grpc/mod.ts";
-import { type Caller, type Reading, type StoreView, withCaller } from "../../kv/mod.ts";
+import { type Caller, type IncrementalRead, type StoreView, withCaller } from "../../kv/mod.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { type ResponseEncoder, unaryMethod } from "./grpc_methods.ts";
 import type { ApiMethod } from "../api/methods.ts";
@@ -68,7 +68,7 @@ export class AsyncMethods {
   }
 
   /** Runs a chunked read on the read scheduler. Never settles if the call ends first. */
-  read<Result>(reading: Reading<Result>, call: Call): Promise<Result> {
+  read<Result>(reading: IncrementalRead<Result>, call: Call): Promise<Result> {
     const until = Date.now() + this.handlers.remaining(call);
     return new Promise((resolve, reject) => {
       this.handlers.reads.read(reading, call, until, false, (error, result) => {

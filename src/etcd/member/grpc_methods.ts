@@ -55,7 +55,7 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
   try {
     return codec.decode(bytes);
   } catch (error) {
-    const details = `grpc: the request cannot be read: ${(error as Error).message}`;
+    const details = `grpc: cannot decode the request: ${(error as Error).message}`;
     throw new CallRejection({ code: GrpcStatus.INTERNAL, details });
   }
 }

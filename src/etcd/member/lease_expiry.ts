@@ -13,7 +13,7 @@
  */
 
 import { CallRejection } from "../../grpc/mod.ts";
-import { encodeCommand, type Reading } from "../../kv/mod.ts";
+import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { termAsLeader } from "./leader_lookup.ts";
@@ -106,7 +106,7 @@ export class Lessor {
   }
 
   /** Lists the leases that exist when the read starts, ordered by expiry to within 500 ms. */
-  *inOrder(): Reading<bigint[]> {
+  *inOrder(): IncrementalRead<bigint[]> {
     const [ids, deadlines] = [[...this.#deadlines.keys()], [...this.#deadlines.values()]];
     const ticks = new Map<number, bigint[]>();
     for (let at = 0; at < ids.length; at++) {

@@ -7,7 +7,7 @@
 
 import { setImmediate, setTimeout } from "node:timers";
 import type { Call } from "../../grpc/mod.ts";
-import type { Reading } from "../../kv/mod.ts";
+import type { IncrementalRead } from "../../kv/mod.ts";
 
 /** Time budget for reading chunks in one event loop tick. */
 const TICK_MS = 3;
@@ -23,7 +23,7 @@ export const LONG_READS_MAX = 4;
 
 /** A scheduled read and the call that waits for it. */
 interface ScheduledRead {
-  readonly reading: Reading<unknown>;
+  readonly reading: IncrementalRead<unknown>;
   readonly call: ReadingCall;
   readonly settle: (error: unknown, result?: unknown) => void;
   /** Deadline on the `Date.now()` clock. */
@@ -56,7 +56,7 @@ export class ReadScheduler {
    * @param isSingle whether the read covers at most one key. Such reads bypass the queue.
    */
   read<Result>(
-    reading: Reading<Result>,
+    reading: IncrementalRead<Result>,
     call: ReadingCall,
     deadline: number,
     isSingle: boolean,

@@ -181,7 +181,7 @@ function nodeIdOf(members: readonly Member[], id: bigint): number {
 
 function isInFlight(error: unknown): boolean {
   return error instanceof RaftError &&
-    (error.code === "CHANGE_UNDER_WAY" || error.code === "NOT_TAKEN");
+    (error.code === "CHANGE_IN_PROGRESS" || error.code === "NOT_ACCEPTED");
 }
 
 function badUrls(detail?: string): CallRejection {

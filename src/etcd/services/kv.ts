@@ -12,6 +12,7 @@ import {
   containsPut,
   type DeleteRangeRequest,
   encodeCommand,
+  type IncrementalRead,
   isPlainRange,
   isReadOnly,
   KvAccessError,
@@ -19,7 +20,6 @@ import {
   type KvResult,
   type PutRequest,
   type RangeRequest,
-  type Reading,
   type StoreView,
   type TxnRequest,
   withCaller,
@@ -219,7 +219,7 @@ export class EtcdHandlers {
    * @param writtenTerm the term of the write, if this is the result of a write.
    */
   #read(
-    reading: Reading<KvResult>,
+    reading: IncrementalRead<KvResult>,
     isSingle: boolean,
     call: Call,
     respond: Respond<Encoded>,
@@ -235,7 +235,7 @@ export class EtcdHandlers {
   }
 
   /** @throws CallRejection if the store rejected the command. */
-  *#encode(reading: Reading<KvResult>, term?: number): Reading<Encoded> {
+  *#encode(reading: IncrementalRead<KvResult>, term?: number): IncrementalRead<Encoded> {
     const result = yield* reading;
     if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
     if (result.kind === "done" || result.kind === "none") {

@@ -5,7 +5,12 @@
  * @module
  */
 
-import { KvReadError, type RangeRequest, type Reading, type StoreView } from "../../kv/mod.ts";
+import {
+  type IncrementalRead,
+  KvReadError,
+  type RangeRequest,
+  type StoreView,
+} from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { ResponseHeader } from "../api/messages.ts";
 
@@ -27,7 +32,7 @@ export function* measureRange(
   request: RangeRequest,
   store: StoreView,
   currentHeader: () => ResponseHeader,
-): Reading<LargeResponse> {
+): IncrementalRead<LargeResponse> {
   const header = currentHeader();
   const pinned = { ...request, revision: request.revision || header.revision };
   let bytes = 0;

@@ -7,7 +7,7 @@
 
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { encodeCommand, type Reading } from "../../kv/mod.ts";
+import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import type { Encoded } from "../api/codec.ts";
 import { ENCODED, readStreamed } from "../member/grpc_methods.ts";
@@ -52,7 +52,7 @@ export function addLeaseMethods(
   });
 }
 
-function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): Reading<Encoded> {
+function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): IncrementalRead<Encoded> {
   const header = methods.handlers.header();
   const ids = yield* lessor.inOrder();
   // As in etcd, listing leases requires read permission on every attached key.

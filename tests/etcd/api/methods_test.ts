@@ -26,7 +26,7 @@ for (const method of [...Object.values(others), ...Object.values(auth)]) {
 const EXACT = /^(ID|lease|clusterId|memberId|memberID|targetID|leader|replaces)$/;
 
 /** Sub-messages that decode as defaults when absent, and so do not round-trip as absent. */
-const ALWAYS = /^(header|member|position|request)$/;
+const CERTIFICATE_REVISION = /^(header|member|position|request)$/;
 
 for (const [name, codec] of CODECS) {
   test(`${name} encoding matches the .proto`, async () => {
@@ -54,7 +54,7 @@ function arbitraryMessage(type: protobuf.Type): fc.Arbitrary<Record<string, unkn
       }),
     ),
     {
-      requiredKeys: Object.keys(type.fields).filter((name) => ALWAYS.test(name)),
+      requiredKeys: Object.keys(type.fields).filter((name) => CERTIFICATE_REVISION.test(name)),
       noNullPrototype: true,
     },
   );

@@ -51,7 +51,7 @@ test("anonymous calls are rejected, and administrative methods require root", ()
     const [anonymous, u] = [as(""), as("u")];
     const isOpen = new Set(["Auth/AuthStatus", "Auth/Authenticate"]);
     const ofRoot = /^(Cluster\/Member(?!List)|Maintenance\/(?!Status|Alarm)|Auth\/|KV\/Compact)/;
-    for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\../, ""))) {
+    for (const method of [...API_METHODS.keys()].map((path) => path.replace(/^\/\w+\./, ""))) {
       if (isOpen.has(method) || /^(Lock|Election|Watch)/.test(method)) continue;
       assert.deepEqual(await rejectionOf(anonymous, method), EMPTY_USER, method);
       if (ofRoot.test(method)) assert.deepEqual(await rejectionOf(u, method), DENIED, method);

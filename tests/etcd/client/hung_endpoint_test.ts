@@ -68,7 +68,7 @@ test("a client that reaches no endpoint reports the cause for each", () =>
           const kinds = ["refused", "silent", "closed"];
           assert.deepEqual(found.sort(), endpoints.map((name, at) => [name, kinds[at]]).sort());
           assert.deepEqual([error.code, error.mayHaveTakenEffect], ["UNAVAILABLE", false]);
-          assert.match(error.message, /nothing listens there/);
+          assert.match(error.message, /connection refused/);
           return true;
         });
       } finally {

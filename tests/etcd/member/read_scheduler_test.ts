@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { LONG_READS_MAX, ReadScheduler } from "../../../src/etcd/member/read_scheduler.ts";
-import type { Reading } from "../../../src/kv/mod.ts";
+import type { IncrementalRead } from "../../../src/kv/mod.ts";
 
 const LATER = Infinity;
 
@@ -10,7 +10,7 @@ const LATER = Infinity;
 const CALL = { isOver: false, whenCapacity: (read: () => void) => read() };
 
 /** Simulates a read of `count` chunks and records its progress in `read`. */
-function* chunkedRead(count: number, read: { chunks: number }): Reading<number> {
+function* chunkedRead(count: number, read: { chunks: number }): IncrementalRead<number> {
   for (; read.chunks < count; read.chunks++) yield;
   return count;
 }
@@ -65,7 +65,7 @@ test("a read fails once its deadline has passed", async () => {
 test("a read error reaches its caller and does not affect other reads", async () => {
   const scheduler = new ReadScheduler();
   const failure = new Error("corrupt");
-  function* failing(): Reading<void> {
+  function* failing(): IncrementalRead<void> {
     yield;
     throw failure;
   }

@@ -10,8 +10,8 @@ const { FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE } = GrpcStatus;
 
 /** Exhaustive by type, because an unmapped code would reach clients as an internal error. */
 const CODES: Readonly<Record<MembershipErrorCode, number>> = {
-  CHANGE_UNDER_WAY: UNAVAILABLE,
-  NOT_TAKEN: UNAVAILABLE,
+  CHANGE_IN_PROGRESS: UNAVAILABLE,
+  NOT_ACCEPTED: UNAVAILABLE,
   DROPPED: UNAVAILABLE,
   ALREADY_MEMBER: FAILED_PRECONDITION,
   UNKNOWN_PEER: NOT_FOUND,

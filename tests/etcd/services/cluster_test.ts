@@ -170,8 +170,8 @@ test("membership errors of the node map to etcd's errors", () =>
 
 test("a membership change waits for a change in progress, up to its deadline", () =>
   withMembership(async ({ client }, membership) => {
-    const busy = () => new MembershipError("CHANGE_UNDER_WAY", "another one", false);
-    membership.failures = [busy(), new MembershipError("NOT_TAKEN", "a transfer", false)];
+    const busy = () => new MembershipError("CHANGE_IN_PROGRESS", "another one", false);
+    membership.failures = [busy(), new MembershipError("NOT_ACCEPTED", "a transfer", false)];
     await client.memberPromote(ids[1]!);
     assert.equal(membership.calls.length, 3);
     membership.failures = Array.from({ length: 1_000 }, busy);

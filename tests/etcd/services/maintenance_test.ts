@@ -121,7 +121,7 @@ test("the status has a version that clients parse, the quota, and the alarms", (
   withReference(async (client) => {
     const { header, leader, version, storageVersion, dbSizeQuota, downgradeInfo, errors } =
       await client.call("Maintenance/Status");
-    assert.match(version, /^3\.7\.4\+flaredb\../);
+    assert.match(version, /^3\.7\.4\+flaredb\./);
     assert.deepEqual([storageVersion, dbSizeQuota], ["3.7.0", "2147483648"]);
     assert.deepEqual([downgradeInfo, errors, leader], [{}, undefined, header.memberId]);
     const alarm = { action: "ACTIVATE", alarm: "NOSPACE", memberID: "7" };

@@ -89,7 +89,7 @@ test("a stalled snapshot stream is aborted and releases the store", () => {
         const warning = await until("a warning", () => warnings[0]);
         assert.match(
           warning,
-          /^Aborted the snapshot for \S+ after \d+ bytes: its client record nothing of it for 500 ms$/,
+          /^Aborted the snapshot for \S+ after \d+ bytes: the client read nothing for 500 ms$/,
         );
         store.flush();
         assert.equal(store.durableIndex(), store.lastApplied(), "a checkpoint is complete");
@@ -169,10 +169,10 @@ test("a snapshot is aborted after a slow minute or excessive write-ahead log gro
   assert.equal(monitor.record(megabytes(60), 60_000), undefined);
   logBytes = megabytes(256);
   assert.equal(monitor.record(megabytes(61), 100_000), undefined);
-  const slow = /^its client record 1023 KiB a second, which is less than 1024$/;
+  const slow = /^the client read 1023 KiB\/s, below the minimum of 1024 KiB\/s$/;
   assert.match(monitor.record(megabytes(119.95), 120_000) ?? "", slow);
   logBytes++;
-  assert.match(new SnapshotMonitor(() => 0, 0).record(0, 60_000) ?? "", /record 0 KiB/);
+  assert.match(new SnapshotMonitor(() => 0, 0).record(0, 60_000) ?? "", /read 0 KiB/);
   const other = new SnapshotMonitor(() => logBytes, 0);
   assert.equal(other.record(megabytes(1), 1_000), undefined, "the log was already this large");
   logBytes += megabytes(1);
