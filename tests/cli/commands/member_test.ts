@@ -150,7 +150,7 @@ test("member add prints the command that starts the new member", () =>
   withMembers(async (member) => {
     const added = await member("add", "h4:2380");
     assert.equal(added.code, EXIT_CODE.ok, added.err);
-    assert.match(added.out, /^Member 4 added\. It becomes a voter once it has caught up\../);
+    assert.match(added.out, /^Member 4 added\. It becomes a voter once it has caught up\./);
     assert.match(added.out, /start --join --id 4 --cluster-id NAME --data DIR/);
     assert.match(
       added.out,

@@ -82,7 +82,7 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
   [
     "a version mismatch",
     { status: { ...STATUS, version: "3.7.0" } },
-    /versions: 3\.6\.0, 3\.7\.0\../,
+    /versions: 3\.6\.0, 3\.7\.0\./,
   ],
   [
     "a nearly full quota",
@@ -196,7 +196,7 @@ const DIRECTORY_FAULTS: readonly (readonly [string, Partial<DirectoryReport>, Re
   [
     "a directory owned by another user",
     { syncMs: "EACCES" },
-    /^Cannot write to \/data: EACCES\../,
+    /^Cannot write to \/data: EACCES\./,
   ],
   [
     "an unwritable disk",
