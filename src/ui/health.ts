@@ -53,7 +53,7 @@ export function healthOf(cluster: Cluster): Health {
     };
   }
   if (alarms.length > 0) {
-    return { kind: "bad", title: "An alarm is raised", text: `Alarm active` };
+    return { kind: "bad", title: "Alarm active", text: `${alarms.join("; ")}.` };
   }
   const leaderText = `Node ${leaderId} is the leader`;
   const problem = members.find(({ report, isReachable }) => isReachable && report?.problem)?.report;

@@ -1,6 +1,5 @@
 /** Helpers for transport tests: a recording handler, a recording logger and sample messages. */
 
-import assert from "node:assert/strict";
 import type { Logger, Message } from "../../src/raft/mod.ts";
 import { createEntry, createMessage } from "../../src/raft/mod.ts";
 import type { RegionMessage, TransportHandler } from "../../src/transport/mod.ts";

@@ -16,7 +16,7 @@ const PAGE_BYTES_MAX = 100 * 1024;
 
 test("the committed dashboard bundle is up to date and within its size limit", () => {
   const bundle = readSource("src/server/dashboard/dashboard_bundle.js");
-  assert.ok(bundle === pageModule(), "run `deno run -A scripts/generate/dashboard.ts`");
+  assert.ok(bundle === pageModule(), "run `deno task generate dashboard`");
   assert.ok(gzipSync(bundle).length < PAGE_BYTES_MAX);
 });
 
@@ -271,7 +271,7 @@ fullTest(
         ...["--members", `1=${peer}/${client}`, "--insecure-peer", "--open-client"],
         ...["--cert-file", file("node-1.pem"), "--key-file", file("node-1.key")],
       ]);
-      await until(() => node.transcript(), () => /peer 1 leads/.test(node.standardError));
+      await until(() => node.transcript(), () => /peer 1 is leader/.test(node.standardError));
       const connection = ["--endpoints", `https://${client}`, "--cacert", file("ca.pem")];
       await run(["put", "secret", "42", ...connection]);
       await run(["user", "add", "root", ...connection], "flame\n");

@@ -153,8 +153,8 @@ test("a message with an unknown type or out-of-range integer is skipped and logg
     assert.deepEqual(recorder.commits, [1, 2, 3, 4, 5]);
     assert.deepEqual(rejections(transport), { rejectedUnknownType: 5, rejectedIntegerRange: 10 });
     assert.equal(logger.warnings.length, 2);
-    assert.match(logger.warnings[0]!, /node 9 .* type 99/);
-    assert.match(logger.warnings[1]!, /node 9 .* Message.term .* found 9007199254740992/);
+    assert.match(logger.warnings[0]!, /node 9: .* type 99/);
+    assert.match(logger.warnings[1]!, /node 9: .* Message.term .* found 9007199254740992/);
     assert.equal(client.status, undefined, "the stream stays open");
     client.close();
   }));
@@ -212,7 +212,7 @@ test("the receiver accepts messages up to its size limit and rejects larger mess
     await until("two messages", () => recorder.items.length === 2);
     assert.deepEqual(rejections(transport), { rejectedOversized: 2 });
     assert.equal(logger.warnings.length, 1, "logged once");
-    assert.match(logger.warnings[0]!, /node 9 .*2001/);
+    assert.match(logger.warnings[0]!, /node 9: .*2001/);
     assert.equal(client.status, undefined, "the stream stays open");
     client.close();
   }));
