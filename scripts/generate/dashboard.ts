@@ -1,5 +1,5 @@
 /**
- * Bundles `src/ui` into `src/cli/start/dashboard_bundle.js`. The bundle is committed, so that a
+ * Bundles `src/ui` into `src/server/dashboard/dashboard_bundle.js`. The bundle is committed, so that a
  * node runs without a build step.
  *
  * @module

@@ -161,10 +161,10 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
     [
       "accepts proposals after its removal",
-      'if (raft.self() === undefined) return new ProposalDroppedError("not a member any more");',
-      "",
+      "if (raft.self() === undefined) {",
+      "if (false) {",
     ],
-    ["appends changes that do not fit", "return misfit(raft, change);", "return undefined;"],
+    ["appends changes that do not fit", "return dryRun(raft, change);", "return undefined;"],
     [
       "appends bytes that are no change",
       "if (change instanceof ConfChangeError) return change;",

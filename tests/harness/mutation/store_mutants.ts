@@ -164,7 +164,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     [
       "does not restart a lease's TTL",
       "const end = this.#now() + lease.ttl * 1000 + graceMs;",
-      "const end = this.#ends.get(id) ?? this.#now() + lease.ttl * 500 + graceMs;",
+      "const end = this.#deadlines.get(id) ?? this.#now() + lease.ttl * 500 + graceMs;",
     ],
     [
       "does not retry a failed lease expiry",

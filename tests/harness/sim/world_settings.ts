@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Chance } from "../../../src/sim/world/random.ts";
+import { RandomStream } from "../../../src/sim/world/random.ts";
 import type { Environment } from "../../../src/sim/world/environment.ts";
 import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
 
@@ -14,7 +14,7 @@ import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
  * @throws Error when there is no such setting, or its value is of another type than it has.
  */
 export function parseWorld(settings: readonly string[]): Partial<Environment> {
-  const some = drawEnvironment(new Chance(0, 0), {}) as unknown as Record<string, unknown>;
+  const some = drawEnvironment(new RandomStream(0, 0), {}) as unknown as Record<string, unknown>;
   const world: Record<string, unknown> = {};
   for (const setting of settings) {
     const position = setting.indexOf("=");

@@ -5,7 +5,7 @@
  * transaction, which then is missing as a whole. Any other answer fails the sweep. The task runs
  * `store_sweep.ts` and `snapshot_sweep.ts` too.
  *
- *     deno task corruption:sweep --count 5
+ *     deno task sweep corruption --count 5
  *
  * `count` is how many kinds of damage each page, frame and block gets.
  *
@@ -87,14 +87,14 @@ function filesOf(directory: string): string[] {
 
 /** What the tools make of the damaged copy. @throws when they see a state that is not the last one. */
 async function examine(copy: string, states: readonly string[]): Promise<string> {
-  const { sound } = verifyStorage({ directory: copy });
+  const { valid } = verifyStorage({ directory: copy });
   const step = await stepOf(copy, states).catch((error) => {
     if (error instanceof StorageError) return undefined;
     throw error;
   });
-  if (step === undefined) return sound ? "found when it was opened" : "found by open and verify";
-  if (step === STEPS) return sound ? "where nothing is stored" : "found by verify";
-  if (step === STEPS - 1 && sound) return "in the last transaction, which is gone as a whole";
+  if (step === undefined) return valid ? "found when it was opened" : "found by open and verify";
+  if (step === STEPS) return valid ? "where nothing is stored" : "found by verify";
+  if (step === STEPS - 1 && valid) return "in the last transaction, which is gone as a whole";
   throw new Error(`step ${step} of ${STEPS} is shown`);
 }
 

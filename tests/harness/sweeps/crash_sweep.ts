@@ -6,7 +6,7 @@
  * and the revision counts the keys). That says little unless starts find a store that has applied a part
  * of the log, and a log that was compacted: the sweep counts them, and fails where they are too few.
  *
- *     deno task crash:sweep --count 500
+ *     deno task sweep crash --count 500
  *
  * @module
  */
@@ -17,9 +17,9 @@ import { join } from "node:path";
 import process from "node:process";
 import type { HardState } from "../../../src/raft/mod.ts";
 import {
-  readUntouched,
   type RegionReport,
   verifyStorage,
+  withReadOnlyConnection,
 } from "../../../src/storage/sqlite/mod.ts";
 import {
   commandOf,
@@ -158,7 +158,7 @@ function checkData(directory: string, before: Findings | undefined): Findings | 
   const report = verifyStorage({ directory, appliedIndex: () => appliedIndex(directory) });
   // A process that was killed while it made the database left one without tables.
   if (before === undefined && report.regions.length === 0) return undefined;
-  if (!report.sound) throw new Error(report.problems.join("\n"));
+  if (!report.valid) throw new Error(report.problems.join("\n"));
   const [region] = report.regions;
   if (before !== undefined) checkHardState(region.hardState, before.region.hardState);
   const { databaseBytes, freeBytes = 0 } = report;
@@ -175,7 +175,7 @@ function checkHardState(now: HardState, old: HardState): void {
 
 /** Rows of the one region that are no part of its log. */
 function leftoverRows(directory: string): number {
-  return readUntouched(join(directory, "raft.db"), (database) => {
+  return withReadOnlyConnection(join(directory, "raft.db"), (database) => {
     const rows = database.prepare(
       'SELECT count(*) FROM raft_log_by_region WHERE "index" <= (SELECT truncated_index FROM raft_state)',
     );
@@ -186,7 +186,7 @@ function leftoverRows(directory: string): number {
 function appliedIndex(directory: string): number | undefined {
   const path = join(directory, "kv.db");
   if (!existsSync(path)) return undefined;
-  return readUntouched(path, (database) => {
+  return withReadOnlyConnection(path, (database) => {
     const tables = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'meta'");
     if (tables.first()?.[0] === 0) return undefined;
     return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number | undefined;

@@ -8,7 +8,7 @@
  * after its store or its snapshots. Two more runs go on from a log and from a store whose last sync had
  * failed (`restart.ts`, `store_restart.ts`): of these, the disk holds less than the run saw.
  *
- *     deno task disk:sweep --count 2000
+ *     deno task sweep disk --count 2000
  *
  * @module
  */

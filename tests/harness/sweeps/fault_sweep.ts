@@ -7,9 +7,9 @@
  * nothing had been, or stop with a typed error; and what is on the disk afterwards is exactly one of the
  * states of the run, with everything acknowledged in it, from where a follower goes on.
  *
- *     deno task fault:sweep                            every call
- *     deno task fault:sweep --count 20                 20 calls, of every kind alike
- *     deno task fault:sweep --only openat              every call of a kind
+ *     deno task sweep fault                            every call
+ *     deno task sweep fault --count 20                 20 calls, of every kind alike
+ *     deno task sweep fault --only openat              every call of a kind
  *     node tests/harness/sweeps/fault_sweep.ts --jobs 2      on Node, two runs at a time
  *
  * @module
@@ -182,8 +182,8 @@ async function checkLog(
 ): Promise<string> {
   const { end, acknowledged } = typedEnd(result, /^(done|failed STORAGE_\w+( opening| running)?)$/);
   if (acknowledged > 0) {
-    const { sound, problems } = verifyStorage({ directory });
-    if (!sound) throw new Error(problems.join("\n"));
+    const { valid, problems } = verifyStorage({ directory });
+    if (!valid) throw new Error(problems.join("\n"));
   }
   expectStep(await stepIn(directory), acknowledged);
   return end;

@@ -126,7 +126,7 @@ export class Follower {
       await storage.close();
       throw error;
     }
-    if (storage.bootstrap() === undefined) await storage.saveBootstrap(BOOTSTRAP);
+    if (storage.bootstrapRecord() === undefined) await storage.saveBootstrapRecord(BOOTSTRAP);
     const link = new ScriptedLink();
     let tick = (): void => {};
     const node = await Node.open({

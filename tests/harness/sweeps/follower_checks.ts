@@ -11,7 +11,11 @@ import { join } from "node:path";
 import { type KvStore, MEMBER, rangeRequest, verifyStore } from "../../../src/kv/mod.ts";
 import { checkStoredSnapshot } from "../../../src/node/mod.ts";
 import type { RaftStorage } from "../../../src/storage/mod.ts";
-import { readUntouched, verifyStorage, whileUntouched } from "../../../src/storage/sqlite/mod.ts";
+import {
+  verifyStorage,
+  withReadOnlyConnection,
+  withReadOnlyPath,
+} from "../../../src/storage/sqlite/mod.ts";
 import { Follower, FOLLOWER_IDENTITY, type FollowerOptions } from "./follower.ts";
 import {
   entryOf,
@@ -104,10 +108,10 @@ export function problemsOf(directory: string): readonly string[] {
   return verifyStorage({
     directory,
     appliedIndex: () => appliedIndexOf(store),
-    snapshotArrived: (regionId, index, term) =>
+    hasReceivedSnapshot: (regionId, index, term) =>
       checkStoredSnapshot(directory, regionId, index, term),
-    checkBeside: (report) => {
-      if (existsSync(store)) whileUntouched(store, (location) => verifyStore(location, report));
+    checkOtherFiles: (report) => {
+      if (existsSync(store)) withReadOnlyPath(store, (location) => verifyStore(location, report));
     },
   }).problems;
 }
@@ -115,7 +119,7 @@ export function problemsOf(directory: string): readonly string[] {
 /** Nothing, while there is no store or no table. */
 function appliedIndexOf(path: string): number {
   if (!existsSync(path)) return 0;
-  return readUntouched(path, (database) => {
+  return withReadOnlyConnection(path, (database) => {
     const tables = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'meta'");
     if (tables.first()?.[0] === 0) return 0;
     return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number;

@@ -51,8 +51,8 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
         if (end !== "STORAGE_FULL") throw error;
       }
       if (acknowledged > 0) {
-        const { sound, problems } = verifyStorage({ directory });
-        if (!sound) throw new Error(problems.join("\n"));
+        const { valid, problems } = verifyStorage({ directory });
+        if (!valid) throw new Error(problems.join("\n"));
       }
       const found = await stepOf(directory, states);
       if (found !== acknowledged) {

@@ -5,7 +5,7 @@
  * back, and what the store holds is, pair by pair, the state of one index: the old one, or one from the
  * snapshot on. Started again it catches up with the leader, with the same state.
  *
- *     deno task install:sweep --count 100
+ *     deno task sweep install --count 100
  *
  * @module
  */
@@ -20,10 +20,10 @@ import { checkStoredSnapshot, Node } from "../../../src/node/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
 import {
   type Connection,
-  readUntouched,
   SqliteNodeStorage,
   verifyStorage,
-  whileUntouched,
+  withReadOnlyConnection,
+  withReadOnlyPath,
 } from "../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
@@ -130,16 +130,16 @@ function appliedIndexOf(database: Connection): number {
 /** Verifies what is on the disk. @throws when it is unsound, a mix, or older than `before`. */
 function examine(directory: string, leader: Leader, before?: Found): Found {
   const path = join(directory, "kv.db");
-  const appliedInStore = () => readUntouched(path, appliedIndexOf);
-  const snapshotArrived = (regionId: number, index: number, term: number) =>
+  const appliedInStore = () => withReadOnlyConnection(path, appliedIndexOf);
+  const hasReceivedSnapshot = (regionId: number, index: number, term: number) =>
     checkStoredSnapshot(directory, regionId, index, term);
   const { problems, regions } = verifyStorage({
     directory,
     appliedIndex: appliedInStore,
-    snapshotArrived,
+    hasReceivedSnapshot,
   });
   if (problems.length > 0) throw new Error(problems.join("\n"));
-  const store = whileUntouched(path, (location) =>
+  const store = withReadOnlyPath(path, (location) =>
     verifyStore(location, (problem) => {
       throw new Error(problem);
     }));
@@ -164,7 +164,7 @@ type Pair = readonly [key: string, create: number, mod: number, version: number,
 function pairsOf(path: string): Pair[] {
   const sql = "SELECT CAST(c.key AS TEXT), h.create_revision, h.revision, h.version, h.value " +
     "FROM current c JOIN history h ON h.sequence = c.sequence ORDER BY c.key";
-  return readUntouched(path, (database) =>
+  return withReadOnlyConnection(path, (database) =>
     database.prepare(sql).all().map((row) => [
       row[0] as string,
       row[1] as number,

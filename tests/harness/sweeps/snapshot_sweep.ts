@@ -185,7 +185,7 @@ async function examineInterrupted(
 
 function expectFound(directory: string, path: string): void {
   const problems = problemsOf(directory).join("\n");
-  if (!/the entries between are gone/.test(problems)) throw new Error(`not found: ${problems}`);
+  if (!/the entries in between are missing/.test(problems)) throw new Error(`not found: ${problems}`);
   if (!problems.includes(path)) throw new Error(`no file is named: ${problems}`);
 }
 

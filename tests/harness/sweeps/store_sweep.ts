@@ -13,7 +13,7 @@
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KvCorruptError, KvStorageError, KvStore, verifyStore } from "../../../src/kv/mod.ts";
-import { whileUntouched } from "../../../src/storage/sqlite/mod.ts";
+import { withReadOnlyPath } from "../../../src/storage/sqlite/mod.ts";
 import { corruptedCopy, type Target, targetsOf } from "./corrupt.ts";
 import { answersOf, runStep } from "./store_workload.ts";
 import { count as tally, Numbers, type SweepReport, withDirectory } from "./sweep.ts";
@@ -91,7 +91,7 @@ function examineClosed(
 ): string {
   writeFileSync(join(copy, target.file), content);
   let problems = 0;
-  whileUntouched(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
+  withReadOnlyPath(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
   const found = answersUnlessRejected(() => KvStore.open({ directory: copy, ...LIMITS }));
   if (found === undefined) {
     if (problems === 0) throw new Error("it is refused, but verify finds nothing");
@@ -123,7 +123,7 @@ function examineOpen(
     throw new Error(`a wrong answer of an open store: ${difference(found, answers[STEPS])}`);
   }
   let problems = 0;
-  whileUntouched(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
+  withReadOnlyPath(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
   if (problems > 0) return "rows hidden from the open store by their page, found by verify";
   throw new Error("rows are missing, but verify finds nothing");
 }

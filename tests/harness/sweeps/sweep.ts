@@ -101,7 +101,7 @@ export async function runAsTask(
   defaultCount: number,
   sweep: (count: number, seed: number, jobs: number, only: string) => Promise<SweepReport>,
 ): Promise<void> {
-  const { count = defaultCount, seed, jobs, only } = task(name.replace(" ", ":"))
+  const { count = defaultCount, seed, jobs, only } = task(`sweep ${name.split(" ")[0]}`)
     .option("--count <n>", `number of trials (default: ${defaultCount})`, integer(1))
     .option("--seed <n>", "seed, random by default", integer(0), Date.now() % 1_000_000)
     .option("--jobs <n>", "concurrent trials, where supported", integer(1, 256), 1)

@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { promisify } from "node:util";
-import { ownCommand } from "../../../src/cli/common/self_command.ts";
+import { selfCommand } from "../../../src/cli/common/self_command.ts";
 import { type Credentials, EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
 
 const CALL_DEADLINE_MS = 2_000;
@@ -71,7 +71,7 @@ export async function untilEqual(wait: Wait): Promise<readonly MemberState[]> {
 /** What `flaredb storage verify` finds wrong with the data of stopped nodes. */
 export async function storageProblems(folders: readonly string[]): Promise<string[]> {
   const reports = await Promise.all(folders.map(async (folder) => {
-    const [program, args] = ownCommand(["storage", "verify", folder]);
+    const [program, args] = selfCommand(["storage", "verify", folder]);
     try {
       await promisify(execFile)(program, [...args]);
       return [];

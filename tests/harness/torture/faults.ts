@@ -6,7 +6,7 @@
  */
 
 import { EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
-import type { Chance } from "../../../src/sim/mod.ts";
+import type { RandomStream } from "../../../src/sim/mod.ts";
 import { ELECTION_TIMEOUT_MS, type TortureCluster } from "./cluster.ts";
 import { removeAndAdd, replaceLost } from "./membership.ts";
 import type { PathFault } from "./network.ts";
@@ -53,7 +53,7 @@ const TRANSFER_DEADLINE_MS = 1_000;
 const NOTHING: Heal = () => {};
 
 /** Draws the facts of a fault of a kind. */
-export function drawFault(kind: FaultKind, chance: Chance, cluster: TortureCluster): Fault {
+export function drawFault(kind: FaultKind, chance: RandomStream, cluster: TortureCluster): Fault {
   const { ids, leader } = cluster;
   const victim = leader !== 0 && chance.hits(600) ? leader : chance.pick(ids);
   const others = ids.filter((id) => id !== victim);

@@ -9,6 +9,7 @@ import { formatAddress } from "../../../src/cli/common/addresses.ts";
 import { EtcdClient, EtcdError, type Member as ListedMember } from "../../../src/etcd/mod.ts";
 import type { Member, TortureCluster } from "./cluster.ts";
 import { untilDone, type Wait } from "./convergence.ts";
+import { until } from "../wait.ts";
 
 const CALL_DEADLINE_MS = 2_000;
 const PAUSE_MS = 100;
@@ -18,15 +19,15 @@ const FAREWELL_MS = 5_000;
 
 /** Adds a member in the place of one whose disk is gone, which takes its vote in the same step. */
 export async function replaceLost(cluster: TortureCluster, lost: Member): Promise<void> {
-  const { place } = lost;
-  const [one, other] = place.proxies;
+  const { slot } = lost;
+  const [one, other] = slot.proxies;
   const peer = formatAddress(lost.peer) === formatAddress(one) ? other : one;
   const url = `http://${formatAddress(peer)}`;
   let id = 0;
-  await until(cluster, async (client) => {
+  await retry(cluster, async (client) => {
     const members = await listed(client);
     id ||= await added(client, members, url, { replaces: cluster.memberId(lost.id) });
-    if (!cluster.ids.includes(id)) void cluster.join(id, place, peer);
+    if (!cluster.ids.includes(id)) void cluster.join(id, slot, peer);
     return hasVote(members, id) && !members.some((member) => member.nodeId === lost.id);
   });
 }
@@ -34,18 +35,18 @@ export async function replaceLost(cluster: TortureCluster, lost: Member): Promis
 /** Removes a member, and then adds another in its place: as a learner, which is promoted. */
 export async function removeAndAdd(cluster: TortureCluster, id: number): Promise<void> {
   cluster.expectRemoval(id);
-  await until(cluster, async (client) => {
+  await retry(cluster, async (client) => {
     if (!(await listed(client)).some((member) => member.nodeId === id)) return true;
     await client.memberRemove(cluster.memberId(id));
     return true;
   });
-  const { place, peer } = await cluster.retire(id, FAREWELL_MS);
+  const { slot, peer } = await cluster.retire(id, FAREWELL_MS);
   const url = `http://${formatAddress(peer)}`;
   let next = 0;
-  await until(cluster, async (client) => {
+  await retry(cluster, async (client) => {
     const members = await listed(client);
     next ||= await added(client, members, url, { isLearner: true });
-    if (!cluster.ids.includes(next)) void cluster.join(next, place, peer);
+    if (!cluster.ids.includes(next)) void cluster.join(next, slot, peer);
     if (hasVote(members, next)) return true;
     await client.memberPromote(cluster.memberId(next));
     return false;
@@ -91,21 +92,19 @@ function hasVote(members: readonly ListedMember[], id: number): boolean {
 }
 
 /** Tries again whatever fails, until it is done or something happened that should not have. */
-async function until(
+async function retry(
   cluster: TortureCluster,
   step: (client: EtcdClient) => Promise<boolean>,
 ): Promise<void> {
   const { endpoints, credentials } = cluster;
   const client = new EtcdClient({ endpoints, credentials, deadlineMs: CALL_DEADLINE_MS });
   try {
-    while (cluster.problems.length === 0) {
-      try {
-        if (await step(client)) return;
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-    }
+    const attempt = () =>
+      cluster.problems.length > 0 || step(client).catch((error) => {
+        if (error instanceof EtcdError) return false;
+        throw error;
+      });
+    await until("the membership change", attempt, Infinity, PAUSE_MS);
   } finally {
     client.close();
   }

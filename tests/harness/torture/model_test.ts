@@ -11,7 +11,7 @@ import {
 import type { Answer } from "./operation.ts";
 import { type OpenCall, Recorder } from "./recorder.ts";
 import type { SeenVersion } from "./revisions.ts";
-import { Chance } from "../../../src/sim/mod.ts";
+import { RandomStream } from "../../../src/sim/mod.ts";
 
 const put = (value: number): KeyAction => ({ type: "put", value });
 const version = (value: number, count: number, create: number, modify: number): SeenVersion => ({
@@ -153,7 +153,7 @@ test("a value at two revisions, or a version that does not fit its revisions, is
 /** A store of one key that many clients use at once, as its specification says, or nearly so. */
 class RandomStore {
   readonly recorder = new Recorder();
-  readonly chance: Chance;
+  readonly chance: RandomStream;
   readonly versions: (SeenVersion & { readonly exists: boolean })[] = [
     { ...version(0, 0, 0, 1), exists: false },
   ];
@@ -161,7 +161,7 @@ class RandomStore {
   #state = KEY_MODEL.initial();
 
   constructor(seed: number) {
-    this.chance = new Chance(seed, 0);
+    this.chance = new RandomStream(seed, 0);
   }
 
   /** The key as of a revision. */

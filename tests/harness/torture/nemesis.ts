@@ -6,7 +6,7 @@
  * @module
  */
 
-import { Chance } from "../../../src/sim/mod.ts";
+import { RandomStream } from "../../../src/sim/mod.ts";
 import type { TortureCluster } from "./cluster.ts";
 import { drawFault, type Fault, FAULT_KINDS, type FaultKind, MEMBERS } from "./faults.ts";
 
@@ -22,7 +22,7 @@ const EXCLUSIVE: readonly FaultKind[] = ["absence", "lost disk", "removal"];
 /** Kinds that are rarer than others. */
 const RARE: readonly FaultKind[] = [...EXCLUSIVE, "kill all"];
 
-/** Chance is drawn in streams; clients have those from 0 on. */
+/** RandomStream is drawn in streams; clients have those from 0 on. */
 const STREAM = 1_000_000;
 
 /** Brings the faults. */
@@ -30,7 +30,7 @@ export class Nemesis {
   /** How many of each kind there were. */
   readonly counts: Record<FaultKind, number>;
   readonly #cluster: TortureCluster;
-  readonly #chance: Chance;
+  readonly #chance: RandomStream;
   readonly #log: (text: string) => void;
   readonly #busy = new Set<number>();
   readonly #inFlight = new Set<Promise<void>>();
@@ -41,7 +41,7 @@ export class Nemesis {
   /** @param log gets every fault as a line. */
   constructor(cluster: TortureCluster, seed: number, log: (text: string) => void) {
     this.#cluster = cluster;
-    this.#chance = new Chance(seed, STREAM);
+    this.#chance = new RandomStream(seed, STREAM);
     this.#log = log;
     this.counts = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, 0])) as Record<
       FaultKind,

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { held } from "./faults.ts";
 import { TortureNetwork } from "./network.ts";
 import { SocketEnd } from "../../transport/socket_end.ts";
-import { until } from "../../process/support.ts";
+import { until } from "../wait.ts";
 
 /** What `Hello` holds of the cluster and the two nodes, with what comes before it in a frame. */
 const greeting = (from: readonly number[], to: readonly number[]): Buffer =>

@@ -8,7 +8,7 @@
  */
 
 import { EtcdClient, EtcdError, EtcdSession } from "../../../src/etcd/mod.ts";
-import { Chance } from "../../../src/sim/mod.ts";
+import { RandomStream } from "../../../src/sim/mod.ts";
 import { GET, type KeyAction, type KeyCompare, type KeyInput } from "./model.ts";
 import { perform, readVersion } from "./operation.ts";
 import type { Recorder, Verdict } from "./recorder.ts";
@@ -115,7 +115,7 @@ export class Workload {
   }
 
   async #run(number: number): Promise<void> {
-    const chance = new Chance(this.#options.seed, number);
+    const chance = new RandomStream(this.#options.seed, number);
     const { endpoints } = this.#options;
     const session = number % 2 === 1 ? new EtcdSession() : undefined;
     const client = new EtcdClient({ endpoints, session });
@@ -134,7 +134,7 @@ export class Workload {
   }
 
   async #ask(
-    chance: Chance,
+    chance: RandomStream,
     client: EtcdClient,
     number: number,
     endpoint: string | undefined,
@@ -168,7 +168,7 @@ export class Workload {
     if (version?.version === 1) this.#creators.set(version.createRevision, version.value);
   }
 
-  #next(chance: Chance): KeyInput {
+  #next(chance: RandomStream): KeyInput {
     const { prefix, keys, keysMs } = this.#options;
     const generation = Math.floor((performance.now() - this.#startedAt) / keysMs);
     const key = `${prefix}-${generation}-${chance.below(keys)}`;
@@ -183,7 +183,7 @@ export class Workload {
     return { type: "put", value: this.#nextValue++ };
   }
 
-  #compare(chance: Chance, seen: SeenVersion | undefined): KeyCompare {
+  #compare(chance: RandomStream, seen: SeenVersion | undefined): KeyCompare {
     const same = chance.hits(800) ? "=" : "!=";
     switch (chance.below(4)) {
       case 0:

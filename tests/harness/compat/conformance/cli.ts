@@ -1,5 +1,5 @@
 /**
- * `deno task conformance DIRECTORY|FILE… [--storage=memory|sqlite] [--rewrite]`: runs conformance traces
+ * `deno task compat conformance DIRECTORY|FILE… [--storage=memory|sqlite] [--rewrite]`: runs conformance traces
  * and our own scenarios (see docs/internals/conformance.md).
  *
  * @module

@@ -45,7 +45,7 @@ export async function main(parameters: readonly string[], print: Print): Promise
 
 function readRequest(parameters: readonly string[], print: Print): Request {
   const write = (text: string) => print(text.trimEnd());
-  const command = task("conformance")
+  const command = task("compat conformance")
     .exitOverride().configureOutput({ writeOut: write, writeErr: write })
     .argument("<paths...>", "trace files or directories")
     .addOption(

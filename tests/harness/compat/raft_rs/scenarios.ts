@@ -1,5 +1,5 @@
 /**
- * Interoperability with tikv/raft-rs 0.7: `deno task compat:raft-rs`. It needs cargo, so the file
+ * Interoperability with tikv/raft-rs 0.7: `deno task compat raft-rs`. It needs cargo, so the file
  * name keeps it out of the default run.
  *
  * @module
@@ -8,8 +8,8 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { until, within } from "../../../process/support.ts";
 import { buildRustMember, LOG_ENTRIES_MAX, MixedCluster, RUST } from "./cluster.ts";
+import { until, within } from "../../wait.ts";
 
 buildRustMember();
 

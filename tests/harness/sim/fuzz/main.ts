@@ -3,7 +3,7 @@
  * with every option, and checks after each that nothing is thrown, that what is refused leaves no
  * trace, and that the invariants of a replica hold.
  *
- * `deno task fuzz [--count=1000000] [--seed=1] [--world=1000]`; a failure names the seed of its world:
+ * `deno task sim fuzz [--count=1000000] [--seed=1] [--world=1000]`; a failure names the seed of its world:
  * `--seed=<that> --count=<world>` repeats it.
  *
  * @module
@@ -68,7 +68,7 @@ function print({ count, refused, worlds, table }: FuzzReport, seconds: number): 
 }
 
 function main(): void {
-  const { seed, count, world } = task("fuzz")
+  const { seed, count, world } = task("sim fuzz")
     .description("Sends random messages to groups of replicas.")
     .option("--count <n>", "number of messages", integer(1), 1_000_000)
     .option("--seed <n>", "seed for the messages", integer(0), 1)

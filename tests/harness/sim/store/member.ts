@@ -21,7 +21,7 @@ import { inspectRead } from "../../../../src/sim/checks/effect_checks.ts";
 import type { Replica } from "../../../../src/sim/cluster/replica.ts";
 import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
-import type { StoreWorld } from "./store_world.ts";
+import type { StoreOracle } from "./store_oracle.ts";
 
 /** How long a request may take that says nothing of it, in milliseconds. */
 const DEADLINE_MS = 5_000;
@@ -43,7 +43,11 @@ export interface MemberParts {
   readonly nodeOf: (peerId: number) => number;
   readonly store: KvStore;
   readonly clock: MemberClock;
-  readonly world: StoreWorld;
+  readonly world: {
+    readonly oracle: StoreOracle;
+    count(event: "compactions by the leader"): void;
+    attempt(action: () => void): void;
+  };
 }
 
 /** One process. */
@@ -137,13 +141,13 @@ export class Member implements ReplicatedNode {
     return new Promise((resolve, reject) => {
       const proposal = new ProposalRequest(attempt.command, deadline, undefined, {
         resolve: (value) => {
-          oracle.answered(attempt, value.index, value.result);
-          replica.world.stir();
+          oracle.checkResponse(attempt, value.index, value.result);
+          replica.world.requestFlush();
           resolve(value as Answer);
         },
         reject: (error) => {
           if (!error.mayHaveTakenEffect) oracle.dropped(attempt);
-          replica.world.stir();
+          replica.world.requestFlush();
           reject(error);
         },
       });
@@ -159,7 +163,7 @@ export class Member implements ReplicatedNode {
       const answer = {
         resolve: ({ index }: { index: number }) => {
           inspectRead(replica, index, floor);
-          replica.world.stir();
+          replica.world.requestFlush();
           resolve();
         },
         reject,

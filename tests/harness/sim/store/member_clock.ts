@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from "../../../../src/node/mod.ts";
-import type { Chance } from "../../../../src/sim/world/random.ts";
+import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { World } from "../../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
@@ -20,11 +20,11 @@ export class MemberClock implements Clock {
   readonly #host: Host;
   readonly #incarnation: number;
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #chance: RandomStream;
   readonly #enter: (run: () => void) => void;
 
   /** @param enter runs code of the process. */
-  constructor(host: Host, world: World, chance: Chance, enter: (run: () => void) => void) {
+  constructor(host: Host, world: World, chance: RandomStream, enter: (run: () => void) => void) {
     this.#host = host;
     this.#incarnation = host.incarnation;
     this.#world = world;

@@ -10,13 +10,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AutoCompactionOptions } from "../../../../src/etcd/member/options.ts";
 import { encodeCommand, MEMBER, putRequest, type WatchLimits } from "../../../../src/kv/mod.ts";
-import { Chance } from "../../../../src/sim/world/random.ts";
+import { RandomStream } from "../../../../src/sim/world/random.ts";
 import { STREAMS } from "../../../../src/sim/cluster/cluster.ts";
 import { converge } from "../../../../src/sim/checks/convergence.ts";
 import type { Environment, FaultKind } from "../../../../src/sim/world/environment.ts";
 import { drawEnvironment } from "../../../../src/sim/world/random_environment.ts";
 import { InvariantViolation, violated } from "../../../../src/sim/errors.ts";
-import { Faults, type StruckFault } from "../../../../src/sim/faults/faults.ts";
+import { Faults, type InjectedFault } from "../../../../src/sim/faults/faults.ts";
 import type { Workload } from "../../../../src/sim/workload/machine.ts";
 import { Membership } from "../../../../src/sim/faults/membership.ts";
 import { World } from "../../../../src/sim/world/world.ts";
@@ -50,7 +50,7 @@ export interface StoreRunResult {
   readonly traceHash: string;
   readonly steps: number;
   readonly counts: StoreCounts;
-  readonly faults: readonly StruckFault[];
+  readonly faults: readonly InjectedFault[];
 }
 
 const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
@@ -108,7 +108,7 @@ interface StoreEnvironment {
 }
 
 function drawWorld(seed: number): StoreEnvironment {
-  const chance = new Chance(seed, STREAMS.environment);
+  const chance = new RandomStream(seed, STREAMS.environment);
   const weights = chance.hits(CHANGING_PER_MILLE) ? CHANGING_WEIGHTS : WEIGHTS;
   const kinds = Object.entries(weights).filter(() => chance.hits(600));
   const intervalUs = chance.between(60_000, 250_000);
@@ -121,8 +121,8 @@ function drawWorld(seed: number): StoreEnvironment {
     checkpointPerMille: chance.between(10, 100),
   };
   const watchLimits: WatchLimits = {
-    revisionsAtOnce: chance.skewed(1, 20),
-    bytesAtOnce: chance.skewed(4, 100),
+    batchRevisionsMax: chance.skewed(1, 20),
+    batchBytes: chance.skewed(4, 100),
     pageRows: chance.skewed(1, 30),
     linksMax: chance.skewed(0, 10),
     farRows: chance.skewed(0, 30),
@@ -130,7 +130,7 @@ function drawWorld(seed: number): StoreEnvironment {
   return { environment, watchLimits, autoCompaction: drawCompaction(chance) };
 }
 
-function drawCompaction(chance: Chance): AutoCompactionOptions | undefined {
+function drawCompaction(chance: RandomStream): AutoCompactionOptions | undefined {
   if (chance.hits(300)) return undefined;
   return chance.hits(500)
     ? { mode: "periodic", retentionMs: chance.between(500, 8_000) }
@@ -154,7 +154,7 @@ class StoreRun {
     const retention = new Retention(clocks, autoCompaction);
     this.#store = new StoreWorld(
       world,
-      new Chance(seed, STREAMS.clients),
+      new RandomStream(seed, STREAMS.clients),
       (store) => new StoreOracle(new LeaseTimes(clocks), retention, (event) => store.count(event)),
     );
     this.#cluster = new StoreCluster(
@@ -197,7 +197,7 @@ class StoreRun {
     for (const host of this.#cluster.hosts.values()) host.crash(false);
     const { seed } = this.#options;
     const traceHash = world.trace.digest();
-    const { struck: faults } = this.#faults;
+    const { injected: faults } = this.#faults;
     return { seed, violation, traceHash, steps: world.steps, counts, faults };
   }
 

@@ -21,7 +21,7 @@ import {
 } from "../../../../src/kv/mod.ts";
 import { KvReadError } from "../../../../src/kv/model/errors.ts";
 import { RequestError } from "../../../../src/node/mod.ts";
-import type { Chance } from "../../../../src/sim/world/random.ts";
+import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import { ConnectionLostError, type Member } from "./member.ts";
 import type { StoreWorld } from "./store_world.ts";
@@ -36,7 +36,7 @@ export const TTL_MAX = 3;
 const AGE_MAX = 30;
 
 /** A key, or a range of keys. */
-export function someRange(chance: Chance): { key: Uint8Array; rangeEnd: Uint8Array } {
+export function someRange(chance: RandomStream): { key: Uint8Array; rangeEnd: Uint8Array } {
   const key = encoder.encode(chance.pick(NAMES));
   if (chance.hits(500)) return { key, rangeEnd: encoder.encode("") };
   return { key, rangeEnd: encoder.encode(chance.pick(["\0", "c", "e", "g"])) };
@@ -151,7 +151,7 @@ export class StoreClient {
       );
     }
     if ("revision" in answer) this.#learn(before, answer.revision);
-    this.#store.count("writes answered");
+    this.#store.count("writes acknowledged");
     return answer;
   }
 
@@ -194,7 +194,7 @@ export class StoreClient {
       const what = `a read at revision ${revision} of ${newest}, compacted at ${oldest}`;
       violated("store-semantics", `${what}: expected ${show(expected)}, found ${show(found)}`);
     }
-    this.#store.count("reads answered");
+    this.#store.count("reads served");
   }
 
   async #grant(member: Member): Promise<void> {

@@ -5,7 +5,7 @@
  */
 
 import type { WatchLimits } from "../../../../src/kv/mod.ts";
-import { Cluster, type ClusterParts } from "../../../../src/sim/cluster/cluster.ts";
+import { Cluster, type ClusterOptions } from "../../../../src/sim/cluster/cluster.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { Replica } from "../../../../src/sim/cluster/replica.ts";
 import { Member } from "./member.ts";
@@ -18,19 +18,19 @@ export class StoreCluster extends Cluster {
   readonly #store: () => StoreWorld;
   readonly #watchLimits: WatchLimits;
 
-  constructor(parts: ClusterParts, store: () => StoreWorld, watchLimits: WatchLimits) {
+  constructor(parts: ClusterOptions, store: () => StoreWorld, watchLimits: WatchLimits) {
     super(parts);
     this.#store = store;
     this.#watchLimits = watchLimits;
   }
 
-  override began(host: Host): void {
-    super.began(host);
+  override started(host: Host): void {
+    super.started(host);
     const store = this.#store();
     const replica = host.replicas.get(1)!;
     const machine = machineOf(replica);
     const clock = new MemberClock(host, store.world, store.chance, (run) => {
-      store.world.stir();
+      store.world.requestFlush();
       run();
     });
     if (machine.lastApplied() > 0) store.count("stores opened again");
@@ -45,13 +45,13 @@ export class StoreCluster extends Cluster {
     store.members.set(host.id, member);
   }
 
-  override ended(host: Host): void {
-    super.ended(host);
+  override stopped(host: Host): void {
+    super.stopped(host);
     const { members } = this.#store();
     const member = members.get(host.id);
     members.delete(host.id);
     machineOf(host.replicas.get(1)!).close();
-    this.world.stir();
+    this.world.requestFlush();
     member?.ended();
   }
 }

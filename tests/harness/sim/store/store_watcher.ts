@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { KvEvent, Watch, WatchRequest } from "../../../../src/kv/mod.ts";
-import type { Chance } from "../../../../src/sim/world/random.ts";
+import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { Member } from "./member.ts";
 import { type Change, isInRange, nameOf } from "./reference.ts";
@@ -18,7 +18,7 @@ import { MEMBER } from "../../../../src/kv/mod.ts";
 /** One watcher. */
 export class StoreWatcher {
   readonly #store: StoreWorld;
-  readonly #chance: Chance;
+  readonly #chance: RandomStream;
   readonly #name: string;
   #request: WatchRequest;
   /** The next revision that it must be told of; 0 while that is for the member to say. */
@@ -107,7 +107,7 @@ export class StoreWatcher {
         compacted: (compactedRevision) =>
           this.#store.attempt(() => {
             this.#compacted(compactedRevision);
-            this.#store.world.stir();
+            this.#store.world.requestFlush();
             resolve();
           }),
       });

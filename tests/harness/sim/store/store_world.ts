@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Chance } from "../../../../src/sim/world/random.ts";
+import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import type { World } from "../../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 import type { Member } from "./member.ts";
@@ -13,9 +13,9 @@ import type { StoreOracle } from "./store_oracle.ts";
 
 /** Things that must have happened somewhere in a large sweep. */
 export const STORE_EVENTS = [
-  "writes answered",
+  "writes acknowledged",
   "writes of unknown outcome",
-  "reads answered",
+  "reads served",
   "reads of old revisions",
   "reads refused as compacted",
   "compactions by clients",
@@ -45,7 +45,7 @@ export type StoreCounts = Partial<Record<StoreEvent, number>>;
 /** The world of a store. */
 export class StoreWorld {
   readonly world: World;
-  readonly chance: Chance;
+  readonly chance: RandomStream;
   readonly oracle: StoreOracle;
   readonly members = new Map<number, Member>();
   readonly counts: StoreCounts = {};
@@ -54,7 +54,11 @@ export class StoreWorld {
   /** Whether the clients have ended. */
   isOver = false;
 
-  constructor(world: World, chance: Chance, createOracle: (parts: StoreWorld) => StoreOracle) {
+  constructor(
+    world: World,
+    chance: RandomStream,
+    createOracle: (parts: StoreWorld) => StoreOracle,
+  ) {
     this.world = world;
     this.chance = chance;
     this.oracle = createOracle(this);
@@ -69,7 +73,7 @@ export class StoreWorld {
   sleep(seconds: number): Promise<void> {
     return new Promise((resolve) =>
       this.world.schedule(Math.round(seconds * 1_000_000 / PACE), () => {
-        this.world.stir();
+        this.world.requestFlush();
         resolve();
       })
     );

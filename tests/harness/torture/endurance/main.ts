@@ -1,5 +1,5 @@
 /**
- * `deno task endurance`: what must hold for very long, of watches and of compaction, with real
+ * `deno task torture endurance`: what must hold for very long, of watches and of compaction, with real
  * processes.
  *
  * @module
@@ -14,7 +14,7 @@ import { putForLong } from "./compaction.ts";
 import { watchThroughKills } from "./watch.ts";
 
 async function main(): Promise<void> {
-  const command = task("endurance")
+  const command = task("torture endurance")
     .description(
       "watch: a watcher sees each revision once, in order, while members are killed in turn.\n" +
         "compaction: a store of 10,000 keys stays within twice its size after the first minute.",

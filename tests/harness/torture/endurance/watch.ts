@@ -43,7 +43,7 @@ export async function watchThroughKills(
     let [answered, kills] = [0, 0];
     // The first revision of an empty store is 1.
     const watch = watcher.watch(PREFIX, { prefix: true, startRevision: 2 });
-    await watch.begun;
+    await watch.created;
     const seeing = seeAll(watch);
     // What it throws is told at the end; until then it would count as unhandled.
     seeing.catch(() => isOver = true);

@@ -1,4 +1,4 @@
-/** The bounds that `deno task snapshot:large` holds a run against. */
+/** The bounds that `deno task torture large-snapshot` holds a run against. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BoundedReport, exceededBounds } from "./bounds.ts";

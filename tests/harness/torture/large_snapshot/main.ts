@@ -1,6 +1,6 @@
 /**
  * Sends a snapshot of 1 GiB over gRPC to a follower with an empty log, cutting the connection three
- * times, while writes go on: `deno task snapshot:large`. Prints what the two processes took in memory, for
+ * times, while writes go on: `deno task torture large-snapshot`. Prints what the two processes took in memory, for
  * how long their event loops stood still, and the latency of writes before and during the transfer. Ends
  * with 1, and says why, where the follower has not the same, or a bound of memory or latency is not kept.
  *
@@ -12,7 +12,7 @@ import { integer, task } from "../../../../scripts/options.ts";
 import { exceededBounds } from "./bounds.ts";
 import { runLargeSnapshot } from "./run.ts";
 
-const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("snapshot:large")
+const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("torture large-snapshot")
   .option("--mib <n>", "snapshot size", integer(1, 1024 * 1024), 1024)
   .option("--value-bytes <n>", "value size", integer(1, 1024 * 1024), 16384)
   .option("--cuts <n>", "dropped connections", integer(0, 1000), 3)
