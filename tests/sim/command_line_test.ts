@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { commandOf, parseSimArguments, runOfSeed } from "../harness/sim/arguments.ts";
 import { main } from "../harness/sim/main.ts";
 import { oneRun } from "../harness/sim/one_run.ts";
-import { shortcomings } from "../harness/sim/report.ts";
+import { failureReasons } from "../harness/sim/report.ts";
 import { emptySummary, type Summary } from "../harness/sim/seeds.ts";
 import { writeSummary } from "../harness/sim/summary_files.ts";
 import {
@@ -104,20 +104,20 @@ function summaryOf(seeds: number, change: Partial<Summary> = {}): Summary {
 }
 
 test("a sweep fails on violations, missing seeds, inconclusive checks and coverage gaps", () => {
-  assert.deepEqual(shortcomings(summaryOf(5_000, { undecided: 10 }), 5_000), []);
-  assert.deepEqual(shortcomings(summaryOf(10, { undecided: 1 }), 10), []);
+  assert.deepEqual(failureReasons(summaryOf(5_000, { undecided: 10 }), 5_000), []);
+  assert.deepEqual(failureReasons(summaryOf(10, { undecided: 1 }), 10), []);
   const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
   const coverage = RARE_EVENTS.map((_, position) => position === 0 ? 0 : 1);
-  assert.deepEqual(shortcomings(summaryOf(4_999, { coverage }), 4_999), []);
+  assert.deepEqual(failureReasons(summaryOf(4_999, { coverage }), 4_999), []);
   for (
     const [change, reason] of [
-      [{ failed }, /^1 seeds broke a property/],
-      [{ undecided: 11 }, /^11 checks of linearizability were given up/],
+      [{ failed }, /^1 seeds violated a property/],
+      [{ undecided: 11 }, /^11 linearizability checks were undecided/],
       [{ seeds: 4_999 }, /^4999 of 5000 seeds ran/],
       [{ coverage }, /^never reached: elections$/],
     ] as const
   ) {
-    const found = shortcomings(summaryOf(5_000, change), 5_000);
+    const found = failureReasons(summaryOf(5_000, change), 5_000);
     assert.equal(found.length, 1);
     assert.match(found[0], reason);
   }
@@ -155,9 +155,9 @@ test("a merge fails where a sweep of all the seeds would have failed", async () 
   const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
   for (
     const [sweeps, reason] of [
-      [[[0, summaryOf(100, { failed })]], /FAILED: 1 seeds broke a property/],
+      [[[0, summaryOf(100, { failed })]], /FAILED: 1 seeds violated a property/],
       [[[0, summaryOf(99)], [100, summaryOf(100)]], /FAILED: 199 of 200 seeds ran/],
-      [[[0, summaryOf(100)], [99, summaryOf(100)]], /0\.json and .*1\.json are of the same seeds/],
+      [[[0, summaryOf(100)], [99, summaryOf(100)]], /0\.json and .*1\.json have overlapping seed ranges/],
     ] as const
   ) {
     const { code, errors } = await merge(...sweeps);

@@ -81,5 +81,5 @@ fullTest("a mutant that hangs the simulation times out", LONG, async () => {
     before("for (;;);"),
     simDetector({ ...LIMITS, seedTimeoutMs: 2_000 }),
   );
-  assert.deepEqual(verdict, { kind: "unusable", message: "no answer within 2 s after 0 seeds" });
+  assert.deepEqual(verdict, { kind: "unusable", message: "no response within 2 s after 0 seeds" });
 });
