@@ -48,7 +48,7 @@ fullTest(
           const open = recorder.call(id, input);
           const call = { endpoint: endpoints[id - 1], deadlineMs: 5_000, serializable };
           const response = await perform(client, input, call);
-          recorder.answered(open, response);
+          recorder.completed(open, response);
           return response.output.value;
         };
         const put = (value: number): KeyInput => ({

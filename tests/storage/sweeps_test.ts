@@ -71,7 +71,7 @@ fullTest(
     const report = await storeSweep(1, seed);
     assert.ok(report["store's page: found by open and verify"] > 10);
     assert.ok(report["store's page: found by a read of the open store"] > 5);
-    assert.ok(report["store's frame: the log ends there; the node's goes on"] > 100);
+    assert.ok(report["store's frame: rolled back to an earlier index"] > 100);
   },
 );
 
@@ -87,9 +87,9 @@ fullTest(
       );
     const targets = times(/found by verify and start, (STATE_MACHINE|SNAPSHOT_STORE)$/);
     assert.ok(targets > 10);
-    assert.equal(times(/not needed, and sent anew$/), targets);
-    assert.ok(times(/block: the node that runs stops, STATE_MACHINE$/) > 5);
-    assert.equal(times(/the node that runs/), targets);
+    assert.equal(times(/ignored and resent$/), targets);
+    assert.ok(times(/block: the running node stops, STATE_MACHINE$/) > 5);
+    assert.equal(times(/the running node/), targets);
   },
 );
 

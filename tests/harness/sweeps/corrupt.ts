@@ -1,30 +1,27 @@
 /**
- * Damage to a database and its write-ahead log, page by page and frame by frame.
+ * Corrupts individual pages of a SQLite database and frames of its WAL.
  *
  * @module
  */
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Numbers } from "./sweep.ts";
+import type { SeededRandom } from "./sweep.ts";
 
 const PAGE_BYTES = 4096;
 const WAL_HEADER_BYTES = 32;
 const FRAME_BYTES = 24 + PAGE_BYTES;
 
-/** A part of a file that is damaged as one. */
+/** A byte range of a file to corrupt. */
 export interface Target {
-  /** The file's name. */
   readonly file: string;
-  /** `page 3`, `frame 7`, or `log's header`. */
+  /** Label for reports: `page 3`, `frame 7` or `log's header`. */
   readonly what: string;
-  /** Where it begins in the file. */
   readonly offset: number;
-  /** How long it is. */
   readonly bytes: number;
 }
 
-/** All parts of a database and its log, whose names `files` gives, in the directory `image`. */
+/** Lists the pages and frames in the directory `image`. `files` names the database and its WAL. */
 export function targetsOf(image: string, files: readonly string[]): Target[] {
   const [database, log] = files.map((name) => {
     const path = join(image, name);
@@ -46,22 +43,22 @@ export function targetsOf(image: string, files: readonly string[]): Target[] {
 }
 
 /**
- * The content of the target's file in `image` with damage of a kind, and what that is: a changed bit,
- * zeros, a changed bit near the beginning, noise.
+ * Returns a corrupted copy of the target's file and a description of the corruption. `kind % 4`
+ * selects a bit flip, zeros, a bit flip in the first 24 bytes, or random bytes.
  */
 export function corruptedCopy(
   image: string,
   target: Target,
   kind: number,
-  numbers: Numbers,
-): { content: Uint8Array; damage: string } {
+  random: SeededRandom,
+): { content: Uint8Array; corruption: string } {
   const content = new Uint8Array(readFileSync(join(image, target.file)));
   const part = content.subarray(target.offset, target.offset + target.bytes);
   if (kind % 4 === 1) part.fill(0);
-  if (kind % 4 === 3) { for (let i = 0; i < part.length; i++) part[i] = numbers.below(256); }
-  const at = kind % 4 === 2 ? numbers.below(Math.min(24, part.length)) : numbers.below(part.length);
-  const bit = 1 << numbers.below(8);
+  if (kind % 4 === 3) { for (let i = 0; i < part.length; i++) part[i] = random.below(256); }
+  const at = kind % 4 === 2 ? random.below(Math.min(24, part.length)) : random.below(part.length);
+  const bit = 1 << random.below(8);
   if (kind % 2 === 0) part[at] ^= bit;
-  const damage = kind % 2 === 0 ? `byte ${at} xor ${bit}` : kind % 4 === 1 ? "zeros" : "noise";
-  return { content, damage };
+  const corruption = kind % 2 === 0 ? `byte ${at} xor ${bit}` : kind % 4 === 1 ? "zeros" : "noise";
+  return { content, corruption };
 }

@@ -1,13 +1,16 @@
 /**
- * Corruption sweep: every page of the database and every frame of the write-ahead log is damaged in
- * turn. Then opening or `verify` finds it; or what is stored reads exactly as before, as the damage
- * lies where nothing is (or where a newer page in the log covers it); or it is in the log's very last
- * transaction, which then is missing as a whole. Any other answer fails the sweep. The task runs
- * `store_sweep.ts` and `snapshot_sweep.ts` too.
+ * Corruption sweep: corrupts each page of the log database and each WAL frame in turn. Only these
+ * outcomes pass:
+ *
+ * - Opening the storage or `verify` detects the corruption.
+ * - The data is unchanged, because the bytes are unused or superseded by a newer WAL frame.
+ * - The corruption is in the WAL's last transaction, which is dropped atomically.
+ *
+ * The task also runs `store_sweep.ts` and `snapshot_sweep.ts`.
  *
  *     deno task sweep corruption --count 5
  *
- * `count` is how many kinds of damage each page, frame and block gets.
+ * `count` is the number of corruptions per page, frame and block.
  *
  * @module
  */
@@ -19,13 +22,13 @@ import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mo
 import { corruptedCopy, targetsOf } from "./corrupt.ts";
 import { snapshotSweep } from "./snapshot_sweep.ts";
 import { storeSweep } from "./store_sweep.ts";
-import { count as tally, Numbers, runAsTask, type SweepReport, withDirectory } from "./sweep.ts";
+import { runAsTask, SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
 import { expectedStates, LIMITS, runStep, stepOf } from "./workload.ts";
 
 const FILES = ["raft.db", "raft.db-wal"];
 const STEPS = 100;
 
-/** Runs the sweeps of the log, of the key-value store, and of a snapshot that has arrived. */
+/** Runs the corruption sweeps of the log, the key-value store and a received snapshot. */
 async function allSweeps(kinds: number, seed: number): Promise<SweepReport> {
   return {
     ...await corruptionSweep(kinds, seed),
@@ -34,11 +37,11 @@ async function allSweeps(kinds: number, seed: number): Promise<SweepReport> {
   };
 }
 
-/** Runs the sweep with `kinds` damages a page. @throws when damage led to a wrong answer. */
+/** Corrupts each page and frame `kinds` times. Throws if the storage returns wrong data. */
 export function corruptionSweep(kinds: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     const states = await expectedStates(STEPS);
-    const numbers = new Numbers(seed);
+    const random = new SeededRandom(seed);
     const report: SweepReport = {};
     for (const closed of [true, false]) {
       const image = join(parent, `image-${closed}`);
@@ -48,10 +51,10 @@ export function corruptionSweep(kinds: number, seed: number): Promise<SweepRepor
           const copy = join(parent, "copy");
           mkdirSync(copy);
           for (const name of filesOf(image)) copyFileSync(join(image, name), join(copy, name));
-          const { content, damage } = corruptedCopy(image, target, kind, numbers);
+          const { content, corruption } = corruptedCopy(image, target, kind, random);
           writeFileSync(join(copy, target.file), content);
           const found = await examine(copy, states).catch((cause) => {
-            throw new Error(`${target.what} of ${target.file}, ${damage}: ${cause}`, { cause });
+            throw new Error(`${target.what} of ${target.file}, ${corruption}: ${cause}`, { cause });
           });
           tally(report, `${target.what.split(" ")[0]}: ${found}`);
           rmSync(copy, { recursive: true });
@@ -63,8 +66,8 @@ export function corruptionSweep(kinds: number, seed: number): Promise<SweepRepor
 }
 
 /**
- * The files of a storage: closed, so that all pages are in use; or in the middle of its work, where
- * the second half is in the write-ahead log alone.
+ * Runs the workload and copies the storage's files to `image`. If `closed`, all data is in the
+ * database file. Otherwise the second half of the steps is only in the WAL.
  */
 async function makeImage(live: string, image: string, closed: boolean): Promise<void> {
   const options = { directory: live, ...LIMITS, writer: "direct" } as const;
@@ -85,7 +88,7 @@ function filesOf(directory: string): string[] {
   return FILES.filter((name) => existsSync(join(directory, name)));
 }
 
-/** What the tools make of the damaged copy. @throws when they see a state that is not the last one. */
+/** Verifies and opens the corrupted copy and returns the outcome. Throws on a stale state. */
 async function examine(copy: string, states: readonly string[]): Promise<string> {
   const { valid } = verifyStorage({ directory: copy });
   const step = await stepOf(copy, states).catch((error) => {
@@ -95,7 +98,7 @@ async function examine(copy: string, states: readonly string[]): Promise<string>
   if (step === undefined) return valid ? "found when it was opened" : "found by open and verify";
   if (step === STEPS) return valid ? "where nothing is stored" : "found by verify";
   if (step === STEPS - 1 && valid) return "in the last transaction, which is gone as a whole";
-  throw new Error(`step ${step} of ${STEPS} is shown`);
+  throw new Error(`the storage is at step ${step}, expected ${STEPS}`);
 }
 
 if (import.meta.main) await runAsTask("corruption sweep", 5, allSweeps);

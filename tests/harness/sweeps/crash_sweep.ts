@@ -1,10 +1,11 @@
 /**
- * Crash sweep: a node with a key-value store writes under load and is killed with SIGKILL at a random
- * moment, again and again on the same data, with either writer. After each kill the data verifies, the
- * hard state has not gone back and no vote has changed; after each restart everything acknowledged is
- * there, and every entry was applied exactly once (each put has a key of its own, so its version is 1
- * and the revision counts the keys). That says little unless starts find a store that has applied a part
- * of the log, and a log that was compacted: the sweep counts them, and fails where they are too few.
+ * Crash sweep: repeatedly kills a node under write load with SIGKILL and restarts it on the same
+ * data, using either log writer.
+ *
+ * After each kill, the data must verify, the hard state must not regress and no vote may change.
+ * After each restart, every acknowledged put must be present and applied exactly once: keys are
+ * unique, so every version is 1 and the revision counts the keys. The sweep also fails if too few
+ * restarts encounter a partially applied or compacted log.
  *
  *     deno task sweep crash --count 500
  *
@@ -23,43 +24,43 @@ import {
 } from "../../../src/storage/sqlite/mod.ts";
 import {
   commandOf,
-  count as tally,
-  Numbers,
   runAsTask,
+  SeededRandom,
   type SweepReport,
+  tally,
   withDirectory,
 } from "./sweep.ts";
 
-/** How many puts a node that has started acknowledges at least, however slow the machine is. */
+/** Minimum puts a started node acknowledges before the kill, regardless of machine speed. */
 const PUTS_MIN = 10;
 
-/** The longest that it writes on before it is killed, in milliseconds. */
+/** Maximum random delay before a kill. */
 const WRITING_MS_MAX = 150;
 
-/** How long a node may take to start before the sweep gives up, in milliseconds: machines are busy. */
+/** Timeout for node startup. Generous, to allow for busy machines. */
 const DEADLINE_MS = 180_000;
 
-/** The share of the starts that must have found each of {@linkcode FOUND}, where there are some. */
-const FOUND_PART = 0.2;
+/** Minimum fraction of restarts that must encounter each case in {@linkcode COVERAGE}. */
+const COVERAGE_FRACTION_MIN = 0.2;
 
-/** From how many kills on. */
-const FOUND_KILLS = 25;
+/** Minimum number of kills at which coverage is enforced. */
+const COVERAGE_KILLS_MIN = 25;
 
-/** What starts find, without which the sweep would show nothing. */
-const FOUND = {
-  applied: "starts that found a store with puts in it",
-  behind: "starts that applied more puts to such a store",
-  compacted: "starts that found a compacted log",
+/** Recovery cases that the sweep must exercise. */
+const COVERAGE = {
+  applied: "restarts with a non-empty store",
+  behind: "restarts that replayed puts onto a non-empty store",
+  compacted: "restarts with a compacted log",
 } as const;
 
 /** The first index of a log that was never compacted: a new replica begins at index 1. */
 const FIRST_INDEX = 2;
 
-/** The log's database keeps as many free bytes, and gives back what exceeds them. */
+/** Free space that the log database retains. The excess is returned to the file system. */
 const FREE_BYTES_KEPT = 4 * 1024 * 1024;
 
 interface StoreState {
-  /** What was there before anything of the log was applied. */
+  /** State at startup, before log replay. */
   readonly found: { readonly revision: number; readonly firstIndex: number };
   readonly keys: readonly string[];
   readonly revision: number;
@@ -67,57 +68,57 @@ interface StoreState {
   readonly version: number;
 }
 
-/** Kills a node `kills` times. @throws when it lost, doubled or took back anything. */
+/** Kills a node `kills` times. Throws if any data is lost, duplicated or rolled back. */
 export function crashSweep(kills: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (directory) => {
-    const numbers = new Numbers(seed);
+    const random = new SeededRandom(seed);
     const acknowledged = new Set<string>();
     const report: SweepReport = {};
-    let before: Findings | undefined;
+    let before: DiskState | undefined;
     for (let run = 0; run <= kills; run++) {
-      const writer = numbers.once(2) ? "direct" : "worker";
+      const writer = random.once(2) ? "direct" : "worker";
       const node = new CrashingNode(directory, writer, run === kills ? "check" : String(run));
-      const early = run < kills && run > 0 && numbers.once(8);
-      if (early) await node.wait(numbers.below(WRITING_MS_MAX));
+      const early = run < kills && run > 0 && random.once(8);
+      if (early) await node.wait(random.below(WRITING_MS_MAX));
       else await node.started();
       if (!early && run < kills) {
-        await node.acknowledges(PUTS_MIN);
-        await node.wait(numbers.below(WRITING_MS_MAX));
+        await node.waitForAcks(PUTS_MIN);
+        await node.wait(random.below(WRITING_MS_MAX));
       }
       await (run < kills ? node.kill() : node.ended());
       if (node.state !== undefined) checkState(node.state, acknowledged, report);
       for (const key of node.acknowledged) acknowledged.add(key);
       tally(report, run === kills ? "last checks" : `kills, writer ${writer}`);
-      if (early) tally(report, "kills while it started");
+      if (early) tally(report, "kills during startup");
       const after = checkData(directory, before);
       if (run < kills) tallyData(after, before, report);
       before = after ?? before;
     }
     report["puts acknowledged"] = acknowledged.size;
     report["term at the end"] = before?.region.hardState.currentTerm ?? 0;
-    if (kills >= FOUND_KILLS) checkFound(kills, report);
+    if (kills >= COVERAGE_KILLS_MIN) checkCoverage(kills, report);
     return report;
   });
 }
 
-/** Counts what a kill has interrupted. */
+/** Counts the maintenance work that a kill interrupted. */
 function tallyData(
-  after: Findings | undefined,
-  before: Findings | undefined,
+  after: DiskState | undefined,
+  before: DiskState | undefined,
   report: SweepReport,
 ): void {
   if (after === undefined || before === undefined) return;
   if (after.leftoverRows > 0) tally(report, "kills before the rows of a compaction were deleted");
-  if (after.freeBytes > FREE_BYTES_KEPT) tally(report, "kills while space was to be given back");
-  if (after.databaseBytes < before.databaseBytes) tally(report, "kills after some was");
+  if (after.freeBytes > FREE_BYTES_KEPT) tally(report, "kills with space reclamation pending");
+  if (after.databaseBytes < before.databaseBytes) tally(report, "kills after space was reclaimed");
 }
 
-/** @throws where too few starts found what the sweep is about. */
-function checkFound(kills: number, report: SweepReport): void {
-  for (const what of Object.values(FOUND)) {
+/** Throws if too few restarts exercised a recovery case. */
+function checkCoverage(kills: number, report: SweepReport): void {
+  for (const what of Object.values(COVERAGE)) {
     const times = report[what] ?? 0;
-    if (times >= kills * FOUND_PART) continue;
-    throw new Error(`${what}: ${times} of ${kills}, which are too few to show anything`);
+    if (times >= kills * COVERAGE_FRACTION_MIN) continue;
+    throw new Error(`insufficient coverage: ${times} ${what} in ${kills} kills`);
   }
 }
 
@@ -127,36 +128,36 @@ function checkState(
   report: SweepReport,
 ): void {
   if (atStart.revision > 1) {
-    tally(report, FOUND.applied);
-    if (revision > atStart.revision) tally(report, FOUND.behind);
+    tally(report, COVERAGE.applied);
+    if (revision > atStart.revision) tally(report, COVERAGE.behind);
   }
-  if (atStart.firstIndex > FIRST_INDEX) tally(report, FOUND.compacted);
+  if (atStart.firstIndex > FIRST_INDEX) tally(report, COVERAGE.compacted);
   const found = new Set(keys);
   for (const key of acknowledged) {
     if (!found.has(key)) throw new Error(`put ${key} was acknowledged and is missing`);
   }
   if (version > 1 || revision !== keys.length + 1) {
     throw new Error(
-      `an entry was applied twice, or not: ${keys.length} keys, revision ${revision}, ` +
+      `an entry was skipped or applied twice: ${keys.length} keys, revision ${revision}, ` +
         `highest version ${version}`,
     );
   }
 }
 
-/** What is on the disk after a kill. */
-interface Findings {
+/** On-disk state after a kill. */
+interface DiskState {
   readonly region: RegionReport;
-  /** Rows below the log, whose deletion follows. */
+  /** Number of compacted rows that await deletion. */
   readonly leftoverRows: number;
   readonly databaseBytes: number;
   readonly freeBytes: number;
 }
 
-/** Verifies what is on the disk, and that it follows what was there before. */
-function checkData(directory: string, before: Findings | undefined): Findings | undefined {
+/** Verifies the data directory and checks that the hard state has not regressed. */
+function checkData(directory: string, before: DiskState | undefined): DiskState | undefined {
   if (!existsSync(join(directory, "raft.db"))) return before;
   const report = verifyStorage({ directory, appliedIndex: () => appliedIndex(directory) });
-  // A process that was killed while it made the database left one without tables.
+  // A kill during database creation leaves a database without tables.
   if (before === undefined && report.regions.length === 0) return undefined;
   if (!report.valid) throw new Error(report.problems.join("\n"));
   const [region] = report.regions;
@@ -170,10 +171,10 @@ function checkHardState(now: HardState, old: HardState): void {
   const changed = now.currentTerm === old.currentTerm && old.votedFor !== 0 &&
     now.votedFor !== old.votedFor;
   if (!back && !changed) return;
-  throw new Error(`hard state ${JSON.stringify(now)} follows ${JSON.stringify(old)}`);
+  throw new Error(`hard state regressed from ${JSON.stringify(old)} to ${JSON.stringify(now)}`);
 }
 
-/** Rows of the one region that are no part of its log. */
+/** Counts compacted rows that await deletion. Assumes a single region. */
 function leftoverRows(directory: string): number {
   return withReadOnlyConnection(join(directory, "raft.db"), (database) => {
     const rows = database.prepare(
@@ -193,9 +194,9 @@ function appliedIndex(directory: string): number | undefined {
   });
 }
 
-/** The process that is killed. */
+/** A node running in a child process. */
 class CrashingNode {
-  /** What its store held when it started, once that is known. */
+  /** Store contents at startup, or undefined until the process prints them. */
   state: StoreState | undefined = undefined;
   readonly acknowledged: string[] = [];
   readonly #process: ChildProcess;
@@ -217,7 +218,7 @@ class CrashingNode {
       child.stdout.setEncoding("utf8").on("data", (text: string) => {
         const lines = (partial + text).split("\n");
         partial = lines.pop() ?? "";
-        for (const line of lines) this.#take(line);
+        for (const line of lines) this.#handleLine(line);
         if (this.state !== undefined) resolve();
       });
       const fail = () => {
@@ -233,35 +234,34 @@ class CrashingNode {
     this.#started.catch(() => {});
   }
 
-  /** Resolves once it has printed its state. */
+  /** Resolves once the process has printed its state. */
   started(): Promise<void> {
     return this.#started;
   }
 
-  /** Resolves once it has acknowledged `count` puts, or has ended. */
-  async acknowledges(count: number): Promise<void> {
+  /** Resolves once the process has acknowledged `count` puts or exited. */
+  async waitForAcks(count: number): Promise<void> {
     let isOver = false;
     this.#exited.then(() => isOver = true);
     while (this.acknowledged.length < count && !isOver) await this.wait(1);
   }
 
-  /** Resolves after some time. */
   wait(timeMs: number): Promise<void> {
     return new Promise((resolve) => setTimeout(resolve, timeMs));
   }
 
-  /** Kills it, and waits until it is gone and all it printed is read. */
+  /** Kills the process and waits until it has exited and its output is drained. */
   async kill(): Promise<void> {
     this.#process.kill("SIGKILL");
     await this.#exited;
   }
 
-  /** Waits until it ends by itself. */
+  /** Waits for the process to exit. */
   ended(): Promise<void> {
     return this.#exited;
   }
 
-  #take(line: string): void {
+  #handleLine(line: string): void {
     if (line.startsWith("state ")) this.state = JSON.parse(line.slice("state ".length));
     else if (line.startsWith("ack ")) this.acknowledged.push(line.slice("ack ".length));
   }

@@ -1,18 +1,18 @@
 /**
- * A model of what a disk holds after a power cut: what was synced is there; of the rest every write may
- * be there, be missing, or be there in part (sectors of 512 bytes), whatever its order was. Names in a
- * directory are as they were at their last sync, or at any moment after it, each directory by itself.
+ * Models a disk after a power failure. Synced data survives. Each unsynced write is kept, lost or
+ * torn at a 512-byte sector boundary, regardless of order. Each directory independently reverts its
+ * entries to some point at or after its last sync.
  *
  * @module
  */
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import type { Numbers } from "./sweep.ts";
+import type { SeededRandom } from "./sweep.ts";
 
 const SECTOR_BYTES = 512;
 
-/** What happened to the files, in order. Paths are relative; `.` is the directory of all. */
+/** A recorded file operation or acknowledgement. Paths are relative to the root directory `.`. */
 export type DiskEvent =
   | { readonly kind: "create" | "remove" | "make-directory" | "sync"; readonly path: string }
   | { readonly kind: "rename"; readonly path: string; readonly to: string }
@@ -25,12 +25,11 @@ export type DiskEvent =
   | { readonly kind: "truncate"; readonly path: string; readonly size: number }
   | { readonly kind: "acknowledged"; readonly step: number };
 
-/** What happens to files, without what a process says. */
+/** A recorded file operation. */
 export type FileEvent = Exclude<DiskEvent, { readonly kind: "acknowledged" }>;
 
 /**
- * What happened to a database in `directory` and its write-ahead log, so that the disk has all of the
- * one and the first `syncedBytes` bytes of the other.
+ * Returns events that make the whole database file and the first `syncedBytes` of its WAL durable.
  */
 export function partlySynced(
   directory: string,
@@ -52,7 +51,7 @@ export function partlySynced(
 
 type FileChange = Extract<DiskEvent, { kind: "write" | "truncate" }>;
 
-/** A file: what is durable, and what was done since. */
+/** A file's durable content and unsynced changes. */
 class DiskFile {
   #durable: Uint8Array = new Uint8Array(0);
   #changes: FileChange[] = [];
@@ -65,17 +64,17 @@ class DiskFile {
     for (const change of this.#changes.splice(0)) this.#durable = changed(this.#durable, change);
   }
 
-  /** Writes it as it is when the power is cut, and returns how many changes are missing. */
-  cutPower(path: string, numbers: Numbers, keep: "all" | "none" | "some"): number {
+  /** Writes the content that survives a power failure. Returns the number of lost changes. */
+  cutPower(path: string, random: SeededRandom, keep: "all" | "none" | "some"): number {
     let content: Uint8Array = this.#durable;
     let lost = 0;
     for (const change of this.#changes) {
-      if (keep === "all" || (keep === "some" && numbers.once(2))) {
+      if (keep === "all" || (keep === "some" && random.once(2))) {
         content = changed(content, change);
       } else {
         lost++;
-        if (keep === "some" && change.kind === "write" && numbers.once(4)) {
-          content = changed(content, torn(change, numbers));
+        if (keep === "some" && change.kind === "write" && random.once(4)) {
+          content = changed(content, torn(change, random));
         }
       }
     }
@@ -94,22 +93,22 @@ function changed(content: Uint8Array, change: FileChange): Uint8Array {
   return result;
 }
 
-/** A run of whole sectors from the beginning or the end of a write. */
-function torn(change: Extract<FileChange, { kind: "write" }>, numbers: Numbers): FileChange {
+/** Tears a write at a sector boundary, keeping either the prefix or the suffix. */
+function torn(change: Extract<FileChange, { kind: "write" }>, random: SeededRandom): FileChange {
   const { at, bytes } = change;
   const first = SECTOR_BYTES - at % SECTOR_BYTES;
-  const cut = Math.min(bytes.length, first + SECTOR_BYTES * numbers.below(8));
-  return numbers.once(2)
+  const cut = Math.min(bytes.length, first + SECTOR_BYTES * random.below(8));
+  return random.once(2)
     ? { ...change, bytes: bytes.subarray(0, cut) }
     : { ...change, at: at + cut, bytes: bytes.subarray(cut) };
 }
 
 type Names = Map<string, DiskFile | DiskDirectory>;
 
-/** The names in a directory, and since when they are durable. */
+/** A directory's durable entries and unsynced changes. */
 class DiskDirectory {
   #durable: Names = new Map();
-  /** The names after each change since they were last synced. */
+  /** The directory's entries after each change since the last sync. */
   #history: Names[] = [];
   names: Names = new Map();
 
@@ -124,32 +123,32 @@ class DiskDirectory {
     this.#history = [];
   }
 
-  cutPower(path: string, numbers: Numbers, keep: "all" | "none" | "some"): number {
+  cutPower(path: string, random: SeededRandom, keep: "all" | "none" | "some"): number {
     const kept = keep === "all"
       ? this.#history.length
       : keep === "none"
       ? 0
-      : numbers.below(this.#history.length + 1);
+      : random.below(this.#history.length + 1);
     const names = kept === 0 ? this.#durable : this.#history[kept - 1];
     let lost = this.#history.length - kept;
     mkdirSync(path, { recursive: true });
     for (const [name, node] of names) {
-      lost += node.cutPower(join(path, name), numbers, howToKeep(numbers));
+      lost += node.cutPower(join(path, name), random, howToKeep(random));
     }
     return lost;
   }
 }
 
-/** Mostly some; each node by itself, so that one file may be whole and another as it was long ago. */
-function howToKeep(numbers: Numbers): "all" | "none" | "some" {
-  return (["all", "none", "some", "some", "some"] as const)[numbers.below(5)];
+/** Chooses how many unsynced changes survive, independently for each file and directory. */
+function howToKeep(random: SeededRandom): "all" | "none" | "some" {
+  return (["all", "none", "some", "some", "some"] as const)[random.below(5)];
 }
 
-/** The disk, as recorded events leave it. */
+/** A simulated disk built by replaying recorded events. */
 export class Disk {
   readonly #root = new DiskDirectory();
 
-  /** Lets something happen. */
+  /** Replays one file operation. */
   apply(event: Exclude<DiskEvent, { kind: "acknowledged" }>): void {
     const { path } = event;
     const name = basename(path);
@@ -166,7 +165,7 @@ export class Disk {
       case "rename": {
         const node = directory.names.get(name);
         if (node === undefined || dirname(event.to) !== dirname(path)) {
-          throw new Error(`an unexpected renaming of ${path} to ${event.to}`);
+          throw new Error(`unsupported rename of ${path} to ${event.to}`);
         }
         return directory.rename((names) => {
           names.delete(name);
@@ -182,15 +181,15 @@ export class Disk {
     }
   }
 
-  /** Writes to `target` what a power cut leaves, and returns how many changes are lost. */
-  cutPower(target: string, numbers: Numbers): number {
-    return this.#root.cutPower(target, numbers, howToKeep(numbers));
+  /** Writes a power-failure image to `target`. Returns the number of lost changes. */
+  cutPower(target: string, random: SeededRandom): number {
+    return this.#root.cutPower(target, random, howToKeep(random));
   }
 
   #directory(path: string): DiskDirectory {
     if (path === ".") return this.#root;
     const found = this.#directory(dirname(path)).names.get(basename(path));
     if (found instanceof DiskDirectory) return found;
-    throw new Error(`${path} is no directory`);
+    throw new Error(`${path} is not a directory`);
   }
 }

@@ -1,12 +1,16 @@
 /**
- * Un-synced writes lost: scripted runs are recorded (`recording.ts`), and from that images of the disk
- * are made as a power cut at many moments may leave it (`disk_model.ts`). One script writes to the log
- * alone; the other is a follower that applies to its key-value store, and receives and installs
- * snapshots, whose log, store and snapshots are then images of one moment. Each image must open, show
- * exactly one of the states of the run with nothing acknowledged missing, and a follower must go on from
- * it to the end of its script: what its store has lost its log must still hold, and what its log begins
- * after its store or its snapshots. Two more runs go on from a log and from a store whose last sync had
- * failed (`restart.ts`, `store_restart.ts`): of these, the disk holds less than the run saw.
+ * Power-failure sweep: records scripted runs (`recording.ts`) and builds disk images that lose
+ * unsynced writes at many points (`disk_model.ts`). The scripts are:
+ *
+ * - A workload that writes only to the log.
+ * - A follower that applies entries and installs snapshots. Its log, store and snapshots are imaged
+ *   at the same instant.
+ * - A log and a store restarted after a failed sync, so the process reads data that is not durable
+ *   (`restart.ts`, `store_restart.ts`).
+ *
+ * Each image must open and match one state of the run, including all acknowledged writes. The
+ * follower must also finish its script: entries lost from the store must still be in the log, and
+ * compacted entries must be in the store or a snapshot.
  *
  *     deno task sweep disk --count 2000
  *
@@ -20,15 +24,15 @@ import { writeSnapshots } from "./follower.ts";
 import { examine } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS } from "./follower_script.ts";
 import { record } from "./recording.ts";
-import { leaveLog, restartStepOf } from "./restart.ts";
-import { leaveStore, storeAnswers, storeStepOf } from "./store_restart.ts";
+import { createCrashedLog, restartStepOf } from "./restart.ts";
+import { createCrashedStore, expectedResponses, storeStepOf } from "./store_restart.ts";
 import {
   commandOf,
-  count as tally,
-  Numbers,
   runAsTask,
+  SeededRandom,
   straceMissing,
   type SweepReport,
+  tally,
   withDirectory,
 } from "./sweep.ts";
 import { expectedStates, stepOf } from "./workload.ts";
@@ -45,10 +49,10 @@ const SNAPSHOT_FILES = SNAPSHOTS.flatMap((index) => [
   `snapshots/region-1-${index}-1.snapshot`,
 ]);
 
-/** The step that an image is in. @throws when it is none, or not the oracle. */
+/** Returns the step whose state an image holds. Throws if no step matches. */
 type ExamineImage = (directory: string, acknowledged: number) => number | Promise<number>;
 
-/** Makes and opens `count` images of a log. @throws when one is misread or lacks something acknowledged. */
+/** Checks `count` images of a log. Throws on wrong data or a lost acknowledged write. */
 export function diskSweep(count: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     const states = await expectedStates(STEPS);
@@ -68,9 +72,9 @@ export function diskSweep(count: number, seed: number): Promise<SweepReport> {
 }
 
 /**
- * Makes `count` images of a follower's log, store and snapshots, and lets it go on from each.
+ * Restarts a follower from each of `count` images of its log, store and snapshots.
  *
- * @throws when one is misread, lacks something acknowledged, or the follower cannot go on.
+ * @throws on wrong data or a lost acknowledged write, or if the follower cannot finish the script.
  */
 export function followerDiskSweep(count: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
@@ -104,24 +108,23 @@ export function followerDiskSweep(count: number, seed: number): Promise<SweepRep
   });
 }
 
-/** Steps after the start; few of the store, as it is the first checkpoint that matters. */
+/** Steps to run after the restart. For the store, only the first checkpoint matters. */
 const RESTART_STEPS = { log: 10, store: 2 };
 
 /**
- * Makes `count` images of a log, and of a store, that goes on where a process was killed whose last sync
- * had failed, and opens them.
+ * Checks `count` images each of a log and a store restarted after a failed sync and a kill.
  *
- * @throws when one is misread or lacks something acknowledged.
+ * @throws on wrong data or a lost acknowledged write.
  */
 export function restartDiskSweep(count: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
-    const answers = storeAnswers(join(parent, "model"), RESTART_STEPS.store);
-    const storeStep: ExamineImage = (image) => storeStepOf(image, answers);
+    const responses = expectedResponses(join(parent, "model"), RESTART_STEPS.store);
+    const storeStep: ExamineImage = (image) => storeStepOf(image, responses);
     const report: SweepReport = {};
     for (
       const [what, leave, files, examineImage] of [
-        ["log", leaveLog, LOG_FILES, restartStepOf],
-        ["store", leaveStore, STORE_FILES, storeStep],
+        ["log", createCrashedLog, LOG_FILES, restartStepOf],
+        ["store", createCrashedStore, STORE_FILES, storeStep],
       ] as const
     ) {
       const directory = join(parent, what);
@@ -147,8 +150,8 @@ export function restartDiskSweep(count: number, seed: number): Promise<SweepRepo
 }
 
 /**
- * Opens images of moments that are spread over the run, after the first `before` events; several ways to
- * lose data at each.
+ * Checks `count` images taken at evenly spaced points after the first `before` events. Each image
+ * loses a random subset of the unsynced writes.
  */
 async function sweepImages(
   events: readonly DiskEvent[],
@@ -160,16 +163,16 @@ async function sweepImages(
   before = 0,
 ): Promise<SweepReport> {
   if (!events.some((event) => event.kind === "acknowledged" && event.step === steps)) {
-    throw new Error("the trace lacks what was acknowledged");
+    throw new Error("the trace has no acknowledgement of the final step");
   }
-  const numbers = new Numbers(seed);
+  const random = new SeededRandom(seed);
   const report: SweepReport = {};
   const directory = join(parent, "image");
   for (let image = 0; image < count; image++) {
     const moment = before + Math.floor((image + 1) / count * (events.length - before));
     mkdirSync(directory);
     const { disk, acknowledged } = replay(events.slice(0, moment));
-    const lost = disk.cutPower(directory, numbers);
+    const lost = disk.cutPower(directory, random);
     const where = `image ${image} at event ${moment}, ${lost} changes lost`;
     let step: number;
     try {
@@ -178,7 +181,7 @@ async function sweepImages(
       throw new Error(`${where}, step ${acknowledged} acknowledged: ${cause}`, { cause });
     }
     if (step < acknowledged || step > acknowledged + 1) {
-      throw new Error(`${where}: step ${acknowledged} was acknowledged, ${step} is shown`);
+      throw new Error(`${where}: recovered step ${step}, acknowledged step ${acknowledged}`);
     }
     tally(report, lost === 0 ? "images with every write" : "images that lack writes");
     if (step > acknowledged) tally(report, "images with a step that was not acknowledged yet");

@@ -1,16 +1,16 @@
 /**
- * Fault sweep: scripted runs are repeated, and each time `strace` has another call on their files
- * fail: the n-th sync, write, open, truncation, removal or renaming, with an I/O error or a full disk.
- * One script writes to the log alone, with either writer; two go on from a log and from a store that a
- * killed process left (`restart.ts`, `store_restart.ts`); the other is a follower that applies to its
- * key-value store, and receives and installs snapshots, see `follower_script.ts`. Each run must end as if
- * nothing had been, or stop with a typed error; and what is on the disk afterwards is exactly one of the
- * states of the run, with everything acknowledged in it, from where a follower goes on.
+ * Fault sweep: repeats scripted runs while `strace` fails a different system call each time (the
+ * n-th sync, write, open, truncate, unlink or rename) with EIO or ENOSPC. The scripts cover the log
+ * with either writer, a log and a store restarted after a kill (`restart.ts`, `store_restart.ts`),
+ * and a follower that installs snapshots (`follower_script.ts`).
  *
- *     deno task sweep fault                            every call
- *     deno task sweep fault --count 20                 20 calls, of every kind alike
- *     deno task sweep fault --only openat              every call of a kind
- *     node tests/harness/sweeps/fault_sweep.ts --jobs 2      on Node, two runs at a time
+ * Each run must complete or stop with a typed error. The disk must then match one state of the run,
+ * including all acknowledged writes, and a follower must be able to resume from that state.
+ *
+ *     deno task sweep fault                              every call
+ *     deno task sweep fault --count 20                   20 calls, spread evenly over the kinds
+ *     deno task sweep fault --only openat                every call of one kind
+ *     node tests/harness/sweeps/fault_sweep.ts --jobs 2  on Node, two concurrent runs
  *
  * @module
  */
@@ -22,8 +22,8 @@ import { type FaultSweepOptions, runOneFault, type Scenario, sweepFaults } from 
 import { writeSnapshots } from "./follower.ts";
 import { examine } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS } from "./follower_script.ts";
-import { leaveLog, restartStepOf } from "./restart.ts";
-import { hasLog, leaveStore, storeAnswers, storeStepOf } from "./store_restart.ts";
+import { createCrashedLog, restartStepOf } from "./restart.ts";
+import { createCrashedStore, expectedResponses, hasLog, storeStepOf } from "./store_restart.ts";
 import {
   commandOf,
   type ProcessResult,
@@ -34,16 +34,16 @@ import {
 } from "./sweep.ts";
 import { expectedStates, LIMITS, stepOf } from "./workload.ts";
 
-/** The thread repeats what the event loop does: each kind of step once is enough. */
+/** The worker makes the same calls as the direct writer, so one step of each kind suffices. */
 const STEPS = { direct: 24, worker: 17 };
 
-/** Attempts to receive one snapshot, each with a file of its own. */
-const ARRIVALS = [1, 2, 3];
+/** Serial numbers of the attempts to receive a snapshot. Each attempt uses a new file. */
+const RECEIVE_ATTEMPTS = [1, 2, 3];
 
 /**
- * Lets the calls of all scripts fail, one after the other.
+ * Injects faults into every script, one per run.
  *
- * @throws when a run ends otherwise than with the oracle.
+ * @throws if a run ends in an invalid state or with an untyped error.
  */
 export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
   return withDirectory(async (parent) => {
@@ -65,22 +65,22 @@ export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
 
 const LOG_FILES = ["", "/raft.db", "/raft.db-wal", "/raft.db-journal", "/lock.db"];
 
-/** Faults that SQLite itself does not tell of, unless it is asked in the right way. */
+/** The final output line for each fault that SQLite does not report by default. */
 export interface HiddenFaults {
-  /** The sync of the journal with which the new log is turned to its write-ahead log. */
+  /** Failed journal sync while a new log database switches to WAL mode. */
   readonly logCreation: string | undefined;
-  /** The same of the new store. */
+  /** Failed journal sync while a new store switches to WAL mode. */
   readonly storeCreation: string | undefined;
-  /** The opening of the lock's file, which SQLite then opens for reading only; and that of the log. */
+  /** Failed open of the lock file (or, for `log`, the log). SQLite falls back to read-only. */
   readonly lock: string | undefined;
   readonly log: string | undefined;
-  /** The sync of the write-ahead log that a killed process left, before SQLite opens it. */
+  /** Failed sync of the WAL left by a killed process, before SQLite opens it. */
   readonly logRewriting: string | undefined;
-  /** The sync of the store's write-ahead log at a checkpoint; closing the store must not try again. */
+  /** Failed sync of the store's WAL at a checkpoint. Closing the store must not retry the sync. */
   readonly storeCheckpoint: string | undefined;
 }
 
-/** Lets each of them happen to the follower. @returns how it ends. */
+/** Injects each fault of {@linkcode HiddenFaults} in a separate run. */
 export function hiddenFaults(): Promise<HiddenFaults> {
   return withDirectory(async (parent) => {
     await writeSnapshots(parent, SNAPSHOTS, false);
@@ -106,7 +106,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
     return {
       logCreation: await fault("raft.db-journal", "fsync", 1),
       storeCreation: await fault("kv.db-journal", "fsync", 1),
-      // When it is started again: the files are there.
+      // These two faults occur at the restart, when the files already exist.
       lock: await fault("lock.db", "openat", LOCK_OPENINGS),
       log: await fault("raft.db", "openat", LOG_OPENINGS),
       logRewriting: await restarted(RESTARTED_LOG, "raft.db-wal", 1),
@@ -120,23 +120,23 @@ export function hiddenFaults(): Promise<HiddenFaults> {
 }
 
 /**
- * The openings of the lock, and of the log, up to SQLite's for writing when the follower is started for the
- * second time. Before each of those the file is created, if it is missing.
+ * Ordinals of SQLite's read-write `openat` of the lock and the log at the follower's second start.
+ * The counts include the preceding calls that create the file if it is missing.
  */
 const LOCK_OPENINGS = 4;
 const LOG_OPENINGS = 7;
 
-/** The syncs of the store's write-ahead log before the first of a flush: it is rewritten, moved, begun. */
+/** Syncs of the store's WAL before the first flush: rewrite, checkpoint and WAL restart. */
 const SYNCS_BEFORE_FLUSH = 3;
 
-/** The script that writes to the log alone. */
+/** Scenarios that write only to the log. */
 function logScenarios(states: readonly string[]): Scenario[] {
   return (["direct", "worker"] as const).map((writer) => ({
     name: `log, ${writer}`,
     paths: (directory) => LOG_FILES.map((name) => directory + name),
     command: (directory) =>
       commandOf("processes/workload.ts", [directory, writer, String(STEPS[writer])]),
-    // The database is created in the event loop, whose calls would hide those of the thread.
+    // Create the database in advance, or the main thread's calls would mask the worker's.
     prepare: async (directory) => {
       if (writer === "direct") return;
       await (await SqliteNodeStorage.open({ directory, ...LIMITS, writer: "direct" })).close();
@@ -147,29 +147,32 @@ function logScenarios(states: readonly string[]): Scenario[] {
 
 const RESTART_STEPS = 4;
 
-/** The script that goes on from a log that a killed process left. */
+/** Scenario that resumes from the log of a killed process. */
 const RESTARTED_LOG: Scenario = {
   name: "restarted log",
   paths: (directory) => LOG_FILES.map((name) => directory + name),
   command: (directory) =>
     commandOf("processes/restart.ts", ["log", directory, String(RESTART_STEPS)]),
-  prepare: async (directory) => void await leaveLog(directory),
+  prepare: async (directory) => void await createCrashedLog(directory),
   check: (directory, result) => checkLog(directory, result, restartStepOf),
 };
 
-/** The same for a store. */
+/** Scenario that resumes from the store of a killed process. */
 function restartedStore(parent: string): Scenario {
-  const answers = storeAnswers(join(parent, "model"), RESTART_STEPS);
+  const responses = expectedResponses(join(parent, "model"), RESTART_STEPS);
   return {
     name: "restarted store",
     paths: (directory) => ["/kv.db", "/kv.db-wal"].map((name) => directory + name),
     command: (directory) =>
       commandOf("processes/restart.ts", ["store", directory, String(RESTART_STEPS)]),
-    prepare: (directory) => void leaveStore(directory),
+    prepare: (directory) => void createCrashedStore(directory),
     check: (directory, result) => {
-      const { end, acknowledged } = typedEnd(result, /^(done|failed KV_\w+ (opening|running))$/);
-      if (end !== "done" && !hasLog(directory)) throw new Error("its write-ahead log is gone");
-      expectStep(storeStepOf(directory, answers), acknowledged);
+      const { end, acknowledged } = parseOutcome(
+        result,
+        /^(done|failed KV_\w+ (opening|running))$/,
+      );
+      if (end !== "done" && !hasLog(directory)) throw new Error("the store's WAL was deleted");
+      expectStep(storeStepOf(directory, responses), acknowledged);
       return end;
     },
   };
@@ -180,7 +183,10 @@ async function checkLog(
   result: ProcessResult,
   stepIn: (directory: string) => Promise<number>,
 ): Promise<string> {
-  const { end, acknowledged } = typedEnd(result, /^(done|failed STORAGE_\w+( opening| running)?)$/);
+  const { end, acknowledged } = parseOutcome(
+    result,
+    /^(done|failed STORAGE_\w+( opening| running)?)$/,
+  );
   if (acknowledged > 0) {
     const { valid, problems } = verifyStorage({ directory });
     if (!valid) throw new Error(problems.join("\n"));
@@ -189,26 +195,28 @@ async function checkLog(
   return end;
 }
 
-function typedEnd(
+function parseOutcome(
   { code, lines }: ProcessResult,
   ends: RegExp,
 ): { end: string; acknowledged: number } {
   const end = lines.at(-1) ?? "";
-  if (code !== 0 || !ends.test(end)) throw new Error("no typed end");
+  if (code !== 0 || !ends.test(end)) throw new Error("expected success or a typed error");
   return { end, acknowledged: acknowledgedBy(lines) };
 }
 
 function expectStep(step: number, acknowledged: number): void {
   if (step >= acknowledged && step <= acknowledged + 1) return;
-  throw new Error(`step ${acknowledged} acknowledged, ${step} shown`);
+  throw new Error(`recovered step ${step}, acknowledged step ${acknowledged}`);
 }
 
-/** A follower, by the files that one of its parts writes. */
+/** Follower scenarios, one for each group of files. */
 function followerScenarios(small: string, large: string): Scenario[] {
-  const folder = "/snapshots";
+  const snapshotDirectory = "/snapshots";
   const arrivals = SNAPSHOTS.flatMap((index) =>
-    ARRIVALS.flatMap((serial) =>
-      ["arriving", "snapshot"].map((end) => `${folder}/region-1-${index}-${serial}.${end}`)
+    RECEIVE_ATTEMPTS.flatMap((serial) =>
+      ["arriving", "snapshot"].map((end) =>
+        `${snapshotDirectory}/region-1-${index}-${serial}.${end}`
+      )
     )
   );
   const restoring = ["", "-journal", "-wal"].map((suffix) => `/kv.db-restoring${suffix}`);
@@ -227,9 +235,9 @@ function followerScenarios(small: string, large: string): Scenario[] {
     of("scratch file", ["/sync-time.tmp"], { writer: "auto" }),
     of("store", ["/kv.db", "/kv.db-wal", "/kv.db-journal"]),
     of("snapshots", arrivals),
-    of("folder of the snapshots", [folder]),
+    of("snapshot directory", [snapshotDirectory]),
     of("new store", restoring),
-    // Only what is large is synced before its end.
+    // Only large files are synced while they are still being written.
     { ...of("snapshot of a large state", arrivals, { snapshots: large }), calls: SYNCS },
     { ...of("new store of a large state", restoring, { snapshots: large }), calls: SYNCS },
   ];
@@ -245,11 +253,17 @@ async function checkFollower(
 ): Promise<string> {
   const end = lines.at(-1) ?? "";
   const [, codes, phase, times] = /^failed ([A-Z_/]+) (opening|running) (\d+)$/.exec(end) ?? [];
-  if (code !== 0 || (end !== "done" && codes === undefined)) throw new Error("no typed end");
+  if (code !== 0 || (end !== "done" && codes === undefined)) {
+    throw new Error("expected success or a typed error");
+  }
   const acknowledged = acknowledgedBy(lines);
-  if (end === "done" && acknowledged !== SCRIPT.length) throw new Error("it did not do all");
-  // Whoever opens a node is told by the rejection; each attempt at a snapshot is logged.
-  const expected = phase === "opening" ? 0 : codes === "SNAPSHOT_STORE" ? ARRIVALS.length : 1;
+  if (end === "done" && acknowledged !== SCRIPT.length) throw new Error("the script is incomplete");
+  // A failed open rejects without logging. Every failed snapshot attempt is logged.
+  const expected = phase === "opening"
+    ? 0
+    : codes === "SNAPSHOT_STORE"
+    ? RECEIVE_ATTEMPTS.length
+    : 1;
   if (codes !== undefined && Number(times) !== expected) {
     throw new Error(`the failure was logged ${times} times instead of ${expected}`);
   }

@@ -1,26 +1,21 @@
 /**
- * Faults under a process that runs a script: each call it makes on some of its files is made to fail
- * in a run of its own, through `strace`, with an I/O error or a full disk. A scenario says which files,
- * and what must hold afterwards.
+ * System call fault injection with `strace`. Each call that a script makes on selected files fails
+ * with EIO or ENOSPC in a separate run. A scenario selects the files and checks the result.
  *
- * `strace` counts calls by thread. A scenario's files should be written by one thread, then each of
- * its calls fails in turn; where two threads make as many, one run lets the n-th call of either fail,
- * and the process may have stopped before the second. The report says how many did fail.
+ * `strace` counts calls per thread, so a scenario's files should be written by a single thread.
+ * With two threads, one run targets the n-th call of both, and the process may stop before the
+ * second. The report counts the calls that actually failed.
  *
  * @module
  */
 
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import {
-  count as tally,
-  Numbers,
-  type ProcessResult,
-  runProcess,
-  type SweepReport,
-} from "./sweep.ts";
+import { type ProcessResult, runProcess, SeededRandom, type SweepReport, tally } from "./sweep.ts";
 
-/** Syncs, writes, openings, truncations, and changes of names, as the runtimes make them. */
+/**
+ * The system calls with which the runtimes open, write, sync, truncate, remove and rename files.
+ */
 export const FAILING_CALLS = [
   "fsync",
   "fdatasync",
@@ -39,49 +34,60 @@ type Call = (typeof FAILING_CALLS)[number];
 
 const ERRORS = ["EIO", "ENOSPC"] as const;
 
-/** A script and some of its files. */
+/** A script and the files to inject faults into. */
 export interface Scenario {
   readonly name: string;
-  /** The files whose calls fail, in the directory of the run. */
+  /** Returns the paths on which calls fail, given the run's directory. */
   paths(directory: string): string[];
-  /** The calls that fail. Default: all of {@linkcode FAILING_CALLS}. */
+  /**
+   * The system calls to fail.
+   *
+   * @default FAILING_CALLS
+   */
   readonly calls?: readonly Call[];
   /** The command line that runs the script in a directory. */
   command(directory: string): string[];
-  /** Makes what the script finds. */
+  /** Creates the files that the script starts from. */
   prepare?(directory: string): void | Promise<void>;
-  /** What became of a run. @throws unless it ended in a correct state, or stopped as it should. */
+  /** Returns the run's outcome. Throws on an invalid state or an unexpected exit. */
   check(directory: string, result: ProcessResult): string | Promise<string>;
 }
 
-/** A call that is made to fail. */
+/** A system call failure to inject. */
 interface Fault {
   readonly scenario: Scenario;
   readonly call: Call;
-  /** Which of these calls of a thread, from 1. */
+  /** One-based ordinal of the call within its thread. */
   readonly when: number;
   readonly error: (typeof ERRORS)[number];
-  /** Whether all later ones fail as well: a full disk stays full for those who write. */
-  readonly lasts: boolean;
+  /** Whether all later calls fail too, as writes do on a full disk. */
+  readonly persistent: boolean;
 }
 
-/** How a sweep over faults is run. */
+/** Options for {@linkcode sweepFaults}. */
 export interface FaultSweepOptions {
-  /** How many faults, of every kind alike; `Infinity` for all. */
+  /** Number of faults, spread evenly over the kinds, or `Infinity` for all. */
   readonly count: number;
-  /** Chooses them. */
+  /** Seed for sampling the faults. */
   readonly seed: number;
-  /** Runs at a time. Default 1. */
+  /**
+   * Number of concurrent runs.
+   *
+   * @default 1
+   */
   readonly jobs?: number;
-  /** Only kinds whose name, as in the report (`follower's snapshots, rename`), contains this. Default: all. */
+  /**
+   * Substring filter on the report's fault names, such as `follower's snapshots, rename`.
+   *
+   * @default ""
+   */
   readonly only?: string;
 }
 
 /**
- * Runs a scenario with one call failing, the one of its kind that `when` says, from 1, and returns how
- * it ended.
+ * Runs a scenario, failing occurrence `when` (one-based) of `call`. Returns the last output line.
  *
- * @throws when the process did not come to the call, or ended otherwise than with the oracle.
+ * @throws if the process never makes the call or the scenario's check fails.
  */
 export async function runOneFault(
   directory: string,
@@ -93,13 +99,13 @@ export async function runOneFault(
   const inject = `inject=${call}:error=EIO:when=${when}`;
   const result = await trace(directory, scenario, [call], ["-e", inject]);
   const failed = linesOf(directory).some((line) => line.includes("(INJECTED)"));
-  if (!failed) throw new Error(`it makes no such call of ${call}: ${result.errors}`);
+  if (!failed) throw new Error(`${call} call ${when} was never made: ${result.errors}`);
   await scenario.check(directory, result);
   remove(directory);
   return result.lines.at(-1);
 }
 
-/** Lets calls of the scenarios fail. @throws when a run ends otherwise than with the oracle. */
+/** Injects faults into the scenarios, one per run. Throws if a scenario's check fails. */
 export async function sweepFaults(
   parent: string,
   scenarios: readonly Scenario[],
@@ -116,7 +122,7 @@ export async function sweepFaults(
       add(report, "calls of the scripts", calls);
     }
   }
-  const faults = chosen(kinds, count, new Numbers(seed));
+  const faults = sampleFaults(kinds, count, new SeededRandom(seed));
   const run = async (job: number): Promise<void> => {
     for (let fault = faults.shift(); fault !== undefined; fault = faults.shift()) {
       await runFault(join(parent, `run-${job}`), fault, report);
@@ -130,25 +136,25 @@ function faultsOf(scenario: Scenario, call: Call, times: number): Fault[] {
   const writes = call === "pwrite64" || call === "write";
   return ERRORS.flatMap((error) =>
     Array.from({ length: times }, (_, i) => {
-      return { scenario, call, when: i + 1, error, lasts: writes && error === "ENOSPC" };
+      return { scenario, call, when: i + 1, error, persistent: writes && error === "ENOSPC" };
     })
   );
 }
 
-function chosen(kinds: readonly Fault[][], count: number, numbers: Numbers): Fault[] {
+function sampleFaults(kinds: readonly Fault[][], count: number, random: SeededRandom): Fault[] {
   const all = kinds.flat();
   if (count >= all.length) return all;
   return Array.from({ length: count }, (_, i) => {
     const kind = kinds[Math.floor(i * kinds.length / count)];
-    return kind[numbers.below(kind.length)];
+    return kind[random.below(kind.length)];
   });
 }
 
 async function runFault(directory: string, fault: Fault, report: SweepReport): Promise<void> {
-  const { scenario, call, when, error, lasts } = fault;
-  const where = `${scenario.name}: ${call} ${when}${lasts ? " and later" : ""} with ${error}`;
+  const { scenario, call, when, error, persistent } = fault;
+  const where = `${scenario.name}: ${call} ${when}${persistent ? " and later" : ""} with ${error}`;
   await scenario.prepare?.(directory);
-  const inject = `inject=${call}:error=${error}:when=${when}${lasts ? "+" : ""}`;
+  const inject = `inject=${call}:error=${error}:when=${when}${persistent ? "+" : ""}`;
   const result = await trace(directory, scenario, [call], ["-e", inject]);
   const failed = linesOf(directory).filter((line) => line.includes("(INJECTED)")).length;
   const text = result.lines.at(-1) ?? `nothing, ${result.code}, ${result.signal}`;
@@ -156,16 +162,16 @@ async function runFault(directory: string, fault: Fault, report: SweepReport): P
   try {
     outcome = await scenario.check(directory, result);
   } catch (cause) {
-    throw new Error(`${where}, which said ${text}: ${cause}\n${result.errors}`, { cause });
+    throw new Error(`${where}, last output ${text}: ${cause}\n${result.errors}`, { cause });
   }
-  if (failed === 0) tally(report, "runs that did not come to the call");
+  if (failed === 0) tally(report, "runs that did not reach the call");
   else tally(report, "runs in which a call failed");
-  if (!lasts && error === "EIO") add(report, "calls that failed with EIO", failed);
+  if (!persistent && error === "EIO") add(report, "calls that failed with EIO", failed);
   if (failed > 0) tally(report, `${scenario.name}, ${call}: ${outcome}`);
   remove(directory);
 }
 
-/** How often each thread makes each call. */
+/** Counts the system calls of a fault-free run, by call and thread. */
 async function countCalls(
   directory: string,
   scenario: Scenario,
@@ -185,7 +191,7 @@ async function countCalls(
   return counts;
 }
 
-/** Runs the script under `strace`, which sees calls on the scenario's files only. */
+/** Runs the script under `strace`, tracing only calls on the scenario's files. */
 function trace(
   directory: string,
   scenario: Scenario,
@@ -198,8 +204,8 @@ function trace(
     ...scenario.paths(directory).flatMap((path) => ["-P", path]),
     ...scenario.command(directory),
   ];
-  // One thread for the files that are written outside of the event loop, so that calls have an order.
-  // Starting takes most of a run's time: Node keeps what it has compiled.
+  // A single thread-pool thread makes the call order deterministic. Node's compile cache shortens
+  // startup, which dominates a run.
   const cache = join(dirname(directory), "compiled");
   return runProcess(command, { UV_THREADPOOL_SIZE: "1", NODE_COMPILE_CACHE: cache });
 }

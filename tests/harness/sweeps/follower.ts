@@ -1,7 +1,7 @@
 /**
- * A follower on the real parts, a `Node` with its log and its key-value store, whose leader is a
- * script: each step sends what the leader would send, and waits for the answer. There is no network
- * and no clock, so that a run makes the same calls each time.
+ * A real `Node`, log and key-value store, driven by a scripted leader. Each step delivers the
+ * leader's message and waits for the response. There is no network and ticks are manual, so every
+ * run makes the same system calls.
  *
  * @module
  */
@@ -31,38 +31,38 @@ import {
   termOf,
 } from "./follower_script.ts";
 
-/** Who the follower is. */
+/** The follower's cluster and node IDs. */
 export const FOLLOWER_IDENTITY = { clusterId: "sweep", nodeId: 2 } as const;
 
 /** Small limits, so that a short run commits, checkpoints and restarts its write-ahead logs. */
 const LOG_LIMITS = { cacheBytesMax: 1024, checkpointBytes: 48 * 1024 };
 const STORE_LIMITS = { commitRows: 2, checkpointRows: 5, cacheBytes: 16 * 1024 };
 
-/** How long the follower may take for a step, in milliseconds. */
+/** Timeout for one step. */
 const DEADLINE_MS = 60_000;
 
-/** How often the leader sends a snapshot that fails. */
+/** Maximum attempts to send a snapshot. */
 const SNAPSHOT_ATTEMPTS = 3;
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Turns of the event loop in which what a tick has begun ends. */
+/** Event loop iterations needed to finish the work that a tick starts. */
 const TICK_TURNS = 8;
 
-/** How a follower is started. */
+/** Options for {@linkcode Follower.open}. */
 export interface FollowerOptions {
   readonly directory: string;
   readonly writer: "auto" | "direct" | "worker";
-  /** Where {@linkcode writeSnapshots} has put the snapshots. */
+  /** Directory populated by {@linkcode writeSnapshots}. */
   readonly snapshots: string;
-  /** Takes what is logged as an error or a warning. */
+  /** Receives log messages at info level and above. */
   readonly log?: (text: string) => void;
-  /** Further options of the log and of the store. */
+  /** Overrides for the log and store options. */
   readonly storage?: Partial<SqliteStorageOptions>;
   readonly store?: Partial<KvStoreOptions>;
 }
 
-/** Writes the snapshots of the script, as a leader's store makes them. */
+/** Generates the script's snapshots with a real store and writes them to `directory`. */
 export async function writeSnapshots(
   directory: string,
   indices: readonly number[],
@@ -93,26 +93,26 @@ export class Follower {
   readonly storage: SqliteNodeStorage;
   readonly #options: FollowerOptions;
   readonly #node: Node;
-  readonly #link: ScriptedLink;
+  readonly #link: ScriptedTransport;
   readonly #tick: () => void;
   #ended: { readonly error: RaftError | undefined } | undefined;
 
   private constructor(
     options: FollowerOptions,
-    parts: { node: Node; store: KvStore; storage: SqliteNodeStorage },
-    link: ScriptedLink,
+    components: { node: Node; store: KvStore; storage: SqliteNodeStorage },
+    link: ScriptedTransport,
     tick: () => void,
   ) {
     this.#options = options;
-    this.#node = parts.node;
-    this.store = parts.store;
-    this.storage = parts.storage;
+    this.#node = components.node;
+    this.store = components.store;
+    this.storage = components.storage;
     this.#link = link;
     this.#tick = tick;
-    void parts.node.stopped.then((error) => this.#ended = { error });
+    void components.node.stopped.then((error) => this.#ended = { error });
   }
 
-  /** Starts it. @throws RaftError by rejection when it cannot be. */
+  /** Starts the follower. Rejects with a `RaftError` if startup fails. */
   static async open(options: FollowerOptions): Promise<Follower> {
     const { directory, writer, log = () => {} } = options;
     const identity = FOLLOWER_IDENTITY;
@@ -127,7 +127,7 @@ export class Follower {
       throw error;
     }
     if (storage.bootstrapRecord() === undefined) await storage.saveBootstrapRecord(BOOTSTRAP);
-    const link = new ScriptedLink();
+    const link = new ScriptedTransport();
     let tick = (): void => {};
     const node = await Node.open({
       nodeId: 2,
@@ -143,10 +143,9 @@ export class Follower {
   }
 
   /**
-   * Does a step that needs no restart; resolves once the follower has acknowledged it, after which
-   * {@linkcode settle} lets it apply.
+   * Delivers a step and waits for the acknowledgement. Call {@linkcode settle} to apply the step.
    *
-   * @throws RaftError by rejection, when the follower stops, or refuses a snapshot for good.
+   * @throws RaftError if the follower stops or every snapshot attempt fails.
    */
   async acknowledge(step: Exclude<Step, { kind: "restart" }>): Promise<void> {
     if (step.kind === "snapshot") return await this.#install(step.index, step.term);
@@ -154,10 +153,10 @@ export class Follower {
     const entries = Array.from({ length: last - first + 1 }, (_, i) => entryOf(first + i, term));
     const logTerm = termOf(first - 1);
     this.#send({ type: "append", term, index: first - 1, logTerm, entries, commit });
-    await this.#answered(last, term);
+    await this.#waitForAck(last, term);
   }
 
-  /** Lets it apply everything up to `commit`, and compact its log. @throws RaftError when it stops. */
+  /** Waits for the follower to apply up to `commit` and compact. Throws if the node stops. */
   async settle(commit: number, term: number): Promise<void> {
     this.#send({ type: "heartbeat", term, commit });
     await this.#until(() => this.store.lastApplied() >= commit);
@@ -166,7 +165,7 @@ export class Follower {
     if (this.#ended !== undefined) throw this.#reason();
   }
 
-  /** Brings it to the end of the script from wherever it is. */
+  /** Replicates and applies all remaining entries of the script. */
   async finish(): Promise<void> {
     const term = termOf(LAST_INDEX);
     let matched = 1;
@@ -185,11 +184,11 @@ export class Follower {
       entries,
       commit: LAST_INDEX,
     });
-    await this.#answered(LAST_INDEX, term);
+    await this.#waitForAck(LAST_INDEX, term);
     await this.settle(LAST_INDEX, term);
   }
 
-  /** Stops it. @returns the error that had ended it, if any. */
+  /** Stops the follower and returns its fatal error, if any. */
   async stop(): Promise<RaftError | undefined> {
     await this.#node.stop();
     return await this.#node.stopped;
@@ -203,7 +202,7 @@ export class Follower {
 
   async #install(index: number, term: number): Promise<void> {
     const metadata = { index, term: termOf(index), confState: confStateOf(index) };
-    const message = errorMessage({
+    const message = leaderMessage({
       type: "snapshot",
       term,
       snapshot: { metadata, data: new Uint8Array(0) },
@@ -211,7 +210,7 @@ export class Follower {
     const bytes = readFileSync(snapshotPath(this.#options.snapshots, index));
     for (let attempt = 1;; attempt++) {
       const sink = this.#link.handler?.receiveSnapshot?.(1, { regionId: 1, message });
-      if (typeof sink !== "object") throw this.#reason(`the snapshot is refused: ${sink}`);
+      if (typeof sink !== "object") throw this.#reason(`snapshot rejected: ${sink}`);
       try {
         for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
           await sink.write(bytes.subarray(at, at + CHUNK_BYTES));
@@ -224,14 +223,14 @@ export class Follower {
         if (attempt === SNAPSHOT_ATTEMPTS) throw error;
       }
     }
-    await this.#answered(index, term);
+    await this.#waitForAck(index, term);
   }
 
   #send(fields: Partial<Message> & { type: Message["type"] }): void {
-    this.#link.handler?.receive(1, [{ regionId: 1, message: errorMessage(fields) }]);
+    this.#link.handler?.receive(1, [{ regionId: 1, message: leaderMessage(fields) }]);
   }
 
-  async #answered(index: number, term: number): Promise<void> {
+  async #waitForAck(index: number, term: number): Promise<void> {
     await this.#until(() => this.#link.isAcknowledged(index, term));
   }
 
@@ -239,7 +238,7 @@ export class Follower {
     const deadline = performance.now() + DEADLINE_MS;
     while (!holds()) {
       if (this.#ended !== undefined) throw this.#reason();
-      if (performance.now() > deadline) throw new Error("the follower does not answer");
+      if (performance.now() > deadline) throw new Error("timed out waiting for the follower");
       await nextTurn();
     }
   }
@@ -249,7 +248,7 @@ export class Follower {
   }
 }
 
-function errorMessage(fields: Partial<Message> & { type: Message["type"] }): Message {
+function leaderMessage(fields: Partial<Message> & { type: Message["type"] }): Message {
   return createMessage({ from: 1, to: 2, ...fields });
 }
 
@@ -257,7 +256,7 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** The other founder is a script, which never says that it has founded anything. */
+/** A completed bootstrap record, because the scripted leader takes no part in bootstrap. */
 const BOOTSTRAP = encodeBootstrapRecord({
   disk: "2".repeat(32),
   origin: "",
@@ -265,8 +264,8 @@ const BOOTSTRAP = encodeBootstrapRecord({
   isBootstrapped: true,
 });
 
-/** What the follower sends goes nowhere but into the script. */
-class ScriptedLink implements Transport {
+/** A transport that records the follower's acknowledgements and delivers nothing. */
+class ScriptedTransport implements Transport {
   handler: TransportHandler | undefined;
   readonly #acknowledged = new Set<string>();
   readonly #counters = new MemoryNetwork().transport(1).counters();

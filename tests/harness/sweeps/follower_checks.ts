@@ -1,7 +1,7 @@
 /**
- * Whether what is on the disk of a scripted follower is the oracle: the log is the one before or after
- * the step that was under way, the store holds the state of one index, and the two fit each other, so
- * that the follower starts again and comes to the end of the script.
+ * Checks a scripted follower's data directory. The log must match the state before or after the
+ * interrupted step, the store must match its applied index, and the follower must be able to
+ * restart and finish the script.
  *
  * @module
  */
@@ -28,35 +28,35 @@ import {
   valueText,
 } from "./follower_script.ts";
 
-/** What was found. */
+/** The state that a follower recovered. */
 export interface Examination {
-  /** The step whose log there is. */
+  /** The script step that the log matches. */
   readonly step: number;
-  /** What the store had applied, and where the log ended. */
+  /** The store's applied index. */
   readonly appliedIndex: number;
   readonly lastIndex: number;
 }
 
-/** What a follower is examined with. */
+/** Options for {@linkcode examine}. */
 export interface ExaminationOptions extends Pick<FollowerOptions, "directory" | "snapshots"> {
-  /** Steps that were acknowledged. */
+  /** Number of acknowledged steps. */
   readonly acknowledged: number;
   /** Whether the first snapshot is large. */
   readonly large?: boolean;
-  /** A step that the leader repeats before it brings the follower to the end. */
+  /** A step that the leader resends before finishing the script. */
   readonly repeated?: Exclude<Step, { kind: "restart" }>;
 }
 
 const text = new TextDecoder();
 
 /**
- * Examines what is on the disk, then starts the follower and lets it go on to the end of the script.
+ * Verifies the data directory, then starts the follower and finishes the script.
  *
- * @throws when anything is not the oracle, or the follower cannot be started.
+ * @throws if the data differs from the expected state or the follower cannot start.
  */
 export async function examine(options: ExaminationOptions): Promise<Examination> {
   const { directory, snapshots, acknowledged } = options;
-  // Nothing can be verified of what was not even created.
+  // The files may not exist before the first acknowledgement.
   const problems = acknowledged > 0 ? problemsOf(directory) : [];
   if (problems.length > 0) throw new Error(problems.join("\n"));
   const follower = await Follower.open({ directory, snapshots, writer: "direct" });
@@ -78,18 +78,18 @@ async function examineRunning(
   const appliedIndex = checkStore(follower.store, large);
   if (appliedIndex > region.lastIndex() || appliedIndex < region.firstIndex() - 1) {
     if (appliedIndex !== 0 || region.firstIndex() !== 2) {
-      throw new Error(`the store is at ${appliedIndex}, which the log does not reach`);
+      throw new Error(`the store's applied index ${appliedIndex} is outside the log`);
     }
   }
   const lastIndex = region.lastIndex();
   if (repeated !== undefined) await repeat(follower, repeated, large);
   await follower.finish();
   const end = checkStore(follower.store, large);
-  if (end !== LAST_INDEX) throw new Error(`it came to index ${end} of ${LAST_INDEX}`);
+  if (end !== LAST_INDEX) throw new Error(`applied index is ${end}, expected ${LAST_INDEX}`);
   return { step, appliedIndex, lastIndex };
 }
 
-/** Lets the follower take a step again. */
+/** Resends a step and checks the resulting store. */
 async function repeat(
   follower: Follower,
   step: Exclude<Step, { kind: "restart" }>,
@@ -99,10 +99,12 @@ async function repeat(
   const commit = step.kind === "append" ? step.commit : step.index;
   await follower.settle(commit, step.term);
   const appliedIndex = checkStore(follower.store, large);
-  if (appliedIndex !== commit) throw new Error(`it came to index ${appliedIndex} of ${commit}`);
+  if (appliedIndex !== commit) {
+    throw new Error(`applied index is ${appliedIndex}, expected ${commit}`);
+  }
 }
 
-/** What is wrong with the files, as `flaredb storage verify` says. */
+/** Returns the problems that `flaredb storage verify` would report. */
 export function problemsOf(directory: string): readonly string[] {
   const store = join(directory, "kv.db");
   return verifyStorage({
@@ -116,7 +118,7 @@ export function problemsOf(directory: string): readonly string[] {
   }).problems;
 }
 
-/** Nothing, while there is no store or no table. */
+/** Returns the store's applied index, or 0 if the store or its table does not exist. */
 function appliedIndexOf(path: string): number {
   if (!existsSync(path)) return 0;
   return withReadOnlyConnection(path, (database) => {
@@ -126,7 +128,7 @@ function appliedIndexOf(path: string): number {
   });
 }
 
-/** The step after which the log is what it is: the one acknowledged last, or the next. */
+/** Returns the step that the log matches, which must be the last acknowledged step or the next. */
 function stepOf(region: RaftStorage, acknowledged: number): number {
   const { clusterId, nodeId } = FOLLOWER_IDENTITY;
   for (const [step, log] of scriptedLogs().entries()) {
@@ -154,7 +156,7 @@ function bytesAsText(_key: string, value: unknown): unknown {
   return value instanceof Uint8Array ? String(value) : value;
 }
 
-/** What the store has applied. @throws unless it holds exactly the state of that. */
+/** Returns the applied index. Throws if the store's contents are wrong for that index. */
 function checkStore(store: KvStore, large: boolean): number {
   const appliedIndex = store.lastApplied();
   const everything = new Uint8Array([0]);
@@ -170,7 +172,7 @@ function checkStore(store: KvStore, large: boolean): number {
   ]);
   const expected = storeAt(appliedIndex, large);
   if (JSON.stringify({ revision, pairs: found }) !== JSON.stringify(expected)) {
-    throw new Error(`the store of index ${appliedIndex} does not hold the state of that index`);
+    throw new Error(`the store's contents do not match applied index ${appliedIndex}`);
   }
   return appliedIndex;
 }

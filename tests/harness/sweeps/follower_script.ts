@@ -1,8 +1,7 @@
 /**
- * The scripted life of a follower, for the sweeps over everything that a node writes: what its leader
- * sends it, step by step, and what its log and its key-value store must hold after that. It appends
- * entries, replaces some that were not committed, changes the configuration, applies, compacts its
- * log, is started again, and installs two snapshots.
+ * The messages that a scripted leader sends, and the follower's expected log and store after each
+ * step. The script covers every kind of write: appending, overwriting uncommitted entries, changing
+ * the configuration, applying, compacting, restarting and installing two snapshots.
  *
  * @module
  */
@@ -16,7 +15,7 @@ import {
 } from "../../../src/raft/mod.ts";
 import { deleteRangeRequest, encodeCommand, putRequest } from "../../../src/kv/mod.ts";
 
-/** Something that happens to the follower. */
+/** One step of the script. */
 export type Step =
   | {
     readonly kind: "append";
@@ -53,13 +52,13 @@ export const SCRIPT: readonly Step[] = [
 /** The indices of the snapshots of the script. */
 export const SNAPSHOTS: readonly number[] = [30, 50];
 
-/** The last index, committed in the end. */
+/** The last index that the script commits. */
 export const LAST_INDEX = 53;
 
 /** The entry that changes the configuration. */
 const CONF_CHANGE_INDEX = 7;
 
-/** Where a large state has its large values: within the first snapshot, and never in an entry. */
+/** Index range and size of the large values, which reach the follower only by snapshot. */
 const LARGE = { first: 20, last: 29, bytes: 1024 * 1024 };
 
 const KEYS = 7;
@@ -76,7 +75,7 @@ export function confStateOf(index: number): ConfState {
   return createConfState({ voters: [1, 2], learners });
 }
 
-/** The entry of an index and a term, which need not be the committed one. */
+/** Builds the entry at `index`. `term` defaults to the term of the committed entry. */
 export function entryOf(index: number, term: number = termOf(index)): RaftLogEntry {
   if (index === CONF_CHANGE_INDEX) {
     const change = { type: "add-learner", peerId: 3, context: undefined } as const;
@@ -85,7 +84,7 @@ export function entryOf(index: number, term: number = termOf(index)): RaftLogEnt
   return createEntry({ index, term, command: commandOf(index, term, false) });
 }
 
-/** The command of an index; none where the configuration changes. `large`: in a large state. */
+/** Builds the store command at `index`. `large` enables the large values. */
 export function commandOf(
   index: number,
   term: number = termOf(index),
@@ -113,13 +112,13 @@ function valueOf(index: number, term: number, large: boolean): Uint8Array {
   return new Uint8Array(bytes).fill(index + 64 * term);
 }
 
-/** A log: the index it begins after, and the terms from that index on. */
+/** An expected log: the index preceding its first entry, and the terms from that index on. */
 export interface ScriptedLog {
   readonly base: number;
   readonly terms: readonly number[];
 }
 
-/** The logs before the first and after each step. */
+/** Returns the expected log initially and after each step. */
 export function scriptedLogs(): ScriptedLog[] {
   let log: ScriptedLog = { base: 1, terms: [1] };
   return [
@@ -136,7 +135,7 @@ export function scriptedLogs(): ScriptedLog[] {
   ];
 }
 
-/** A pair of the store, with its value as a length and what it is filled with. */
+/** A key-value pair, with the value summarized by {@linkcode valueText}. */
 export type Pair = readonly [
   key: string,
   createRevision: number,
@@ -145,7 +144,7 @@ export type Pair = readonly [
   value: string,
 ];
 
-/** What the store holds once it has applied everything up to `index`. */
+/** Returns the expected store contents at applied index `index`. */
 export function storeAt(
   index: number,
   large: boolean,
@@ -167,7 +166,7 @@ export function storeAt(
   return { revision, pairs: [...pairs.values()].sort(([a], [b]) => a < b ? -1 : 1) };
 }
 
-/** A value as a text. */
+/** Summarizes a value as its length and fill byte. */
 export function valueText(value: Uint8Array): string {
   return value.every((byte) => byte === value[0]) ? `${value.length} of ${value[0]}` : "a mix";
 }

@@ -1,8 +1,7 @@
 /**
- * Full disks, without any tool: a database may grow to so many pages only, from the fewest on which it
- * can be created to as many as the script needs; first that of the log, then that of the key-value store,
- * which is also the limit of the store that a snapshot becomes. Each run ends with a typed error, and
- * shows everything acknowledged once there is space again.
+ * Full-disk sweep: caps the page count of the log database, or of the key-value store (including a
+ * store restored from a snapshot), and raises the cap until the script completes. Each run that
+ * reaches the cap must fail with a typed error and keep all acknowledged writes.
  *
  * @module
  */
@@ -13,20 +12,20 @@ import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mo
 import { Follower, type FollowerOptions, writeSnapshots } from "./follower.ts";
 import { examine } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS } from "./follower_script.ts";
-import { count as tally, type SweepReport, withDirectory } from "./sweep.ts";
+import { type SweepReport, tally, withDirectory } from "./sweep.ts";
 import { expectedStates, LIMITS, runStep, stepOf } from "./workload.ts";
 
 const STEPS = 24;
 const PAGE_BYTES = 4096;
 
-/** Pages of a log with tables and nothing in them, about; and of a store. */
+/** Initial page limits, roughly the minimum needed to create each database. */
 const PAGES_MIN = 7;
 const STORE_PAGES_MIN = 2;
 
 /**
- * Runs the script of the log on disks of many sizes. `step` is the difference between sizes, in pages.
+ * Runs the log workload with size limits `step` pages apart.
  *
- * @throws when a run on a full disk ends otherwise than with the oracle.
+ * @throws if a run ends in an invalid state or with an unexpected error.
  */
 export function fullDiskSweep(step: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
@@ -56,7 +55,7 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
       }
       const found = await stepOf(directory, states);
       if (found !== acknowledged) {
-        throw new Error(`${pages} pages: step ${acknowledged} acknowledged, ${found} shown`);
+        throw new Error(`${pages} pages: recovered step ${found}, expected ${acknowledged}`);
       }
       tally(report, end);
     }
@@ -65,10 +64,9 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
 }
 
 /**
- * Runs the script of the follower with stores of many sizes. `step` is the difference between sizes, in
- * pages.
+ * Runs the follower script with store size limits `step` pages apart.
  *
- * @throws when a run on a full disk ends otherwise than with the oracle.
+ * @throws if a run ends in an invalid state or with an unexpected error.
  */
 export function fullStoreSweep(step: number): Promise<SweepReport> {
   return withDirectory(async (snapshots) => {
@@ -77,7 +75,12 @@ export function fullStoreSweep(step: number): Promise<SweepReport> {
     for (let pages = STORE_PAGES_MIN; report["done"] === undefined; pages += step) {
       const directory = join(snapshots, String(pages));
       const store = { databaseBytesMax: pages * PAGE_BYTES };
-      const { acknowledged, end } = await live({ directory, snapshots, writer: "direct", store });
+      const { acknowledged, end } = await runScript({
+        directory,
+        snapshots,
+        writer: "direct",
+        store,
+      });
       await examine({ directory, snapshots, acknowledged }).catch((cause) => {
         throw new Error(`${pages} pages, ${acknowledged} steps, ${end}: ${cause}`, { cause });
       });
@@ -87,8 +90,8 @@ export function fullStoreSweep(step: number): Promise<SweepReport> {
   });
 }
 
-/** Lives the scripted life; how many steps were acknowledged, and how it ended. */
-async function live(options: FollowerOptions): Promise<{ acknowledged: number; end: string }> {
+/** Runs the follower script. Returns the number of acknowledged steps and the outcome. */
+async function runScript(options: FollowerOptions): Promise<{ acknowledged: number; end: string }> {
   let acknowledged = 0;
   let follower: Follower | undefined;
   try {

@@ -1,9 +1,10 @@
 /**
- * Crash sweep of installations: a follower that lacks compacted entries is sent a snapshot over gRPC,
- * and killed with SIGKILL at a random moment while it receives and installs it, again and again on the
- * same data. After each kill its log and its store verify, its term and commit index have not gone
- * back, and what the store holds is, pair by pair, the state of one index: the old one, or one from the
- * snapshot on. Started again it catches up with the leader, with the same state.
+ * Snapshot installation sweep: repeatedly kills a follower with SIGKILL while it receives a
+ * snapshot over gRPC or installs it.
+ *
+ * After each kill, the log and store must verify, the term and commit index must not regress, and
+ * the store must exactly match either its old index or an index at or after the snapshot. After a
+ * restart, the follower must catch up with the leader.
  *
  *     deno task sweep install --count 100
  *
@@ -29,33 +30,33 @@ import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
 import {
   commandOf,
-  count as tally,
-  Numbers,
   runAsTask,
+  SeededRandom,
   type SweepReport,
+  tally,
   withDirectory,
 } from "./sweep.ts";
 
 const KEYS = 32;
 const VALUE_BYTES = 4096;
 
-/** Puts before the first round, and before each: more than the leader's log keeps. */
+/** Puts made initially and per round. Both exceed the leader's log retention. */
 const FIRST_PUTS = 1500;
 const ROUND_PUTS = 60;
 
-/** How long a follower may take to catch up before the sweep gives up, in milliseconds. */
+/** Timeout for the follower to catch up. */
 const DEADLINE_MS = 120_000;
 
-/** What a follower does with a snapshot, in order. */
+/** The phases of snapshot installation, in order. */
 const PHASES = ["arriving", "restoring"] as const;
 type Phase = (typeof PHASES)[number];
 
 const utf8 = new TextEncoder();
 
-/** Kills a follower `kills` times. @throws when it shows a mix, goes back, or does not catch up. */
+/** Kills a follower `kills` times. Throws if it is inconsistent, regresses or stays behind. */
 export function installSweep(kills: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
-    const numbers = new Numbers(seed);
+    const random = new SeededRandom(seed);
     const report: SweepReport = {};
     const leader = await Leader.start(join(parent, "leader"));
     const directory = join(parent, "follower");
@@ -70,14 +71,14 @@ export function installSweep(kills: number, seed: number): Promise<SweepReport> 
       await running.applied(leader.lastApplied);
       await running.kill();
       let before = examine(directory, leader);
-      // How long the transfer and the installation take, about; kills are spread over either.
+      // Moving average of each phase's duration, used to spread kills across the phase.
       const takesMs = { arriving: 50, restoring: 50 };
       for (let kill = 0; kill < kills; kill++) {
         await leader.putUntilCompacted(before.lastIndex);
         running = start();
-        const phase = numbers.once(2) ? "arriving" : "restoring";
+        const phase = random.once(2) ? "arriving" : "restoring";
         await running.reaches(phase);
-        await delay(numbers.below(Math.ceil(takesMs[phase] * 1.2)));
+        await delay(random.below(Math.ceil(takesMs[phase] * 1.2)));
         await running.kill();
         const after = examine(directory, leader, before);
         tally(report, `kills while ${phase}, after which ${describe(directory, before, after)}`);
@@ -88,7 +89,7 @@ export function installSweep(kills: number, seed: number): Promise<SweepReport> 
         }
         await running.kill();
         before = examine(directory, leader, after);
-        if (before.appliedIndex < leader.lastApplied) throw new Error("what was applied is gone");
+        if (before.appliedIndex < leader.lastApplied) throw new Error("applied entries were lost");
       }
     } finally {
       await running?.kill();
@@ -98,8 +99,8 @@ export function installSweep(kills: number, seed: number): Promise<SweepReport> 
   });
 }
 
-/** What is on the disk of the follower. */
-interface Found {
+/** The follower's on-disk state. */
+interface DiskState {
   readonly hardState: HardState;
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -107,7 +108,7 @@ interface Found {
   readonly appliedIndex: number;
 }
 
-function describe(directory: string, before: Found, after: Found): string {
+function describe(directory: string, before: DiskState, after: DiskState): string {
   if (after.revision > before.revision) return "the store has the new state";
   if (after.firstIndex > before.firstIndex) {
     return "the log has the snapshot, the store the old state";
@@ -117,18 +118,18 @@ function describe(directory: string, before: Found, after: Found): string {
     : "log and store have the old state";
 }
 
-/** Whether a snapshot is there that was whole. */
+/** Whether the directory contains a fully received snapshot. */
 function arrived(directory: string): boolean {
-  const folder = join(directory, "snapshots");
-  return existsSync(folder) && readdirSync(folder).some((name) => name.endsWith(".snapshot"));
+  const snapshots = join(directory, "snapshots");
+  return existsSync(snapshots) && readdirSync(snapshots).some((name) => name.endsWith(".snapshot"));
 }
 
 function appliedIndexOf(database: Connection): number {
   return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number;
 }
 
-/** Verifies what is on the disk. @throws when it is unsound, a mix, or older than `before`. */
-function examine(directory: string, leader: Leader, before?: Found): Found {
+/** Reads the on-disk state. Throws if it is corrupt, inconsistent or older than `before`. */
+function examine(directory: string, leader: Leader, before?: DiskState): DiskState {
   const path = join(directory, "kv.db");
   const appliedInStore = () => withReadOnlyConnection(path, appliedIndexOf);
   const hasReceivedSnapshot = (regionId: number, index: number, term: number) =>
@@ -153,12 +154,12 @@ function examine(directory: string, leader: Leader, before?: Found): Found {
       revision < before.revision || appliedIndex < before.appliedIndex)
   ) {
     const now = { hardState, revision, appliedIndex };
-    throw new Error(`${JSON.stringify(now)} follows ${JSON.stringify(before)}`);
+    throw new Error(`state regressed from ${JSON.stringify(before)} to ${JSON.stringify(now)}`);
   }
   return { hardState, firstIndex, lastIndex, revision, appliedIndex };
 }
 
-/** A pair, without anything that the sweep does not foresee. */
+/** The fields of a key-value pair that the sweep can predict. */
 type Pair = readonly [key: string, create: number, mod: number, version: number, checksum: number];
 
 function pairsOf(path: string): Pair[] {
@@ -174,7 +175,7 @@ function pairsOf(path: string): Pair[] {
     ]));
 }
 
-/** The only voter, in this process; it puts numbered values, so that every state is known. */
+/** The only voter, run in this process. Its puts are numbered, so every state is predictable. */
 class Leader {
   readonly #node: Node;
   readonly #store: KvStore;
@@ -199,7 +200,7 @@ class Leader {
       transport,
       regions: [{ stateMachine: store, members: [{ peerId: 1, address: "127.0.0.1:1" }] }],
       tickMs: 20,
-      // Whoever is behind needs a snapshot.
+      // Compact aggressively, so that any lagging follower needs a snapshot.
       compaction: { entriesMax: 30, keepEntries: 1, laggingEntriesMax: 1, laggingBytesMax: 1 },
     });
     await node.read({ deadlineMs: DEADLINE_MS });
@@ -228,7 +229,7 @@ class Leader {
     for (const { index } of results) this.#indices.push(index);
   }
 
-  /** Puts until entries after `index` are gone from the log. */
+  /** Writes until the entry after `index` has been compacted. */
   async putUntilCompacted(index: number): Promise<void> {
     const deadline = performance.now() + DEADLINE_MS;
     do {
@@ -238,12 +239,12 @@ class Leader {
     } while (this.#node.status().firstIndex <= index + 1);
   }
 
-  /** @throws unless the pairs are the state of the revision, and that the one of the index. */
+  /** Throws unless the pairs match `revision` and `revision` matches `appliedIndex`. */
   checkState(found: readonly Pair[], revision: number, appliedIndex: number): void {
     const puts = revision - 1;
     const [last, next] = [this.#indices[puts - 1] ?? 0, this.#indices[puts] ?? Infinity];
     if (appliedIndex < last || appliedIndex >= next) {
-      throw new Error(`revision ${revision} is not the one of index ${appliedIndex}`);
+      throw new Error(`revision ${revision} does not match applied index ${appliedIndex}`);
     }
     const expected: Pair[] = [];
     for (let key = 0; key < Math.min(KEYS, puts); key++) {
@@ -252,7 +253,7 @@ class Leader {
       expected.push([keyOf(n), key + 2, n + 2, version, crc32(valueOf(n))]);
     }
     if (JSON.stringify(found) !== JSON.stringify(expected)) {
-      throw new Error(`the store of revision ${revision} does not hold the state of that revision`);
+      throw new Error(`the store's contents do not match revision ${revision}`);
     }
   }
 
@@ -269,13 +270,13 @@ function valueOf(n: number): Uint8Array {
   return new Uint8Array(VALUE_BYTES).fill(n).fill(n >> 8, 0, 100);
 }
 
-/** The process that is killed. */
+/** A follower running in a child process. */
 class Follower {
   readonly #process: ChildProcess;
   readonly #exited: Promise<void>;
   readonly #waiting = new Set<() => void>();
   #applied = -1;
-  /** When it came to what, by a monotonic clock in milliseconds. */
+  /** Start time of each phase, in monotonic milliseconds. */
   readonly #times: Partial<Record<Phase | "installed", number>> = {};
   #ended = false;
   #errors = "";
@@ -291,28 +292,28 @@ class Follower {
     this.#exited = new Promise((resolve) => child.once("close", () => resolve()));
     void this.#exited.then(() => {
       this.#ended = true;
-      this.#look();
+      this.#poll();
     });
     let partial = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       const lines = (partial + text).split("\n");
       partial = lines.pop() ?? "";
-      for (const line of lines) this.#take(line);
-      this.#look();
+      for (const line of lines) this.#handleLine(line);
+      this.#poll();
     });
   }
 
-  /** Resolves once it has come to a phase. */
+  /** Resolves once the follower has entered `phase`. */
   reaches(phase: Phase): Promise<void> {
-    return this.#until(() => this.#times[phase] !== undefined, `does not come to ${phase}`);
+    return this.#until(() => this.#times[phase] !== undefined, `did not start ${phase}`);
   }
 
-  /** Resolves once it has applied an index. */
+  /** Resolves once the follower has applied `index`. */
   applied(index: number): Promise<void> {
     return this.#until(() => this.#applied >= index, `does not reach index ${index}`);
   }
 
-  /** How long a phase took, in milliseconds, when it came to it. */
+  /** Returns the duration of a phase, or undefined if the phase has not completed. */
   tookMs(phase: Phase): number | undefined {
     const { arriving, restoring, installed } = this.#times;
     const [from, to] = phase === "arriving" ? [arriving, restoring] : [restoring, installed];
@@ -324,7 +325,7 @@ class Follower {
     await this.#exited;
   }
 
-  #take(line: string): void {
+  #handleLine(line: string): void {
     const now = performance.now();
     if (line === "arriving" || line === "restoring") this.#times[line] = now;
     else if (line.startsWith("applied ")) {
@@ -333,26 +334,26 @@ class Follower {
     }
   }
 
-  #look(): void {
-    for (const look of [...this.#waiting]) look();
+  #poll(): void {
+    for (const poll of [...this.#waiting]) poll();
   }
 
   #until(holds: () => boolean, problem: string): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         clearTimeout(timer);
-        this.#waiting.delete(look);
+        this.#waiting.delete(poll);
         settle();
       };
       const fail = (): void =>
         end(() => reject(new Error(`the follower ${problem}: ${this.#errors.slice(-2000)}`)));
-      const look = (): void => {
+      const poll = (): void => {
         if (holds()) end(resolve);
         else if (this.#ended) fail();
       };
       const timer = setTimeout(fail, DEADLINE_MS);
-      this.#waiting.add(look);
-      look();
+      this.#waiting.add(poll);
+      poll();
     });
   }
 }

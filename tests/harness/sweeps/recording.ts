@@ -1,6 +1,5 @@
 /**
- * Records what a scripted process does to its files, through `strace`: every write, truncation, sync,
- * creation, removal and renaming, in order, together with what it acknowledged.
+ * Records a process's file operations and acknowledgements, in order, with `strace`.
  *
  * @module
  */
@@ -17,10 +16,10 @@ const CALLS = [
 ];
 
 /**
- * Runs `command`, which works on the files `names` of `directory` (`.` for that itself), writes what it
- * acknowledges to `<directory>.acks`, and prints `done` in the end.
+ * Runs `command` and records its operations on `directory` and the files `names` in it. The command
+ * must write acknowledgements to `<directory>.acks` and finally print `done`.
  *
- * @throws when it fails, or a call is not understood.
+ * @throws if the command fails or the trace cannot be parsed.
  */
 export async function record(
   directory: string,
@@ -39,17 +38,16 @@ export async function record(
   return new Recording(directory).events(readFileSync(trace, "latin1"));
 }
 
-/** What the calls of a trace do to the files of a directory. */
+/** Parses `strace` output into disk events for one directory. */
 class Recording {
   readonly #directory: string;
-  /** Where files are written to that do not say so with each write. */
+  /** Current offset of each file, needed for `write` calls. */
   readonly #positions = new Map<string, number>();
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
-  /** The events in the text of a trace. */
   events(trace: string): DiskEvent[] {
     const events: DiskEvent[] = [];
     const unfinished = new Map<string, string>();
@@ -64,7 +62,7 @@ class Recording {
       const call = resumed === null ? rest : unfinished.get(thread) + resumed[1];
       const [, name, parameters, result] = /^(\w+)\((.*)\) += (-?\d+)/.exec(call) ?? [];
       if (name === undefined) {
-        throw new Error(`a line of the trace is unknown: ${call.slice(0, 200)}`);
+        throw new Error(`cannot parse trace line: ${call.slice(0, 200)}`);
       }
       if (Number(result) >= 0) events.push(...this.#eventsOf(name, parameters, Number(result)));
     }
@@ -72,7 +70,7 @@ class Recording {
   }
 
   #eventsOf(call: string, parameters: string, result: number): DiskEvent[] {
-    // Strings (of hexadecimal escapes) and the path behind a descriptor, then plain numbers.
+    // Extract the hex-escaped strings, the last numeric argument and the descriptor's path.
     const texts = [...parameters.matchAll(/"([^"]*)"/g)].map(([, text]) => unescape(text));
     const last = Number(parameters.split(",").at(-1));
     const open = unescape(/<([^>]*)>/.exec(parameters)?.[1] ?? "").toString();

@@ -1,7 +1,6 @@
 /**
- * A log as a killed process leaves it whose last sync had failed: its write-ahead log ends with a
- * transaction that may be in the system's memory alone. Whoever goes on from there must not lose what
- * is acknowledged later when that memory is lost.
+ * Simulates the log of a process killed after a failed sync: the last WAL transaction may exist
+ * only in the page cache. Writes acknowledged after the restart must survive losing that cache.
  *
  * @module
  */
@@ -14,7 +13,7 @@ import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { type FileEvent, partlySynced } from "./disk_model.ts";
 import { IDENTITY } from "./workload.ts";
 
-/** Entries that the killed process has written, each in a transaction of its own. */
+/** Number of entries written before the kill, one per transaction. */
 const ENTRIES = 8;
 
 const [DATABASE, LOG] = ["raft.db", "raft.db-wal"];
@@ -31,8 +30,8 @@ function appendStep(node: SqliteNodeStorage): Promise<void> {
   return region.append({ entries: [createEntry({ index, term: 1, command })] });
 }
 
-/** Leaves such a log in `directory`; returns what of it is on the disk, as what happened there. */
-export async function leaveLog(directory: string): Promise<FileEvent[]> {
+/** Creates the crashed log in `directory`. Returns events that describe its durable part. */
+export async function createCrashedLog(directory: string): Promise<FileEvent[]> {
   const live = `${directory}-live`;
   const node = await openLog(live);
   await node.createRegion({ regionId: 1, peerId: 1 });
@@ -46,21 +45,21 @@ export async function leaveLog(directory: string): Promise<FileEvent[]> {
   return partlySynced(directory, DATABASE, syncedBytes);
 }
 
-/** Goes on with so many entries, and says when the log is open and each acknowledged. */
+/** Opens the log and appends `steps` entries, reporting the open and each acknowledgement. */
 export async function continueLog(
   directory: string,
   steps: number,
-  say: (what: string | number) => void,
+  emit: (what: string | number) => void,
 ): Promise<void> {
   const node = await openLog(directory);
-  say("open");
+  emit("open");
   for (let step = 1; step <= steps; step++) {
     await appendStep(node);
-    say(step);
+    emit(step);
   }
 }
 
-/** How many steps the log in `directory` has, after what was left. @throws when it cannot be opened or lacks an entry that was synced. */
+/** Counts the entries added since the crash. Throws if opening fails or a synced entry is lost. */
 export async function restartStepOf(directory: string): Promise<number> {
   const node = await openLog(directory);
   try {

@@ -1,15 +1,14 @@
 /**
- * Corruption sweep of a snapshot that has arrived: each block of its file, and each field of the footer,
- * is damaged in turn, or the file is cut off there. What must follow depends on how far the follower
- * was, whose life `follower_script.ts` describes:
+ * Corruption sweep of a received snapshot: corrupts or truncates the file at each block and footer
+ * field. The required outcome depends on the follower's progress:
  *
- * - The log begins after the snapshot, and the process ended before the state was restored: `verify`
- *   finds the damage and names the file; the node refuses to start, and alters nothing, so that with the
- *   intact file it starts and comes to the end of the script.
- * - The log does not know of it: it is no problem, the node starts without it, and the leader sends anew.
- * - It is damaged just before the running node restores from it: the node stops, or has read enough.
+ * - Crashed after the log recorded the snapshot but before the restore: `verify` names the corrupt
+ *   file, and startup fails without changing anything. With the intact file, the node recovers.
+ * - Crashed before the log recorded the snapshot: the node ignores the file and the leader resends
+ *   it.
+ * - Running and about to restore: the node stops, unless it never reads the corrupt bytes.
  *
- * A state other than that of one index fails the sweep.
+ * The store must always match its applied index.
  *
  * @module
  */
@@ -30,11 +29,11 @@ import { corruptedCopy, type Target } from "./corrupt.ts";
 import { Follower, writeSnapshots } from "./follower.ts";
 import { examine, problemsOf } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS, type Step } from "./follower_script.ts";
-import { count as tally, Numbers, type SweepReport, withDirectory } from "./sweep.ts";
+import { SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
 
 const BLOCK_BYTES = 4096;
 
-/** The fields of the footer by their lengths, see `src/node/snapshots/snapshot_file.ts`. */
+/** Length of each footer field in bytes. See `src/node/snapshots/snapshot_file.ts`. */
 const FOOTER_FIELDS = { magic: 8, region: 8, index: 8, term: 8, bytes: 8, checksum: 4, own: 4 };
 
 /** How many steps come before the first snapshot of the script. */
@@ -42,40 +41,40 @@ const STEPS_BEFORE = SCRIPT.findIndex(({ kind }) => kind === "snapshot");
 
 const INSTALL = SCRIPT[STEPS_BEFORE] as Extract<Step, { kind: "snapshot" }>;
 
-/** The folders of a follower at three moments, and the snapshot's file among its snapshots. */
+/** Copies of the follower's data directory at three stages of snapshot installation. */
 interface Images {
-  /** Before the snapshot came. */
+  /** Before the snapshot is received. */
   readonly before: string;
-  /** When it has arrived, and the log does not know of it. */
+  /** The snapshot is received but not yet recorded in the log. */
   readonly arrived: string;
-  /** When the log begins after it, and the store is the one of before. */
+  /** The snapshot is recorded in the log, but the store is not yet restored. */
   readonly installing: string;
-  /** The name of its file. */
+  /** The snapshot's file name. */
   readonly file: string;
 }
 
-/** The content of the damaged file, and what damage that is. */
-interface Damage {
+/** Corrupted file content and a description of the corruption. */
+interface CorruptedFile {
   readonly content: Uint8Array;
-  readonly damage: string;
+  readonly corruption: string;
 }
 
-/** Runs the sweep with `kinds` damages a block or field. @throws when damage led to a wrong state. */
+/** Corrupts each block and footer field `kinds` times. Throws if a wrong state results. */
 export function snapshotSweep(kinds: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     await writeSnapshots(parent, SNAPSHOTS, false);
     const images = await makeImages(parent);
-    const numbers = new Numbers(seed);
+    const random = new SeededRandom(seed);
     const report: SweepReport = {};
     const moments = [examineInterrupted, examineUnknown, examineRunning];
-    const kept = join(images.installing, "snapshots");
-    for (const [number, target] of targetsOf(kept, images.file).entries()) {
+    const snapshotDir = join(images.installing, "snapshots");
+    for (const [number, target] of targetsOf(snapshotDir, images.file).entries()) {
       for (let kind = number; kind < number + kinds; kind++) {
-        const { content, damage } = corruptedOrCut(kept, target, kind, numbers);
+        const { content, corruption } = corruptedOrCut(snapshotDir, target, kind, random);
         for (const examineMoment of moments) {
           const copy = join(parent, "copy");
           const found = await examineMoment(images, copy, content, parent).catch((cause) => {
-            throw new Error(`${target.what} of ${target.file}, ${damage}: ${cause}`, { cause });
+            throw new Error(`${target.what} of ${target.file}, ${corruption}: ${cause}`, { cause });
           });
           tally(report, `snapshot's ${target.what.split(" ")[0]}: ${found}`);
           rmSync(copy, { recursive: true });
@@ -86,7 +85,7 @@ export function snapshotSweep(kinds: number, seed: number): Promise<SweepReport>
   });
 }
 
-/** Lets a follower live until it restores its store from the first snapshot. */
+/** Runs the script through the first snapshot, copying the data directory at each stage. */
 async function makeImages(parent: string): Promise<Images> {
   const [before, arrived, installing] = ["before", "arrived", "installing"].map((name) =>
     join(parent, name)
@@ -114,28 +113,28 @@ async function makeImages(parent: string): Promise<Images> {
   return { before, arrived, installing, file };
 }
 
-/** Lets something happen when the store is about to be restored: the log knows of the snapshot then. */
-function beforeRestoring({ store }: Follower, happens: () => void): void {
+/** Installs a hook that runs after the log records a snapshot and before the store restores it. */
+function beforeRestoring({ store }: Follower, hook: () => void): void {
   const restore = store.restore.bind(store);
   store.restore = (chunks, index) => {
-    happens();
+    hook();
     return restore(chunks, index);
   };
 }
 
-/** What a process that ends now leaves: an index of SQLite's is not of it. */
+/** Copies the files that a crash would leave, except SQLite's shared-memory WAL index. */
 function copyNode(from: string, to: string): void {
   mkdirSync(to);
   for (const name of ["raft.db", "raft.db-wal", "kv.db", "kv.db-wal"]) {
     if (existsSync(join(from, name))) copyFileSync(join(from, name), join(to, name));
   }
-  const kept = join(from, "snapshots");
-  if (existsSync(kept)) cpSync(kept, join(to, "snapshots"), { recursive: true });
+  const snapshotDir = join(from, "snapshots");
+  if (existsSync(snapshotDir)) cpSync(snapshotDir, join(to, "snapshots"), { recursive: true });
 }
 
-function targetsOf(kept: string, file: string): Target[] {
+function targetsOf(snapshotDir: string, file: string): Target[] {
   const footerBytes = Object.values(FOOTER_FIELDS).reduce((sum, bytes) => sum + bytes);
-  const end = readFileSync(join(kept, file)).length - footerBytes;
+  const end = readFileSync(join(snapshotDir, file)).length - footerBytes;
   const targets: Target[] = [];
   for (let offset = 0; offset < end; offset += BLOCK_BYTES) {
     const what = `block ${offset / BLOCK_BYTES + 1}`;
@@ -149,19 +148,26 @@ function targetsOf(kept: string, file: string): Target[] {
   return targets;
 }
 
-/** Neighbours are damaged in different ways, so that few damages show every kind. */
-function corruptedOrCut(kept: string, target: Target, kind: number, numbers: Numbers): Damage {
-  return kind % 5 === 4 ? cutCopy(kept, target) : corruptedCopy(kept, target, kind % 5, numbers);
+/** Applies one of the four kinds of corruption, or truncates the file at the target. */
+function corruptedOrCut(
+  snapshotDir: string,
+  target: Target,
+  kind: number,
+  random: SeededRandom,
+): CorruptedFile {
+  return kind % 5 === 4
+    ? cutCopy(snapshotDir, target)
+    : corruptedCopy(snapshotDir, target, kind % 5, random);
 }
 
-function cutCopy(kept: string, { file, offset }: Target): Damage {
+function cutCopy(snapshotDir: string, { file, offset }: Target): CorruptedFile {
   return {
-    content: new Uint8Array(readFileSync(join(kept, file))).subarray(0, offset),
-    damage: "cut off",
+    content: new Uint8Array(readFileSync(join(snapshotDir, file))).subarray(0, offset),
+    corruption: "truncated",
   };
 }
 
-/** The log begins after the snapshot, the store is behind. */
+/** Checks a restart in which the log has recorded the snapshot but the store is not restored. */
 async function examineInterrupted(
   { installing, file }: Images,
   copy: string,
@@ -173,23 +179,27 @@ async function examineInterrupted(
   copyNode(installing, copy);
   writeFileSync(path, content);
   expectFound(copy, path);
-  const refusal = await Follower.open(options).then(() => undefined, (error) => error);
-  if (!(refusal instanceof RaftError)) throw new Error(`it is not refused: ${refusal}`);
-  if (!refusal.message.includes(path)) throw new Error(`no file is named: ${refusal.message}`);
+  const rejection = await Follower.open(options).then(() => undefined, (error) => error);
+  if (!(rejection instanceof RaftError)) throw new Error(`expected a RaftError, got ${rejection}`);
+  if (!rejection.message.includes(path)) {
+    throw new Error(`error omits the path: ${rejection.message}`);
+  }
   expectFound(copy, path);
   copyFileSync(join(installing, "snapshots", file), path);
   const { step } = await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
   if (step !== STEPS_BEFORE + 1) throw new Error(`the log is that of step ${step}`);
-  return `found by verify and start, ${refusal.code}`;
+  return `found by verify and start, ${rejection.code}`;
 }
 
 function expectFound(directory: string, path: string): void {
   const problems = problemsOf(directory).join("\n");
-  if (!/the entries in between are missing/.test(problems)) throw new Error(`not found: ${problems}`);
+  if (!/the entries in between are missing/.test(problems)) {
+    throw new Error(`not found: ${problems}`);
+  }
   if (!problems.includes(path)) throw new Error(`no file is named: ${problems}`);
 }
 
-/** The log does not know of the snapshot: whatever its file holds, it is of no use. */
+/** Checks that a snapshot file that the log has not recorded is ignored. */
 async function examineUnknown(
   { arrived, file }: Images,
   copy: string,
@@ -199,10 +209,10 @@ async function examineUnknown(
   copyNode(arrived, copy);
   writeFileSync(join(copy, "snapshots", file), content);
   await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE, repeated: INSTALL });
-  return "not needed, and sent anew";
+  return "ignored and resent";
 }
 
-/** The node runs, and is about to read the file. */
+/** Checks corruption that occurs just before a running node reads the snapshot. */
 async function examineRunning(
   { before, installing, file }: Images,
   copy: string,
@@ -217,11 +227,11 @@ async function examineRunning(
   await follower.stop();
   if (error === undefined) {
     await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
-    return "not read by the node that runs";
+    return "not read by the running node";
   }
   if (!(error instanceof RaftError)) throw error;
-  if (!error.message.includes(path)) throw new Error(`no file is named: ${error.message}`);
+  if (!error.message.includes(path)) throw new Error(`error omits the path: ${error.message}`);
   copyFileSync(join(installing, "snapshots", file), path);
   await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
-  return `the node that runs stops, ${error.code}`;
+  return `the running node stops, ${error.code}`;
 }

@@ -1,7 +1,7 @@
 /**
- * A key-value store as a killed process leaves it whose last sync had failed: the end of its
- * write-ahead log may be in the system's memory alone. A checkpoint of whoever goes on from there copies
- * what that memory shows, and a power cut meanwhile must not leave a mix of two states.
+ * Simulates the store of a process killed after a failed sync: the tail of the WAL may exist only
+ * in the page cache. The next checkpoint copies that tail into the database, and a power failure
+ * during the checkpoint must not leave a mix of two states.
  *
  * @module
  */
@@ -10,27 +10,27 @@ import { copyFileSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { KvStore } from "../../../src/kv/mod.ts";
 import { type FileEvent, partlySynced } from "./disk_model.ts";
-import { answersOf, runStep } from "./store_workload.ts";
+import { responsesOf, runStep } from "./store_workload.ts";
 
-/** The steps of the killed process: to the last checkpoint, to the last sync, and in all. */
+/** The last checkpointed, synced and written steps before the kill. */
 const [CHECKPOINTED, SYNCED, WRITTEN] = [40, 41, 60];
 
 const [DATABASE, LOG] = ["kv.db", "kv.db-wal"];
 
-/** Everything is written at once, and checkpoints are left to the script. */
+/** Opens a store that commits every write and never checkpoints automatically. */
 function open(directory: string): KvStore {
   return KvStore.open({ directory, commitRows: 1, checkpointRows: 1_000_000 });
 }
 
-/** Leaves such a store in `directory`; returns what of it is on the disk, as what happened there. */
-export function leaveStore(directory: string): FileEvent[] {
+/** Creates the crashed store in `directory`. Returns events that describe its durable part. */
+export function createCrashedStore(directory: string): FileEvent[] {
   const live = `${directory}-live`;
   let store = open(live);
   let syncedBytes = 0;
   for (let step = 1; step <= WRITTEN; step++) {
     runStep(store, step);
     if (step === CHECKPOINTED) {
-      // So that the write-ahead log is as long as what follows.
+      // Reopen, so that the WAL contains only the following steps.
       store.close();
       store = open(live);
     }
@@ -44,21 +44,21 @@ export function leaveStore(directory: string): FileEvent[] {
 }
 
 /**
- * Goes on with so many steps, and says when the store is open and each step durable. Where it fails it is
- * closed, as a node does.
+ * Opens the store and runs `steps` steps, reporting the open and each durable step. Closes the
+ * store on failure, as a node does.
  */
 export function continueStore(
   directory: string,
   steps: number,
-  say: (what: string | number) => void,
+  emit: (what: string | number) => void,
 ): void {
   const store = open(directory);
-  say("open");
+  emit("open");
   try {
     for (let step = 1; step <= steps; step++) {
       runStep(store, WRITTEN + step);
       store.flush();
-      say(step);
+      emit(step);
     }
   } catch (error) {
     store.close();
@@ -66,35 +66,35 @@ export function continueStore(
   }
 }
 
-/** Whether the write-ahead log is still there. */
+/** Whether the store has a non-empty WAL. */
 export function hasLog(directory: string): boolean {
   const log = join(directory, LOG);
   return existsSync(log) && statSync(log).size > 0;
 }
 
-/** What a store answers after each number of steps, `more` of them after what was left. */
-export function storeAnswers(directory: string, more: number): string[] {
+/** Returns the expected responses after each step, including `more` steps after the crash. */
+export function expectedResponses(directory: string, more: number): string[] {
   const store = open(directory);
-  const answers = [answersOf(store)];
+  const responses = [responsesOf(store)];
   for (let step = 1; step <= WRITTEN + more; step++) {
     runStep(store, step);
-    answers.push(answersOf(store));
+    responses.push(responsesOf(store));
   }
   store.close();
-  return answers;
+  return responses;
 }
 
 /**
- * How many steps the store in `directory` has, after what was left.
+ * Counts the steps applied since the crash.
  *
- * @throws when it cannot be opened, lacks what was checkpointed, or answers what it never should.
+ * @throws if the store cannot be opened, has lost checkpointed data or returns wrong data.
  */
-export function storeStepOf(directory: string, answers: readonly string[]): number {
+export function storeStepOf(directory: string, responses: readonly string[]): number {
   const store = open(directory);
   try {
     const applied = store.lastApplied();
     if (applied < CHECKPOINTED) throw new Error(`${directory} is at index ${applied}`);
-    if (answersOf(store) !== answers[applied]) throw new Error(`${directory} shows a mix`);
+    if (responsesOf(store) !== responses[applied]) throw new Error(`${directory} is inconsistent`);
     return Math.max(0, applied - WRITTEN);
   } finally {
     store.close();

@@ -1,11 +1,13 @@
 /**
- * Corruption sweep of the key-value store: every page of `kv.db` and every frame of its write-ahead
- * log is damaged in turn, while the store is closed and while it is open. Then opening, `verify` or the
- * read finds it; or every answer is exactly as before, as the damage lies where nothing is; or the log
- * ends earlier, and every answer is what it was at an earlier index, from where the node's log goes on.
- * Any other answer fails the sweep, but for one that an open store gives: where the structure of a
- * page, which has no checksum, comes to hide rows while the store is open, they may be missing from an
- * answer, until the store is opened again or verified, which finds it. What is answered is true always.
+ * Corruption sweep of the key-value store: corrupts each page of `kv.db` and each WAL frame in
+ * turn, with the store closed and open. Only these outcomes pass:
+ *
+ * - Opening, `verify` or a read detects the corruption.
+ * - All responses are unchanged, because the bytes are unused.
+ * - The WAL is cut short and the store matches an earlier index, from which the Raft log is
+ *   replayed.
+ * - An open store omits rows because the page structure, which has no checksum, is corrupt. The
+ *   returned rows must be correct, and `verify` must detect the corruption.
  *
  * @module
  */
@@ -15,26 +17,26 @@ import { join } from "node:path";
 import { KvCorruptError, KvStorageError, KvStore, verifyStore } from "../../../src/kv/mod.ts";
 import { withReadOnlyPath } from "../../../src/storage/sqlite/mod.ts";
 import { corruptedCopy, type Target, targetsOf } from "./corrupt.ts";
-import { answersOf, runStep } from "./store_workload.ts";
-import { count as tally, Numbers, type SweepReport, withDirectory } from "./sweep.ts";
+import { responsesOf, runStep } from "./store_workload.ts";
+import { SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
 
 const FILES = ["kv.db", "kv.db-wal"];
 const STEPS = 120;
 
-/** Few pages are kept in memory, and everything is written at once. */
+/** Minimal page cache, and a commit after every write. */
 const LIMITS = { cacheBytes: 1, commitRows: 1, checkpointRows: 1_000_000 };
 
-/** Runs the sweep with `kinds` damages a page. @throws when damage led to a wrong answer. */
+/** Corrupts each page and frame `kinds` times. Throws if the store returns wrong data. */
 export function storeSweep(kinds: number, seed: number): Promise<SweepReport> {
   return withDirectory((parent) => {
-    const numbers = new Numbers(seed);
+    const random = new SeededRandom(seed);
     const report: SweepReport = {};
     for (const closed of [true, false]) {
       const image = join(parent, `image-${closed}`);
-      const answers = makeImage(join(parent, `live-${closed}`), image, closed);
+      const responses = makeImage(join(parent, `live-${closed}`), image, closed);
       for (const target of targetsOf(image, FILES)) {
         for (let kind = 0; kind < kinds; kind++) {
-          const { content, damage } = corruptedCopy(image, target, kind, numbers);
+          const { content, corruption } = corruptedCopy(image, target, kind, random);
           const copy = join(parent, "copy");
           const examined = closed && target.file === FILES[0]
             ? [examineClosed, examineOpen]
@@ -43,10 +45,12 @@ export function storeSweep(kinds: number, seed: number): Promise<SweepReport> {
             mkdirSync(copy);
             copyFiles(image, copy);
             try {
-              const found = examine(copy, target, content, answers);
+              const found = examine(copy, target, content, responses);
               tally(report, `store's ${target.what.split(" ")[0]}: ${found}`);
             } catch (cause) {
-              throw new Error(`${target.what} of ${target.file}, ${damage}: ${cause}`, { cause });
+              throw new Error(`${target.what} of ${target.file}, ${corruption}: ${cause}`, {
+                cause,
+              });
             }
             rmSync(copy, { recursive: true });
           }
@@ -64,63 +68,63 @@ function copyFiles(from: string, to: string): void {
 }
 
 /**
- * The files of a store, closed, or with its second half in the write-ahead log alone; and what it
- * answered after each step.
+ * Runs the workload, copies the store's files to `image` and returns the responses after each step.
+ * Unless `closed`, the second half of the steps is only in the WAL.
  */
 function makeImage(live: string, image: string, closed: boolean): string[] {
   const store = KvStore.open({ directory: live, ...LIMITS });
-  const answers = [answersOf(store)];
+  const responses = [responsesOf(store)];
   for (let step = 1; step <= STEPS; step++) {
     runStep(store, step);
-    answers.push(answersOf(store));
+    responses.push(responsesOf(store));
     if (step === STEPS / 2) store.flush();
   }
   if (closed) store.close();
   mkdirSync(image);
   copyFiles(live, image);
   store.close();
-  return answers;
+  return responses;
 }
 
-/** What the tools and an opened store make of the damage. @throws when an answer is wrong. */
+/** Corrupts a closed store, then verifies and reads it. Throws on a wrong response. */
 function examineClosed(
   copy: string,
   target: Target,
   content: Uint8Array,
-  answers: readonly string[],
+  responses: readonly string[],
 ): string {
   writeFileSync(join(copy, target.file), content);
   let problems = 0;
   withReadOnlyPath(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
-  const found = answersUnlessRejected(() => KvStore.open({ directory: copy, ...LIMITS }));
+  const found = responsesUnlessRejected(() => KvStore.open({ directory: copy, ...LIMITS }));
   if (found === undefined) {
-    if (problems === 0) throw new Error("it is refused, but verify finds nothing");
+    if (problems === 0) throw new Error("the store fails, but verify reports no problem");
     return "found by open and verify";
   }
-  const step = answers.indexOf(found);
+  const step = responses.indexOf(found);
   if (step < 0 || (step < STEPS && target.file === FILES[0])) {
-    throw new Error(`a wrong answer: ${difference(found, answers[STEPS])}`);
+    throw new Error(`wrong response: ${difference(found, responses[STEPS])}`);
   }
   if (problems > 0) return "found by verify";
-  return step === STEPS ? "where nothing is stored" : "the log ends there; the node's goes on";
+  return step === STEPS ? "where nothing is stored" : "rolled back to an earlier index";
 }
 
-/** What a store answers whose file is damaged while it is open. @throws when an answer is wrong. */
+/** Corrupts an open store, then reads it. Throws on a wrong response. */
 function examineOpen(
   copy: string,
   target: Target,
   content: Uint8Array,
-  answers: readonly string[],
+  responses: readonly string[],
 ): string {
-  const found = answersUnlessRejected(() => {
+  const found = responsesUnlessRejected(() => {
     const store = KvStore.open({ directory: copy, ...LIMITS });
     writeFileSync(join(copy, target.file), content);
     return store;
   });
   if (found === undefined) return "found by a read of the open store";
-  if (found === answers[STEPS]) return "where the open store reads nothing, or has it in memory";
-  if (!isPartOf(JSON.parse(found), JSON.parse(answers[STEPS]))) {
-    throw new Error(`a wrong answer of an open store: ${difference(found, answers[STEPS])}`);
+  if (found === responses[STEPS]) return "where the open store reads nothing, or has it in memory";
+  if (!isPartOf(JSON.parse(found), JSON.parse(responses[STEPS]))) {
+    throw new Error(`wrong response from an open store: ${difference(found, responses[STEPS])}`);
   }
   let problems = 0;
   withReadOnlyPath(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
@@ -129,10 +133,10 @@ function examineOpen(
 }
 
 /**
- * Whether answers only lack pairs: a row that its page's own structure hides has no checksum that
- * could tell.
+ * Whether `found` differs from `expected` only by missing pairs. Row checksums cannot detect rows
+ * hidden by a corrupt page structure.
  */
-function isPartOf(found: Answers, expected: Answers): boolean {
+function isPartOf(found: Responses, expected: Responses): boolean {
   const [applied, state, ranges] = found;
   return JSON.stringify([applied, state]) === JSON.stringify(expected.slice(0, 2)) &&
     ranges.every(({ revision, pairs }, i) => {
@@ -142,18 +146,18 @@ function isPartOf(found: Answers, expected: Answers): boolean {
     });
 }
 
-/** What {@linkcode answersOf} writes. */
-type Answers = [
+/** The parsed output of {@linkcode responsesOf}. */
+type Responses = [
   applied: number,
   state: unknown,
   ranges: { readonly revision: number; readonly pairs: readonly unknown[] }[],
 ];
 
-function answersUnlessRejected(open: () => KvStore): string | undefined {
+function responsesUnlessRejected(open: () => KvStore): string | undefined {
   let store: KvStore | undefined;
   try {
     store = open();
-    return answersOf(store);
+    return responsesOf(store);
   } catch (error) {
     if (error instanceof KvCorruptError || error instanceof KvStorageError) return undefined;
     throw error;
@@ -161,7 +165,7 @@ function answersUnlessRejected(open: () => KvStore): string | undefined {
     try {
       store?.close();
     } catch {
-      // Its last checkpoint may meet the damage.
+      // The final checkpoint may fail on the corruption.
     }
   }
 }

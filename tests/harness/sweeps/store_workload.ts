@@ -1,6 +1,6 @@
 /**
- * A script for a key-value store alone: puts and deletions over few keys, some of values longer than a
- * page, and changes of the node's own state.
+ * A scripted workload for the key-value store: puts and deletes on a few keys, some with values
+ * larger than a page, and updates to session rows.
  *
  * @module
  */
@@ -19,7 +19,7 @@ const KEYS = 40;
 const utf8 = new TextEncoder();
 const text = new TextDecoder();
 
-/** Applies the step of this number, which is the index of its command as well. */
+/** Applies one step. The step number is also the command's log index. */
 export function runStep(store: KvStore, step: number): void {
   const key = utf8.encode(`key-${String(step * 17 % KEYS).padStart(3, "0")}-of-some-length`);
   // Some values are longer than a page.
@@ -35,8 +35,8 @@ export function runStep(store: KvStore, step: number): void {
   });
 }
 
-/** All that a store answers, of every kind, now and at past revisions, as a text. */
-export function answersOf(store: KvStore): string {
+/** Serializes the store's responses to every kind of read, at current and past revisions. */
+export function responsesOf(store: KvStore): string {
   const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
   const reads = [{ ...all }, { ...all, keysOnly: true }, { ...all, countOnly: true }];
   const ranges = reads.map((read) => store.as(MEMBER).range(rangeRequest(read)));

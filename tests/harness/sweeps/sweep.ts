@@ -1,6 +1,6 @@
 /**
- * What the sweeps share: numbers from a seed, temporary directories, processes on the runtime at hand,
- * `strace`, and how a sweep is run as a task.
+ * Shared helpers for the sweeps: seeded random numbers, temporary directories, child processes,
+ * `strace` detection and the command line.
  *
  * @module
  */
@@ -13,24 +13,24 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { integer, task } from "../../../scripts/options.ts";
 
-/** How often something happened, by what it was. */
+/** Number of occurrences of each outcome. */
 export type SweepReport = Record<string, number>;
 
-/** Numbers that follow from a seed (a linear congruential generator). */
-export class Numbers {
+/** A seeded linear congruential generator. */
+export class SeededRandom {
   #state: number;
 
   constructor(seed: number) {
     this.#state = seed >>> 0;
   }
 
-  /** An integer from 0 to before `bound`. */
+  /** Returns an integer in `[0, bound)`. */
   below(bound: number): number {
     this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0;
     return Math.floor(this.#state / 2 ** 32 * bound);
   }
 
-  /** True once in `times`. */
+  /** Returns true with probability `1 / times`. */
   once(times: number): boolean {
     return this.below(times) === 0;
   }
@@ -46,14 +46,14 @@ export async function withDirectory<T>(work: (directory: string) => Promise<T>):
   }
 }
 
-/** The command line that runs a script of this directory on the runtime at hand. */
+/** Returns the command line that runs a script in this directory on the current runtime. */
 export function commandOf(script: string, args: readonly string[]): string[] {
   const path = fileURLToPath(new URL(script, import.meta.url));
   const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
   return [process.execPath, ...runtime, path, ...args];
 }
 
-/** How a process ended. */
+/** Exit status and output of a process. */
 export interface ProcessResult {
   readonly code: number | null;
   readonly signal: string | null;
@@ -61,7 +61,7 @@ export interface ProcessResult {
   readonly errors: string;
 }
 
-/** Runs a process to its end, with more in its environment; kills it after `deadlineMs`. */
+/** Runs a process with extra environment variables. Kills the process after `deadlineMs`. */
 export function runProcess(
   command: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -85,7 +85,7 @@ export function runProcess(
   });
 }
 
-/** Why `strace` cannot trace here, or false when it can. */
+/** Returns the reason that `strace` is unavailable, or false if it works. */
 export function straceMissing(): string | false {
   const { status, error } = spawnSync("strace", ["-f", "-o", "/dev/null", "true"]);
   if (error !== undefined) return "strace is not installed";
@@ -93,8 +93,8 @@ export function straceMissing(): string | false {
 }
 
 /**
- * Runs `sweep` as a task: `--count N` and `--seed N`, and where it can do several things at a time, or a
- * part, `--jobs N` and `--only TEXT`; prints its report, ends with 1 when it fails.
+ * Runs `sweep` with the command line's `--count`, `--seed`, `--jobs` and `--only` options and
+ * prints the report. Sets exit code 1 on failure.
  */
 export async function runAsTask(
   name: string,
@@ -121,7 +121,7 @@ export async function runAsTask(
   }
 }
 
-/** Counts one more of `what`. */
-export function count(report: SweepReport, what: string): void {
+/** Increments the counter for an outcome. */
+export function tally(report: SweepReport, what: string): void {
   report[what] = (report[what] ?? 0) + 1;
 }

@@ -1,7 +1,7 @@
 /**
- * The scripted run of the sweeps: a fixed series of writes of every kind over two regions. Run on
- * memory it tells the state after each step; a disk that was cut off, damaged or failing must show
- * one of these, and never one from before what was acknowledged.
+ * A scripted log workload with every kind of write, across two regions. Running it on in-memory
+ * storage gives the expected state after each step. After a fault, the disk must match one of these
+ * states, no older than the last acknowledged step.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import {
 } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
 
-/** Who the data of the run belongs to. */
+/** Cluster and node IDs of the workload's storage. */
 export const IDENTITY: NodeIdentity = { clusterId: "sweep", nodeId: 1 };
 
 /** Small limits, so that a short run has checkpoints and restarts of the write-ahead log. */
@@ -36,7 +36,7 @@ function entriesFrom(first: number, count: number, term: number, step: number): 
   return entries;
 }
 
-/** Does step `step`, from 0; every one is one transaction. */
+/** Runs one step (zero-based). Each step is a single transaction. */
 export async function runStep(node: NodeStorage, step: number): Promise<void> {
   if (step === 0) return void await node.createRegion({ regionId: 1, peerId: 1 });
   if (step === 1) {
@@ -49,7 +49,7 @@ export async function runStep(node: NodeStorage, step: number): Promise<void> {
   const last = one.lastIndex();
   switch (step % 8) {
     case 3:
-      // Replaces what is not committed.
+      // Overwrite the uncommitted entries.
       return await one.append({ entries: entriesFrom(commitIndex + 1, 2, term, step) });
     case 4: {
       const entries = entriesFrom(two.lastIndex() + 1, 3, two.lastIndex() + step, step);
@@ -81,7 +81,7 @@ export async function runStep(node: NodeStorage, step: number): Promise<void> {
   }
 }
 
-/** All that a node's storage says, as a text. */
+/** Serializes the full contents of a node's storage. */
 export function stateOf(node: NodeStorage): string {
   const regions = node.regionIds().map((regionId) => {
     const region = node.region(regionId) as RaftStorage;
@@ -103,7 +103,7 @@ export function stateOf(node: NodeStorage): string {
   );
 }
 
-/** The states before the first and after each of `steps` steps. */
+/** Returns the expected state initially and after each step. */
 export async function expectedStates(steps: number): Promise<string[]> {
   const node = new MemoryNodeStorage(IDENTITY);
   const states = [stateOf(node)];
@@ -114,12 +114,12 @@ export async function expectedStates(steps: number): Promise<string[]> {
   return states;
 }
 
-/** The step that the storage in `directory` is in. @throws when it cannot be opened or is in none. */
+/** Returns the step that the storage matches. Throws if opening fails or no step matches. */
 export async function stepOf(directory: string, states: readonly string[]): Promise<number> {
   const node = await SqliteNodeStorage.open({ directory, ...LIMITS, writer: "direct" });
   try {
     const step = states.lastIndexOf(stateOf(node));
-    if (step < 0) throw new Error(`${directory} holds a state that never was`);
+    if (step < 0) throw new Error(`${directory} matches no expected state`);
     return step;
   } finally {
     await node.close();

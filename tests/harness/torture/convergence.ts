@@ -1,6 +1,6 @@
 /**
- * What must be true once the faults have stopped: every member serves, and all have applied the same
- * and hold the same; and once they have stopped cleanly, that their files are sound.
+ * Checks that run after the faults stop: every member serves requests, all members converge on the
+ * same state, and their files verify after a clean shutdown.
  *
  * @module
  */
@@ -16,17 +16,17 @@ const CALL_DEADLINE_MS = 2_000;
 const PAUSE_MS = 50;
 const PAGE_KEYS = 1_000;
 
-/** Whom to wait for, and how. */
+/** Options for waiting on a cluster. */
 export interface Wait {
   readonly endpoints: readonly string[];
   readonly deadlineMs: number;
-  /** Throws when waiting is in vain. */
+  /** Called between attempts. Throws to abort the wait. */
   readonly check: () => void;
-  /** Who asks, where users count. */
+  /** Required if authentication is enabled. */
   readonly credentials?: Credentials;
 }
 
-/** What one member has. */
+/** A member's Raft status and a summary of its store. */
 export interface MemberState {
   readonly endpoint: string;
   readonly leader: number;
@@ -38,7 +38,7 @@ export interface MemberState {
   readonly hash: string;
 }
 
-/** Waits until every member answers a linearizable read. Returns how long that took. */
+/** Waits until every member serves a linearizable read. Returns the elapsed milliseconds. */
 export async function untilAllServe(wait: Wait): Promise<number> {
   const start = performance.now();
   await withClients(wait, (clients) =>
@@ -58,7 +58,7 @@ export async function untilEqual(wait: Wait): Promise<readonly MemberState[]> {
   return await withClients(wait, (clients) =>
     untilDone(
       wait,
-      () => `the members do not come to the same state: ${JSON.stringify(seen)}`,
+      () => `the members have not converged: ${JSON.stringify(seen)}`,
       async () => {
         seen = await Promise.all(
           clients.map((client, at) => stateOf(client, wait.endpoints[at])),
@@ -68,10 +68,10 @@ export async function untilEqual(wait: Wait): Promise<readonly MemberState[]> {
     ));
 }
 
-/** What `flaredb storage verify` finds wrong with the data of stopped nodes. */
-export async function storageProblems(folders: readonly string[]): Promise<string[]> {
-  const reports = await Promise.all(folders.map(async (folder) => {
-    const [program, args] = selfCommand(["storage", "verify", folder]);
+/** Runs `flaredb storage verify` on the data of stopped nodes and returns the problems. */
+export async function storageProblems(directories: readonly string[]): Promise<string[]> {
+  const reports = await Promise.all(directories.map(async (directory) => {
+    const [program, args] = selfCommand(["storage", "verify", directory]);
     try {
       await promisify(execFile)(program, [...args]);
       return [];
@@ -83,8 +83,8 @@ export async function storageProblems(folders: readonly string[]): Promise<strin
   return reports.flat();
 }
 
-function isEqual(one: MemberState, other: MemberState): boolean {
-  return JSON.stringify({ ...one, endpoint: "" }) === JSON.stringify({ ...other, endpoint: "" });
+function isEqual(state: MemberState, other: MemberState): boolean {
+  return JSON.stringify({ ...state, endpoint: "" }) === JSON.stringify({ ...other, endpoint: "" });
 }
 
 async function stateOf(client: EtcdClient, endpoint: string): Promise<MemberState> {
@@ -110,7 +110,7 @@ function text(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
-/** A client of each member. They stay, as each login would change the log. */
+/** Runs `body` with one client per member. Clients are reused because logins append to the log. */
 async function withClients<T>(
   { endpoints, credentials }: Wait,
   body: (clients: readonly EtcdClient[]) => Promise<T>,
@@ -126,7 +126,7 @@ async function withClients<T>(
   }
 }
 
-/** Waits until a condition gives something; what it throws of the etcd API means that it does not yet. */
+/** Polls `condition` until it returns a value, retrying on `EtcdError`. */
 export async function untilDone<T>(
   { deadlineMs, check }: Wait,
   what: () => string,

@@ -1,6 +1,5 @@
 /**
- * The faults, each as what it does to the cluster and for how long. Most look for the leader, as that
- * is where they hurt.
+ * The faults that the nemesis injects. Most target the leader, where they are most disruptive.
  *
  * @module
  */
@@ -11,22 +10,22 @@ import { ELECTION_TIMEOUT_MS, type TortureCluster } from "./cluster.ts";
 import { removeAndAdd, replaceLost } from "./membership.ts";
 import type { PathFault } from "./network.ts";
 
-/** A fault about to happen. */
+/** A fault that is ready to inject. */
 export interface Fault {
-  /** For people. */
+  /** Description for the fault log. */
   readonly text: string;
-  /** Nodes whose process it stops or ends, or `MEMBERS`; no two such faults meet on one of them. */
+  /** Nodes that the fault pauses or kills, or `MEMBERS`. Concurrent faults never share an entry. */
   readonly processes: readonly number[];
-  /** In milliseconds; 0 for what happens in a moment. */
+  /** Zero for an instantaneous fault. */
   readonly durationMs: number;
-  /** Begins it. Resolves with what ends it. */
+  /** Injects the fault and returns a function that heals it. */
   begin(cluster: TortureCluster): Heal | Promise<Heal>;
 }
 
-/** Ends a fault; a promise resolves when other faults of processes may follow. */
+/** Heals a fault. A returned promise resolves when the affected nodes may be targeted again. */
 export type Heal = () => void | Promise<unknown>;
 
-/** Stands among a fault's processes for the list of members: one change of that at a time. */
+/** Pseudo node ID in {@linkcode Fault.processes} that serializes membership changes. */
 export const MEMBERS = 0;
 
 /** The kinds of faults. */
@@ -52,12 +51,12 @@ export type FaultKind = (typeof FAULT_KINDS)[number];
 const TRANSFER_DEADLINE_MS = 1_000;
 const NOTHING: Heal = () => {};
 
-/** Draws the facts of a fault of a kind. */
-export function drawFault(kind: FaultKind, chance: RandomStream, cluster: TortureCluster): Fault {
+/** Creates a fault of the given kind with random targets and duration. */
+export function drawFault(kind: FaultKind, random: RandomStream, cluster: TortureCluster): Fault {
   const { ids, leader } = cluster;
-  const victim = leader !== 0 && chance.hits(600) ? leader : chance.pick(ids);
+  const victim = leader !== 0 && random.hits(600) ? leader : random.pick(ids);
   const others = ids.filter((id) => id !== victim);
-  const other = chance.pick(others);
+  const other = random.pick(others);
   const onNetwork = (text: string, durationMs: number, faults: PathFault[]): Fault => ({
     text,
     processes: [],
@@ -67,36 +66,34 @@ export function drawFault(kind: FaultKind, chance: RandomStream, cluster: Tortur
   switch (kind) {
     case "partition": {
       const paths = others.flatMap((id) => [held(victim, id), held(id, victim)]);
-      const fault = onNetwork(`node ${victim} is cut off`, chance.between(500, 4_000), paths);
-      return chance.hits(500) ? fault : resetAfter(fault, [victim, others]);
+      const fault = onNetwork(`node ${victim} is cut off`, random.between(500, 4_000), paths);
+      return random.hits(500) ? fault : resetAfter(fault, [victim, others]);
     }
     case "one-way partition": {
-      const inward = chance.hits(500);
+      const inward = random.hits(500);
       const paths = others.map((id) => inward ? held(id, victim) : held(victim, id));
-      const text = `node ${victim} ${inward ? "hears nobody" : "is not heard"}`;
-      return onNetwork(text, chance.between(500, 4_000), paths);
+      const text = `node ${victim} cannot ${inward ? "receive" : "send"}`;
+      return onNetwork(text, random.between(500, 4_000), paths);
     }
     case "cut path": {
       const paths = [held(victim, other), held(other, victim)];
       const text = `nodes ${victim} and ${other} do not reach each other`;
-      return onNetwork(text, chance.between(500, 4_000), paths);
+      return onNetwork(text, random.between(500, 4_000), paths);
     }
     case "delay": {
-      const delayMs = chance.skewed(5, 300);
-      const jitterMs = chance.skewed(0, 300);
+      const delayMs = random.skewed(5, 300);
+      const jitterMs = random.skewed(0, 300);
       const slow = (from: number, to: number): PathFault => ({
         ...{ from, to, held: false },
         ...{ delayMs, jitterMs },
       });
       const paths = others.flatMap((id) => [slow(victim, id), slow(id, victim)]);
-      const text = `what node ${victim} sends and gets takes ${delayMs} to ${
-        delayMs + jitterMs
-      } ms`;
-      return onNetwork(text, chance.between(500, 4_000), paths);
+      const text = `traffic of node ${victim} is delayed by ${delayMs} to ${delayMs + jitterMs} ms`;
+      return onNetwork(text, random.between(500, 4_000), paths);
     }
     case "stall": {
       const paths = [held(victim, other)];
-      return onNetwork(`the path ${victim} to ${other} stalls`, chance.between(100, 2_000), paths);
+      return onNetwork(`the path ${victim} to ${other} stalls`, random.between(100, 2_000), paths);
     }
     case "reset":
       return {
@@ -110,21 +107,21 @@ export function drawFault(kind: FaultKind, chance: RandomStream, cluster: Tortur
       };
     case "transfer":
       return {
-        text: `leadership is to pass to node ${other}`,
+        text: `leadership transfer to node ${other}`,
         processes: [],
         durationMs: 0,
         begin: () => transfer(cluster, other),
       };
     case "pause":
-      return pause(victim, chance.between(ELECTION_TIMEOUT_MS, 3 * ELECTION_TIMEOUT_MS));
+      return pause(victim, random.between(ELECTION_TIMEOUT_MS, 3 * ELECTION_TIMEOUT_MS));
     case "kill":
-      return kill([victim], chance.skewed(0, 3_000), chance.hits(300));
+      return kill([victim], random.skewed(0, 3_000), random.hits(300));
     case "absence":
-      return absence(victim, chance.between(3_000, 8_000));
+      return absence(victim, random.between(3_000, 8_000));
     case "kill all":
-      return kill(ids, chance.skewed(0, 500), chance.hits(300));
+      return kill(ids, random.skewed(0, 500), random.hits(300));
     case "lost disk":
-      return loseDisk(victim, chance.skewed(0, 3_000));
+      return loseDisk(victim, random.skewed(0, 3_000));
     case "removal":
       return {
         text: `member ${victim} is removed, and another one added`,
@@ -135,16 +132,16 @@ export function drawFault(kind: FaultKind, chance: RandomStream, cluster: Tortur
   }
 }
 
-/** The path from one node to another passes nothing. */
+/** Returns a fault that blocks traffic from one node to another. */
 export function held(from: number, to: number): PathFault {
   return { from, to, held: true, delayMs: 0, jitterMs: 0 };
 }
 
-/** What was under way when it heals is lost, with its connections. */
+/** Makes a fault reset the victim's connections when it heals, dropping data in flight. */
 function resetAfter(fault: Fault, [victim, others]: [number, readonly number[]]): Fault {
   return {
     ...fault,
-    text: `${fault.text}, with its connections`,
+    text: `${fault.text}, then its connections are reset`,
     begin: async (cluster) => {
       const end = await fault.begin(cluster);
       return () => {
@@ -155,7 +152,7 @@ function resetAfter(fault: Fault, [victim, others]: [number, readonly number[]])
   };
 }
 
-/** Asks any member, which may not know who leads, or be of no help. */
+/** Requests a leadership transfer through any member, ignoring etcd errors. */
 async function transfer(cluster: TortureCluster, target: number): Promise<Heal> {
   const client = new EtcdClient({
     endpoints: cluster.endpoints,
@@ -173,7 +170,7 @@ async function transfer(cluster: TortureCluster, target: number): Promise<Heal> 
 
 function pause(id: number, durationMs: number): Fault {
   return {
-    text: `node ${id} stands still`,
+    text: `node ${id} is paused`,
     processes: [id],
     durationMs,
     begin: (cluster) => {
@@ -183,8 +180,8 @@ function pause(id: number, durationMs: number): Fault {
   };
 }
 
-/** @param again whether what follows may strike while they start. */
-function kill(ids: readonly number[], durationMs: number, again: boolean): Fault {
+/** Kills and restarts nodes. If `interruptible`, later faults may hit them during startup. */
+function kill(ids: readonly number[], durationMs: number, interruptible: boolean): Fault {
   return {
     text: ids.length === 1 ? `node ${ids[0]} is killed` : `nodes ${ids.join(", ")} are killed`,
     processes: ids,
@@ -193,19 +190,22 @@ function kill(ids: readonly number[], durationMs: number, again: boolean): Fault
       await Promise.all(ids.map((id) => cluster.kill(id)));
       return () => {
         const serving = Promise.all(ids.map((id) => cluster.startNode(id)));
-        return again ? undefined : serving;
+        return interruptible ? undefined : serving;
       };
     },
   };
 }
 
-/** Long enough to need a snapshot; not while members change, as then nothing would be served. */
+/**
+ * Keeps a node down long enough to need a snapshot. Excludes membership changes, because the
+ * combination would make the cluster unavailable.
+ */
 function absence(id: number, durationMs: number): Fault {
-  const text = `node ${id} is killed and stays away`;
+  const text = `node ${id} is killed and stays down`;
   return { ...kill([id], durationMs, false), text, processes: [MEMBERS, id] };
 }
 
-/** The others vote without it until another member has its place. */
+/** Kills a node and deletes its data. Healing replaces the node with a new member. */
 function loseDisk(id: number, durationMs: number): Fault {
   return {
     text: `node ${id} is killed and its disk is gone`,

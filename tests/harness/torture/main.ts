@@ -36,7 +36,7 @@ function parseOptions(args: readonly string[]): TortureOptions {
     )
     .option("--clients <n>", "concurrent clients", integer(1), 10)
     .option("--keys <n>", "keys in use at a time", integer(1), 6)
-    .option("--folder <dir>", "parent of the run's directory, which is kept on failure")
+    .option("--directory <dir>", "parent of the run's directory, which is kept on failure")
     .option("--keep", "also keep the directory on success")
     .parse(args, { from: "user" });
   const start = performance.now();
@@ -49,14 +49,14 @@ function parseOptions(args: readonly string[]): TortureOptions {
 function describe(report: TortureReport): string {
   const faults = Object.entries(report.faults).map(([kind, count]) => `${count} ${kind}`);
   return [
-    `sound: ${report.operations} operations in ${report.rounds} rounds, linearizable`,
-    `  ${report.unknown} of unknown outcome, beside ${report.failed} that failed without effect`,
+    `passed: ${report.operations} operations in ${report.rounds} rounds, linearizable`,
+    `  ${report.unknown} with unknown outcome, ${report.failed} failed without effect`,
     `  faults for ${(report.faultMs / 1000).toFixed(0)} s: ${faults.join(", ")}`,
     `  ${report.elections} elections, ${report.appliedIndex} entries applied`,
     `  snapshots: ${report.snapshotsToLagging} to members too far behind, ` +
-    `${report.snapshotsToNew} to new ones; ${report.snapshotsResumed} gone on with after a kill`,
+    `${report.snapshotsToNew} to new members, ${report.snapshotsResumed} resumed after a kill`,
     `  ${report.membersChanged} members changed`,
-    `  longest time without an answer ${report.longestSilenceMs.toFixed(0)} ms, longest recovery ` +
+    `  longest unavailability ${report.longestSilenceMs.toFixed(0)} ms, longest recovery ` +
     `after the faults ${report.longestRecoveryMs.toFixed(0)} ms`,
     `  histories checked in ${report.checkMs.toFixed(0)} ms, ${report.checkSteps} steps`,
   ].join("\n");

@@ -1,6 +1,6 @@
 /**
- * The operator, who changes members while the faults go on: calls fail or stay without an answer, so
- * each step looks first at who the members are by now, and is tried until it succeeds.
+ * Changes membership while faults are active. Calls can fail or time out, so each step lists the
+ * current members first and is retried until it succeeds.
  *
  * @module
  */
@@ -14,38 +14,38 @@ import { until } from "../wait.ts";
 const CALL_DEADLINE_MS = 2_000;
 const PAUSE_MS = 100;
 
-/** How long a member that was removed has to find that out. */
-const FAREWELL_MS = 5_000;
+/** Time allowed for a removed member to learn of its removal. */
+const REMOVAL_TIMEOUT_MS = 5_000;
 
-/** Adds a member in the place of one whose disk is gone, which takes its vote in the same step. */
+/** Replaces a member that lost its disk. The new member takes over the vote atomically. */
 export async function replaceLost(cluster: TortureCluster, lost: Member): Promise<void> {
   const { slot } = lost;
-  const [one, other] = slot.proxies;
-  const peer = formatAddress(lost.peer) === formatAddress(one) ? other : one;
+  const [primary, alternate] = slot.proxies;
+  const peer = formatAddress(lost.peer) === formatAddress(primary) ? alternate : primary;
   const url = `http://${formatAddress(peer)}`;
   let id = 0;
   await retry(cluster, async (client) => {
-    const members = await listed(client);
-    id ||= await added(client, members, url, { replaces: cluster.memberId(lost.id) });
+    const members = await listMembers(client);
+    id ||= await ensureMember(client, members, url, { replaces: cluster.memberId(lost.id) });
     if (!cluster.ids.includes(id)) void cluster.join(id, slot, peer);
     return hasVote(members, id) && !members.some((member) => member.nodeId === lost.id);
   });
 }
 
-/** Removes a member, and then adds another in its place: as a learner, which is promoted. */
+/** Removes a member, then adds a learner in its slot and promotes the learner. */
 export async function removeAndAdd(cluster: TortureCluster, id: number): Promise<void> {
   cluster.expectRemoval(id);
   await retry(cluster, async (client) => {
-    if (!(await listed(client)).some((member) => member.nodeId === id)) return true;
+    if (!(await listMembers(client)).some((member) => member.nodeId === id)) return true;
     await client.memberRemove(cluster.memberId(id));
     return true;
   });
-  const { slot, peer } = await cluster.retire(id, FAREWELL_MS);
+  const { slot, peer } = await cluster.retire(id, REMOVAL_TIMEOUT_MS);
   const url = `http://${formatAddress(peer)}`;
   let next = 0;
   await retry(cluster, async (client) => {
-    const members = await listed(client);
-    next ||= await added(client, members, url, { isLearner: true });
+    const members = await listMembers(client);
+    next ||= await ensureMember(client, members, url, { isLearner: true });
     if (!cluster.ids.includes(next)) void cluster.join(next, slot, peer);
     if (hasVote(members, next)) return true;
     await client.memberPromote(cluster.memberId(next));
@@ -54,15 +54,15 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
 }
 
 /**
- * Removes members that nobody runs: what a call without an answer has added, beside the one that was
- * added again. Resolves when the members are those of the cluster, and all vote.
+ * Removes members that have no process, which a timed-out and retried add can leave behind.
+ * Resolves when the member list matches the running nodes and all are voters.
  */
 export async function settleMembers(cluster: TortureCluster, wait: Wait): Promise<void> {
   const { ids, endpoints, credentials } = cluster;
   const client = new EtcdClient({ endpoints, credentials, deadlineMs: CALL_DEADLINE_MS });
   try {
-    await untilDone(wait, () => `the members are not ${ids}, all with a vote`, async () => {
-      const members = await listed(client);
+    await untilDone(wait, () => `the membership is not exactly the voters ${ids}`, async () => {
+      const members = await listMembers(client);
       const stray = members.find(({ nodeId }) => !ids.includes(nodeId));
       if (stray !== undefined) await client.memberRemove(stray.id);
       return stray === undefined && ids.every((id) => hasVote(members, id)) ? true : undefined;
@@ -72,12 +72,12 @@ export async function settleMembers(cluster: TortureCluster, wait: Wait): Promis
   }
 }
 
-async function listed(client: EtcdClient): Promise<readonly ListedMember[]> {
+async function listMembers(client: EtcdClient): Promise<readonly ListedMember[]> {
   return (await client.memberList()).members;
 }
 
-/** The id of the member with an address, which is added unless an earlier call has done so. */
-async function added(
+/** Returns the node ID of the member at `url`, adding the member if necessary. */
+async function ensureMember(
   client: EtcdClient,
   members: readonly ListedMember[],
   url: string,
@@ -91,7 +91,7 @@ function hasVote(members: readonly ListedMember[], id: number): boolean {
   return members.some((member) => member.nodeId === id && !member.isLearner);
 }
 
-/** Tries again whatever fails, until it is done or something happened that should not have. */
+/** Retries `step` until it returns true or the cluster records a problem. */
 async function retry(
   cluster: TortureCluster,
   step: (client: EtcdClient) => Promise<boolean>,

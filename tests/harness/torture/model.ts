@@ -1,28 +1,28 @@
 /**
- * What one key of an etcd does, as the specification that a history is checked against. Revisions are
- * the server's choice, so a revision is named here by the value that it wrote, which is unique; that
- * the revisions themselves make sense is checked apart, in `revisions.ts`.
+ * Sequential specification of one etcd key, for the linearizability checker. The server chooses
+ * revisions, so the model identifies a revision by the unique value that it wrote. `revisions.ts`
+ * checks the revision numbers.
  *
  * @module
  */
 
 import type { HistoryOperation, Model } from "../../../src/sim/mod.ts";
 
-/** What is compared. */
+/** The target of a comparison. */
 export type KeyField = "value" | "version" | "modRevision" | "createRevision";
 
-/** A comparison of the key with what a client knows of it. */
+/** A transaction comparison on the key. */
 export interface KeyCompare {
   readonly field: KeyField;
-  /** Of revisions and values, only whether they are the same. */
+  /** Revisions and values use only `=` and `!=`. */
   readonly operator: "=" | "!=" | "<" | ">";
-  /** A version; or the value, or that which the revision wrote: 0 for a key that does not exist. */
+  /** A version, a value, or the value written at the compared revision. 0 for a missing key. */
   readonly operand: number;
-  /** The revision that was sent, when that is compared. */
+  /** The actual revision sent in a revision comparison. */
   readonly revision?: number;
 }
 
-/** What is done to the key. */
+/** A read or write of the key. */
 export type KeyAction =
   | { readonly type: "get" }
   | { readonly type: "put"; readonly value: number }
@@ -36,7 +36,7 @@ export interface KeyInput {
   readonly else: KeyAction;
 }
 
-/** What was answered: whether the comparison held, and the key as it was before. */
+/** An operation's result: whether the comparison succeeded, and the key's previous state. */
 export interface KeyOutput {
   readonly succeeded: boolean;
   /** 0 when the key did not exist. */
@@ -53,7 +53,7 @@ export interface KeyState {
   readonly creator: number;
 }
 
-/** An operation of a history of keys. */
+/** An operation in a recorded history. */
 export type KeyOperation = HistoryOperation<KeyInput, KeyOutput>;
 
 const ABSENT: KeyState = { value: 0, version: 0, creator: 0 };
@@ -61,7 +61,7 @@ const ABSENT: KeyState = { value: 0, version: 0, creator: 0 };
 /** Gets the key. */
 export const GET: KeyAction = { type: "get" };
 
-/** The specification. An answer that is not known is accepted. */
+/** The model of a key. An unknown output matches any expected output. */
 export const KEY_MODEL: Model<KeyInput, KeyOutput, KeyState> = {
   partition: ({ key }) => key,
   initial: () => ABSENT,
@@ -83,7 +83,7 @@ export const KEY_MODEL: Model<KeyInput, KeyOutput, KeyState> = {
 function holds(state: KeyState, compare: KeyCompare | undefined): boolean {
   if (compare === undefined) return true;
   const { field, operator, operand } = compare;
-  // The value of a key that does not exist neither equals nor differs from any.
+  // A value comparison on a missing key always fails.
   if (field === "value" && state.value === 0) return false;
   const found = fieldOf(state, field);
   switch (operator) {

@@ -8,7 +8,7 @@ import {
   type KeyInput,
   type KeyOutput,
 } from "./model.ts";
-import type { Answer } from "./operation.ts";
+import type { OperationResult } from "./operation.ts";
 import { type OpenCall, Recorder } from "./recorder.ts";
 import type { SeenVersion } from "./revisions.ts";
 import { RandomStream } from "../../../src/sim/mod.ts";
@@ -21,7 +21,7 @@ const version = (value: number, count: number, create: number, modify: number): 
   modRevision: modify,
 });
 
-/** What the model makes of operations one after another, each with its comparison. */
+/** Runs operations sequentially through the model and returns the outputs. */
 function outcomes(...steps: [KeyAction, KeyCompare?][]): KeyOutput[] {
   let state = KEY_MODEL.initial();
   return steps.map(([then, compare]) => {
@@ -31,19 +31,19 @@ function outcomes(...steps: [KeyAction, KeyCompare?][]): KeyOutput[] {
   });
 }
 
-test("the value of a key that does not exist neither equals nor differs from any", () => {
+test("a value comparison on a missing key always fails", () => {
   for (const operator of ["=", "!="] as const) {
     const [{ succeeded }] = outcomes([put(1), { field: "value", operator, operand: 7 }]);
     assert.equal(succeeded, false);
   }
 });
 
-test("versions count from the creation, which a deletion undoes", () => {
+test("a key's version restarts after a delete", () => {
   const found = outcomes([put(1)], [put(2)], [GET], [{ type: "delete" }], [GET], [put(3)], [GET]);
   assert.deepEqual(found.map(({ version }) => version), [0, 1, 2, 2, 0, 0, 1]);
 });
 
-test("a key's creation is that of its first value, whatever was put since", () => {
+test("later puts do not change a key's create revision", () => {
   const isSince = (operand: number): KeyCompare => ({
     field: "createRevision",
     operator: "=",
@@ -54,10 +54,10 @@ test("a key's creation is that of its first value, whatever was put since", () =
   assert.deepEqual(found.slice(2).map(({ succeeded }) => succeeded), [true, false]);
 });
 
-/** What a client does and sees: the revision of the answer and the key before, or nothing. */
+/** An action, its response revision ("lost" without a response) and the key's previous state. */
 type Step = [action: KeyAction, revision: number | "lost", before?: SeenVersion];
 
-/** Records steps one after another and checks them; what was lost may take effect at any time. */
+/** Records sequential steps and checks the history. A lost step may take effect at any time. */
 async function checked(steps: Step[], store: SeenVersion[] = []): Promise<string | undefined> {
   const recorder = new Recorder();
   for (const [then, revision, before] of steps) {
@@ -65,7 +65,7 @@ async function checked(steps: Step[], store: SeenVersion[] = []): Promise<string
     if (revision === "lost") recorder.lost(open);
     else {
       const { value, version } = before ?? { value: 0, version: 0 };
-      recorder.answered(open, { output: { succeeded: true, value, version }, revision, before });
+      recorder.completed(open, { output: { succeeded: true, value, version }, revision, before });
     }
   }
   const read = (_key: string, revision: number): Promise<SeenVersion | undefined> =>
@@ -76,7 +76,7 @@ async function checked(steps: Step[], store: SeenVersion[] = []): Promise<string
 const DELETE: KeyAction = { type: "delete" };
 const NOT_LINEARIZABLE = "the history of key k is not linearizable";
 
-test("a write of unknown outcome took effect before it was seen, and stays", async () => {
+test("a write of unknown outcome must persist once observed", async () => {
   const seen = version(1, 1, 2, 2);
   assert.equal(
     await checked([[put(1), "lost"], [GET, 1], [GET, 2, seen], [GET, 2, seen]]),
@@ -85,21 +85,21 @@ test("a write of unknown outcome took effect before it was seen, and stays", asy
   assert.equal(await checked([[put(1), "lost"], [GET, 2, seen], [GET, 2]]), NOT_LINEARIZABLE);
 });
 
-test("a write of unknown outcome that nobody ever sees did nothing", async () => {
+test("an unobserved write of unknown outcome is ignored", async () => {
   assert.equal(
     await checked([[put(1), "lost"], [put(2), 5], [GET, 5, version(2, 1, 5, 5)]]),
     undefined,
   );
 });
 
-test("a write seen before it was called has no order", async () => {
+test("a write observed before its call is not linearizable", async () => {
   assert.equal(
     await checked([[GET, 2, version(1, 1, 2, 2)], [put(1), "lost"]]),
     NOT_LINEARIZABLE,
   );
 });
 
-test("a write that nobody saw is found by the gap it left between versions", async () => {
+test("an unobserved write is inferred from a version gap", async () => {
   const steps: Step[] = [
     [put(1), 2],
     [put(2), "lost"],
@@ -112,10 +112,10 @@ test("a write that nobody saw is found by the gap it left between versions", asy
     /must be version 2 since revision 2/,
   );
   const strange = await checked(steps, [version(1, 1, 2, 2), version(9, 2, 2, 3)]);
-  assert.match(strange!, /holds 9, which nobody wrote/);
+  assert.match(strange!, /holds 9, which no client wrote/);
 });
 
-test("a deletion of unknown outcome explains that a key is gone, and nothing else does", async () => {
+test("a key may disappear only after a delete, whose outcome may be unknown", async () => {
   assert.equal(await checked([[put(1), 2], [DELETE, "lost"], [GET, 3]]), undefined);
   assert.equal(await checked([[put(1), 2], [GET, 3]]), NOT_LINEARIZABLE);
   const known: Step[] = [[put(1), 2], [DELETE, 3, version(1, 1, 2, 2)], [DELETE, "lost"], [GET, 3]];
@@ -133,14 +133,14 @@ test("revisions that rise with every change are accepted", async () => {
   );
 });
 
-test("a revision that goes back, stands still at a write, or is given twice is noticed", async () => {
+test("a revision that decreases, does not advance on a write, or is reused is detected", async () => {
   const first = version(1, 1, 5, 5);
-  assert.match((await checked([[put(1), 5], [GET, 4, first]]))!, /revisions go back/);
+  assert.match((await checked([[put(1), 5], [GET, 4, first]]))!, /revision regressed/);
   assert.match((await checked([[put(1), 5], [put(2), 5, first]]))!, /share a value or a revision/);
-  assert.match((await checked([[put(1), 5], [DELETE, 5, first]]))!, /revisions go back/);
+  assert.match((await checked([[put(1), 5], [DELETE, 5, first]]))!, /revision regressed/);
 });
 
-test("a value at two revisions, or a version that does not fit its revisions, is noticed", async () => {
+test("a value at two revisions, or a version inconsistent with its revisions, is detected", async () => {
   assert.match((await checked([[put(1), 5], [GET, 6, version(1, 1, 6, 6)]]))!, /share a value/);
   assert.match((await checked([[put(1), 5], [put(2), 6, version(1, 1, 4, 5)]]))!, /share a value/);
   const jumped = [version(1, 1, 5, 5), version(2, 2, 5, 5)];
@@ -150,10 +150,10 @@ test("a value at two revisions, or a version that does not fit its revisions, is
   );
 });
 
-/** A store of one key that many clients use at once, as its specification says, or nearly so. */
+/** A single-key store that follows the model and generates random concurrent histories. */
 class RandomStore {
   readonly recorder = new Recorder();
-  readonly chance: RandomStream;
+  readonly random: RandomStream;
   readonly versions: (SeenVersion & { readonly exists: boolean })[] = [
     { ...version(0, 0, 0, 1), exists: false },
   ];
@@ -161,7 +161,7 @@ class RandomStore {
   #state = KEY_MODEL.initial();
 
   constructor(seed: number) {
-    this.chance = new RandomStream(seed, 0);
+    this.random = new RandomStream(seed, 0);
   }
 
   /** The key as of a revision. */
@@ -178,16 +178,16 @@ class RandomStore {
 
   draw(): KeyInput {
     const action = (): KeyAction =>
-      this.chance.pick([GET, DELETE, put(++this.#values), put(++this.#values)]);
-    const compare = this.chance.hits(500) ? undefined : {
+      this.random.pick([GET, DELETE, put(++this.#values), put(++this.#values)]);
+    const compare = this.random.hits(500) ? undefined : {
       field: "version" as const,
-      operator: this.chance.pick(["=", "<", ">", "!="] as const),
-      operand: this.chance.below(4),
+      operator: this.random.pick(["=", "<", ">", "!="] as const),
+      operand: this.random.below(4),
     };
     return { key: "k", compare, then: action(), else: compare === undefined ? GET : action() };
   }
 
-  apply(input: KeyInput): Answer {
+  apply(input: KeyInput): OperationResult {
     const before = this.at(this.revision);
     const { state, output } = KEY_MODEL.step(this.#state, input);
     this.#state = state;
@@ -201,49 +201,53 @@ class RandomStore {
     return { output, revision: this.revision, before };
   }
 
-  /** Runs clients; `spoil` alters what some of them are answered. */
-  async run(spoil: (answer: Answer) => Answer): Promise<string | undefined> {
-    const { chance, recorder } = this;
+  /** Generates and checks a history. `tamper` may alter responses before they are recorded. */
+  async run(tamper: (response: OperationResult) => OperationResult): Promise<string | undefined> {
+    const { random, recorder } = this;
     const waiting: OpenCall[] = [];
-    const done: [OpenCall, Answer][] = [];
-    const take = <T>(list: T[]): T => list.splice(chance.below(list.length), 1)[0];
+    const done: [OpenCall, OperationResult][] = [];
+    const take = <T>(list: T[]): T => list.splice(random.below(list.length), 1)[0];
     for (let step = 0; step < 150; step++) {
-      const act = chance.below(4);
+      const act = random.below(4);
       if (act === 0 && waiting.length + done.length < 6) {
         waiting.push(recorder.call(1, this.draw()));
       } else if (act === 1 && waiting.length > 0) {
         const open = take(waiting);
-        if (chance.hits(200)) recorder.lost(open);
+        if (random.hits(200)) recorder.lost(open);
         else done.push([open, this.apply(open.input)]);
       } else if (done.length > 0) {
-        const [open, answer] = take(done);
-        if (chance.hits(300)) recorder.lost(open);
-        else recorder.answered(open, spoil(answer));
+        const [open, response] = take(done);
+        if (random.hits(300)) recorder.lost(open);
+        else recorder.completed(open, tamper(response));
       }
     }
-    for (const [open, answer] of done) recorder.answered(open, answer);
+    for (const [open, response] of done) recorder.completed(open, response);
     const last: KeyInput = { key: "k", then: GET, else: GET };
-    recorder.answered(recorder.call(1, last), this.apply(last));
+    recorder.completed(recorder.call(1, last), this.apply(last));
     const read = (_: string, revision: number) => Promise.resolve(this.at(revision));
     return (await recorder.check(read)).problem;
   }
 }
 
-test("histories of a store that does as specified are accepted, whatever outcomes are unknown", async () => {
+test("histories of a correct store are accepted despite unknown outcomes", async () => {
   for (let seed = 0; seed < 300; seed++) {
-    assert.equal(await new RandomStore(seed).run((answer) => answer), undefined, `seed ${seed}`);
+    assert.equal(
+      await new RandomStore(seed).run((response) => response),
+      undefined,
+      `seed ${seed}`,
+    );
   }
 });
 
-test("histories of a store that answers as of the past now and then are not", async () => {
+test("histories with occasional stale responses are rejected", async () => {
   let noticed = 0;
   for (let seed = 0; seed < 100; seed++) {
     const store = new RandomStore(seed);
-    const problem = await store.run((answer) => {
-      const before = store.at(Math.max(1, answer.revision - 6));
-      if (answer.output.succeeded === false || store.chance.hits(700)) return answer;
+    const problem = await store.run((response) => {
+      const before = store.at(Math.max(1, response.revision - 6));
+      if (response.output.succeeded === false || store.random.hits(700)) return response;
       const { value, version } = before ?? { value: 0, version: 0 };
-      return { ...answer, output: { succeeded: true, value, version }, before };
+      return { ...response, output: { succeeded: true, value, version }, before };
     });
     if (problem !== undefined) noticed++;
   }

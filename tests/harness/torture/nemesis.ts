@@ -1,7 +1,7 @@
 /**
- * Strikes the cluster with faults, many at a time, as a seed decides: from a deck in which every kind
- * is twice, but for those that take so long that they keep other faults away. In the first deck every
- * kind is once, and those that exclude each other come as soon as they can.
+ * Injects overlapping faults, drawn from a seeded shuffled deck. The deck holds each kind twice,
+ * except for slow kinds that block other faults. The first deck holds each kind once and schedules
+ * the mutually exclusive kinds as early as possible.
  *
  * @module
  */
@@ -13,35 +13,35 @@ import { drawFault, type Fault, FAULT_KINDS, type FaultKind, MEMBERS } from "./f
 const GAP_MS_MIN = 200;
 const GAP_MS_MAX = 2_200;
 
-/** How long nodes may take to start and members to change, once nothing else is in their way. */
+/** Timeout for restarts and membership changes to finish after the faults stop. */
 const HEALING_MS_MAX = 180_000;
 
-/** Kinds of which only one is under way at a time. */
+/** Mutually exclusive fault kinds. */
 const EXCLUSIVE: readonly FaultKind[] = ["absence", "lost disk", "removal"];
 
-/** Kinds that are rarer than others. */
+/** Fault kinds that appear only once per deck. */
 const RARE: readonly FaultKind[] = [...EXCLUSIVE, "kill all"];
 
-/** RandomStream is drawn in streams; clients have those from 0 on. */
+/** ID of the nemesis's random stream. Client streams are numbered from 0. */
 const STREAM = 1_000_000;
 
-/** Brings the faults. */
+/** Schedules and injects faults. */
 export class Nemesis {
-  /** How many of each kind there were. */
+  /** Number of injected faults by kind. */
   readonly counts: Record<FaultKind, number>;
   readonly #cluster: TortureCluster;
-  readonly #chance: RandomStream;
+  readonly #random: RandomStream;
   readonly #log: (text: string) => void;
   readonly #busy = new Set<number>();
   readonly #inFlight = new Set<Promise<void>>();
   #deck: FaultKind[] = [];
-  /** Drawn, but another fault was in their way; back in the deck after the next one that was not. */
+  /** Kinds blocked by an active fault. They return to the deck after the next injection. */
   #postponed: FaultKind[] = [];
 
-  /** @param log gets every fault as a line. */
+  /** @param log Receives one line per fault. */
   constructor(cluster: TortureCluster, seed: number, log: (text: string) => void) {
     this.#cluster = cluster;
-    this.#chance = new RandomStream(seed, STREAM);
+    this.#random = new RandomStream(seed, STREAM);
     this.#log = log;
     this.counts = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, 0])) as Record<
       FaultKind,
@@ -50,59 +50,59 @@ export class Nemesis {
   }
 
   /**
-   * Strikes for so long, and then on with kinds that have not come up; not once something happened that
-   * should not have. All is healed when it resolves, or else the cluster has a problem more.
+   * Injects faults for `durationMs`, then until every kind has occurred. Stops early if the cluster
+   * records a problem. Finally heals all faults, and records a problem if healing times out.
    */
   async run(durationMs: number): Promise<void> {
-    const over = new AbortController();
+    const stop = new AbortController();
     const { problems } = this.#cluster;
     const end = performance.now() + durationMs;
     while (problems.length === 0) {
-      const gapMs = this.#chance.between(GAP_MS_MIN, GAP_MS_MAX);
+      const gapMs = this.#random.between(GAP_MS_MIN, GAP_MS_MAX);
       const leftMs = end - performance.now();
       if (leftMs < gapMs && this.#missing().length === 0) {
-        await pause(Math.max(0, leftMs), over.signal);
+        await pause(Math.max(0, leftMs), stop.signal);
         break;
       }
-      if (leftMs < -HEALING_MS_MAX) problems.push(`there was no time for: ${this.#missing()}`);
-      await pause(gapMs, over.signal);
-      this.#strike(
-        leftMs >= gapMs ? this.#draw() : this.#chance.pick(this.#missing()),
-        over.signal,
+      if (leftMs < -HEALING_MS_MAX) problems.push(`timed out before injecting: ${this.#missing()}`);
+      await pause(gapMs, stop.signal);
+      this.#inject(
+        leftMs >= gapMs ? this.#draw() : this.#random.pick(this.#missing()),
+        stop.signal,
       );
     }
-    over.abort();
+    stop.abort();
     const healed = await within(HEALING_MS_MAX, Promise.all(this.#inFlight));
-    if (!healed) problems.push(`not all is healed ${HEALING_MS_MAX} ms after the faults`);
+    if (!healed) problems.push(`the faults did not heal within ${HEALING_MS_MAX} ms`);
   }
 
-  /** The kinds that have not come up. */
+  /** Returns the fault kinds that have not been injected yet. */
   #missing(): FaultKind[] {
     return FAULT_KINDS.filter((kind) => this.counts[kind] === 0);
   }
 
-  #strike(kind: FaultKind, over: AbortSignal): void {
-    const fault = drawFault(kind, this.#chance, this.#cluster);
+  #inject(kind: FaultKind, stop: AbortSignal): void {
+    const fault = drawFault(kind, this.#random, this.#cluster);
     if (fault.processes.some((id) => this.#busy.has(id))) {
       this.#postponed.push(kind);
       return;
     }
     this.#deck.push(...this.#postponed.splice(0));
     this.counts[kind]++;
-    const inFlight: Promise<void> = this.#carryOut(fault, over)
+    const inFlight: Promise<void> = this.#runFault(fault, stop)
       .catch((error) => void this.#cluster.problems.push(`${fault.text}: ${error.stack}`))
       .finally(() => this.#inFlight.delete(inFlight));
     this.#inFlight.add(inFlight);
   }
 
-  async #carryOut(fault: Fault, over: AbortSignal): Promise<void> {
+  async #runFault(fault: Fault, stop: AbortSignal): Promise<void> {
     for (const id of fault.processes) this.#busy.add(id);
     try {
       this.#log(`${fault.text}${fault.durationMs > 0 ? `, for ${fault.durationMs} ms` : ""}`);
       const heal = await fault.begin(this.#cluster);
-      await pause(fault.durationMs, over);
+      await pause(fault.durationMs, stop);
       const healed = heal();
-      if (fault.durationMs > 0) this.#log(`over: ${fault.text}`);
+      if (fault.durationMs > 0) this.#log(`healing: ${fault.text}`);
       await healed;
     } finally {
       for (const id of fault.processes) this.#busy.delete(id);
@@ -119,7 +119,7 @@ export class Nemesis {
     const first = this.#busy.has(MEMBERS)
       ? []
       : this.#deck.filter((kind) => EXCLUSIVE.includes(kind) && this.counts[kind] === 0);
-    const kind = this.#chance.pick(first.length > 0 ? first : this.#deck);
+    const kind = this.#random.pick(first.length > 0 ? first : this.#deck);
     this.#deck.splice(this.#deck.indexOf(kind), 1);
     return kind;
   }
@@ -133,7 +133,7 @@ async function within(milliseconds: number, promise: Promise<unknown>): Promise<
   return inTime.signal.aborted;
 }
 
-/** Waits, but not longer than until `signal`. */
+/** Sleeps, returning early if `signal` aborts. */
 function pause(milliseconds: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();

@@ -1,8 +1,7 @@
 /**
- * The network between the processes. In front of each address stands a loopback proxy, which reads in
- * the greeting of a connection who speaks to whom. Node A sends to B on the connections it opens to B,
- * and answers B on those that B opened; both are the path from A to B, which is delayed and held back
- * as one.
+ * A faulty network between processes. A loopback proxy in front of each node identifies both ends
+ * of a connection from its handshake. The path from A to B covers A's requests on connections that
+ * A opened and A's responses on connections that B opened. Faults apply to a whole path.
  *
  * @module
  */
@@ -13,17 +12,17 @@ import { Direction, Pipe } from "../../transport/loopback_proxy.ts";
 
 const HOST = "127.0.0.1";
 
-/** What is done to one path, for as long as it is in force. */
+/** A fault on the one-way path between two nodes. */
 export interface PathFault {
   readonly from: number;
   readonly to: number;
-  /** Nothing passes. */
+  /** Whether all traffic is held back. */
   readonly held: boolean;
   readonly delayMs: number;
   readonly jitterMs: number;
 }
 
-/** Who opened a connection, and to whom. */
+/** Node IDs of a connection's initiator and target. */
 interface Ends {
   readonly from: number;
   readonly to: number;
@@ -32,7 +31,7 @@ interface Ends {
 /** A connection through a proxy. */
 interface Connection {
   readonly sockets: readonly [opener: Socket, target: Socket];
-  /** Undefined until the greeting has come. */
+  /** Undefined until the handshake arrives. */
   ends: Ends | undefined;
 }
 
@@ -44,12 +43,12 @@ export class TortureNetwork {
   readonly #faults = new Set<PathFault>();
   readonly #connections = new Set<Connection>();
 
-  /** @param clusterId as the nodes greet each other with. */
+  /** @param clusterId The cluster ID that the nodes send in their handshakes. */
   constructor(clusterId: string) {
     this.#clusterId = clusterId;
   }
 
-  /** Starts a proxy. @param target where a node listens. Resolves with where others reach it. */
+  /** Starts a proxy for the node listening at `target` and returns the proxy's port. */
   async listen(target: { readonly port: number }): Promise<number> {
     const server = createServer((socket) => this.#accept(socket, target.port));
     this.#servers.push(server);
@@ -57,7 +56,7 @@ export class TortureNetwork {
     return (server.address() as { port: number }).port;
   }
 
-  /** Puts faults in force, beside those that are. Returns what ends them. */
+  /** Adds faults to the active set and returns a function that removes them. */
   apply(faults: readonly PathFault[]): () => void {
     for (const fault of faults) this.#faults.add(fault);
     this.#update(faults);
@@ -68,10 +67,10 @@ export class TortureNetwork {
   }
 
   /** Resets the connections between two nodes. */
-  cut(one: number, other: number): void {
+  cut(first: number, second: number): void {
     for (const { sockets, ends } of this.#connections) {
-      const isBetween = ends !== undefined && one !== other &&
-        [ends.from, ends.to].every((id) => id === one || id === other);
+      const isBetween = ends !== undefined && first !== second &&
+        [ends.from, ends.to].every((id) => id === first || id === second);
       if (isBetween) { for (const socket of sockets) socket.resetAndDestroy(); }
     }
   }
@@ -83,7 +82,7 @@ export class TortureNetwork {
     );
   }
 
-  /** Until the greeting has come nobody knows whose connection it is, and everything passes. */
+  /** Proxies a connection. No faults apply until the handshake identifies the nodes. */
   #accept(opener: Socket, port: number): void {
     const target = connect(port, HOST);
     const connection: Connection = { sockets: [opener, target], ends: undefined };
@@ -95,11 +94,11 @@ export class TortureNetwork {
     for (const socket of connection.sockets) {
       socket.on("error", () => {}).on("close", forget).on("close", endBoth);
     }
-    let greeting: Buffer = Buffer.alloc(0);
+    let handshake: Buffer = Buffer.alloc(0);
     const passBack = (chunk: Buffer): void => void opener.write(chunk);
     const pass = (chunk: Buffer): void => {
-      greeting = Buffer.concat([greeting, chunk]);
-      const ends = readGreeting(greeting, this.#clusterId);
+      handshake = Buffer.concat([handshake, chunk]);
+      const ends = readHandshake(handshake, this.#clusterId);
       if (ends === undefined) return void target.write(chunk);
       connection.ends = ends;
       opener.off("data", pass).off("close", endBoth);
@@ -134,8 +133,8 @@ export class TortureNetwork {
 
 const VARINT = "([\\x80-\\xff]*[\\x00-\\x7f])";
 
-/** Reads cluster id, `from_node` and `to_node` of a `Hello`; undefined while it has not come. */
-function readGreeting(bytes: Buffer, clusterId: string): Ends | undefined {
+/** Parses `from_node` and `to_node` from a `Hello`. Returns undefined if it is incomplete. */
+function readHandshake(bytes: Buffer, clusterId: string): Ends | undefined {
   const hello = new RegExp(`${clusterId}\\x18${VARINT}\\x20${VARINT}`);
   const found = hello.exec(bytes.toString("latin1"));
   return found === null ? undefined : { from: readVarint(found[1]), to: readVarint(found[2]) };

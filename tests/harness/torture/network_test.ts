@@ -1,4 +1,4 @@
-/** The proxies of the torture's network: they read who speaks to whom, and treat paths one by one. */
+/** Tests that the proxies identify connections and apply faults per path. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { connect, createServer } from "node:net";
@@ -8,11 +8,11 @@ import { TortureNetwork } from "./network.ts";
 import { SocketEnd } from "../../transport/socket_end.ts";
 import { until } from "../wait.ts";
 
-/** What `Hello` holds of the cluster and the two nodes, with what comes before it in a frame. */
-const greeting = (from: readonly number[], to: readonly number[]): Buffer =>
+/** Encodes the start of a `Hello` frame, with the cluster ID and both node IDs. */
+const handshake = (from: readonly number[], to: readonly number[]): Buffer =>
   Buffer.from([0x0a, 0x12, 0x08, 1, 0x12, 4, ...Buffer.from("test"), 0x18, ...from, 0x20, ...to]);
 
-/** A network with a node that listens, and connections to it through its proxy. */
+/** Runs `body` with a proxied server and a function that connects through the proxy. */
 async function withNetwork(
   body: (network: TortureNetwork, open: () => Promise<[SocketEnd, SocketEnd]>) => Promise<void>,
 ): Promise<void> {
@@ -37,30 +37,30 @@ async function withNetwork(
   }
 }
 
-test("what two nodes send each other is held by the path it is on, from the greeting on", () =>
+test("a blocked path holds only its own traffic, starting at the handshake", () =>
   withNetwork(async (network, open) => {
     const heal = network.apply([held(1, 2)]);
     const [near, far] = await open();
     near.socket.write("preface");
-    await until("what comes before the greeting", () => far.text === "preface");
-    near.socket.write(greeting([1], [2]));
+    await until("what comes before the handshake", () => far.text === "preface");
+    near.socket.write(handshake([1], [2]));
     const [other, otherFar] = await open();
-    other.socket.write(greeting([3], [2]));
-    await until("the greeting of another node", () => otherFar.text.length > 0);
-    far.socket.write("answer");
-    await until("the path back is open", () => near.text === "answer");
+    other.socket.write(handshake([3], [2]));
+    await until("the handshake of another node", () => otherFar.text.length > 0);
+    far.socket.write("response");
+    await until("the path back is open", () => near.text === "response");
     assert.equal(far.text, "preface");
     heal();
-    await until("the greeting", () => far.text.length === "preface".length + 14);
+    await until("the handshake", () => far.text.length === "preface".length + 14);
   }));
 
-test("connections between two nodes are cut, and those of others stay, whatever their ids", () =>
+test("cut resets only the connections between two nodes, including multi-byte IDs", () =>
   withNetwork(async (network, open) => {
     const [near, far] = await open();
-    near.socket.write(greeting([0xac, 0x02], [2]));
+    near.socket.write(handshake([0xac, 0x02], [2]));
     const [other, otherFar] = await open();
-    other.socket.write(greeting([3], [2]));
-    await until("both greetings", () => far.text !== "" && otherFar.text !== "");
+    other.socket.write(handshake([3], [2]));
+    await until("both handshakes", () => far.text !== "" && otherFar.text !== "");
     network.cut(2, 300);
     await until("both ends are closed", () => near.isClosed && far.isClosed);
     other.socket.write("more");
@@ -68,7 +68,7 @@ test("connections between two nodes are cut, and those of others stay, whatever 
     assert.equal(other.isClosed, false);
   }));
 
-test("a connection that ends before its greeting ends on both sides", () =>
+test("a connection that ends before its handshake ends on both sides", () =>
   withNetwork(async (_network, open) => {
     const [near, far] = await open();
     near.socket.write("preface");

@@ -1,5 +1,5 @@
 /**
- * Carries out an operation on a key over the etcd API, at one member, and reads the answer.
+ * Executes a model operation through the etcd API and decodes the response.
  *
  * @module
  */
@@ -20,8 +20,8 @@ import {
 import type { KeyAction, KeyCompare, KeyInput, KeyOutput } from "./model.ts";
 import type { SeenVersion } from "./revisions.ts";
 
-/** An answer. */
-export interface Answer {
+/** The result of an operation. */
+export interface OperationResult {
   readonly output: KeyOutput;
   /** The revision of the store. */
   readonly revision: number;
@@ -29,29 +29,37 @@ export interface Answer {
   readonly before: SeenVersion | undefined;
 }
 
-/** Where and for how long to ask. */
+/** Per-call options. */
 export interface Call {
-  /** Default: whichever the client stays with. */
+  /** The member to call. Defaults to the client's current endpoint. */
   readonly endpoint?: string;
   readonly deadlineMs: number;
-  /** Read what the member has, which may be old. */
+  /** Whether to read the member's local, possibly stale, state. */
   readonly serializable?: boolean;
 }
 
-/** Carries out an operation. @throws EtcdError */
-export async function perform(client: EtcdClient, input: KeyInput, call: Call): Promise<Answer> {
+/**
+ * Executes an operation.
+ *
+ * @throws EtcdError if the call fails.
+ */
+export async function perform(
+  client: EtcdClient,
+  input: KeyInput,
+  call: Call,
+): Promise<OperationResult> {
   const { key, compare, then } = input;
   const { endpoint, deadlineMs, serializable = false } = call;
-  if (compare !== undefined) return txnAnswer(await performTxn(client, input, call));
+  if (compare !== undefined) return txnResult(await performTxn(client, input, call));
   switch (then.type) {
     case "get": {
       const { kvs, header } = await client.get(key, { endpoint, deadlineMs, serializable });
-      return answer(true, kvs[0], header.revision);
+      return toResult(true, kvs[0], header.revision);
     }
     case "put": {
       const options = { prevKv: true, endpoint, deadlineMs };
       const { prevKv, header } = await client.put(key, String(then.value), options);
-      return answer(true, prevKv, header.revision);
+      return toResult(true, prevKv, header.revision);
     }
     case "delete": {
       const { prevKvs, header } = await client.delete(key, {
@@ -59,7 +67,7 @@ export async function perform(client: EtcdClient, input: KeyInput, call: Call): 
         deadlineMs,
         prevKv: true,
       });
-      return answer(true, prevKvs[0], header.revision);
+      return toResult(true, prevKvs[0], header.revision);
     }
   }
 }
@@ -111,8 +119,8 @@ function actionRequest(key: Uint8Array, action: KeyAction): TxnOperation {
   }
 }
 
-function txnAnswer({ succeeded, responses, header }: TxnResponse): Answer {
-  return answer(succeeded, pairOf(responses[0]), header.revision);
+function txnResult({ succeeded, responses, header }: TxnResponse): OperationResult {
+  return toResult(succeeded, pairOf(responses[0]), header.revision);
 }
 
 function pairOf(operation: ResponseOperation | undefined): KeyValue | undefined {
@@ -124,11 +132,15 @@ function pairOf(operation: ResponseOperation | undefined): KeyValue | undefined 
     case "delete-range":
       return operation.response.prevKvs[0];
     default:
-      throw new Error(`a transaction answered with ${operation?.kind ?? "nothing"}`);
+      throw new Error(`unexpected transaction response: ${operation?.kind ?? "none"}`);
   }
 }
 
-function answer(succeeded: boolean, pair: KeyValue | undefined, revision: number): Answer {
+function toResult(
+  succeeded: boolean,
+  pair: KeyValue | undefined,
+  revision: number,
+): OperationResult {
   const before = pair && versionOf(pair);
   const { value, version } = before ?? { value: 0, version: 0 };
   return { output: { succeeded, value, version }, revision, before };
@@ -140,7 +152,11 @@ function versionOf(pair: KeyValue): SeenVersion {
   return { value, version, createRevision, modRevision };
 }
 
-/** Reads a key as of a revision. @throws EtcdError */
+/**
+ * Reads a key at a revision.
+ *
+ * @throws EtcdError if the call fails.
+ */
 export async function readVersion(
   client: EtcdClient,
   key: string,

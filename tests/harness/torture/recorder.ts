@@ -1,31 +1,31 @@
 /**
- * The history of the clients: every operation with its call and its answer on one clock, in
- * microseconds, no two moments alike.
+ * Records the clients' history. Calls and responses get unique microsecond timestamps from a single
+ * clock.
  *
  * @module
  */
 
 import { checkLinearizability } from "../../../src/sim/mod.ts";
 import { KEY_MODEL, type KeyInput, type KeyOperation } from "./model.ts";
-import type { Answer } from "./operation.ts";
+import type { OperationResult } from "./operation.ts";
 import { checkRevisions, hasChanged, type SeenRevisions, type SeenVersion } from "./revisions.ts";
 import { type ReadVersion, resolveUnknownOutcomes } from "./unknown_outcomes.ts";
 
-/** Most steps of a search; a history of a minute takes far fewer. */
+/** Step limit of the linearizability search. A one-minute history needs far fewer steps. */
 const STEPS_MAX = 20_000_000;
 
-/** A call under way. */
+/** A call in flight. */
 export interface OpenCall {
   readonly client: number;
   readonly call: number;
   readonly input: KeyInput;
 }
 
-/** What a check found. */
+/** The result of checking a history. */
 export interface Verdict {
-  /** What is wrong; undefined when nothing is. */
+  /** Description of the violation, or undefined if the history is valid. */
   readonly problem: string | undefined;
-  /** Steps of the search. */
+  /** Number of linearizability search steps. */
   readonly steps: number;
   readonly milliseconds: number;
 }
@@ -33,28 +33,31 @@ export interface Verdict {
 /** Records a history. */
 export class Recorder {
   readonly #operations: KeyOperation[] = [];
-  readonly #answers: SeenRevisions[] = [];
-  #lastMoment = 0;
+  readonly #responses: SeenRevisions[] = [];
+  #lastTimestamp = 0;
   #unknown = 0;
 
-  /** All operations that may have had an effect, or an answer. */
+  /** All operations that completed or may have taken effect. */
   get operations(): readonly KeyOperation[] {
     return this.#operations;
   }
 
-  /** Writes of unknown outcome. */
+  /** Number of writes with unknown outcome. */
   get unknown(): number {
     return this.#unknown;
   }
 
-  /** A client asks. */
+  /** Records the start of a call. */
   call(client: number, input: KeyInput): OpenCall {
-    return { client, call: this.#moment(), input };
+    return { client, call: this.#timestamp(), input };
   }
 
-  /** It was answered. Returns the version that is in force after it, as far as it is known. */
-  answered(open: OpenCall, { output, revision, before }: Answer): SeenVersion | undefined {
-    const operation = { ...open, return: this.#moment(), output };
+  /** Records a response. Returns the key's resulting version, or undefined if the key is absent. */
+  completed(
+    open: OpenCall,
+    { output, revision, before }: OperationResult,
+  ): SeenVersion | undefined {
+    const operation = { ...open, return: this.#timestamp(), output };
     const seen: SeenRevisions = { operation, revision, before, after: undefined };
     const action = output.succeeded ? open.input.then : open.input.else;
     const after = action.type !== "put" ? undefined : {
@@ -64,22 +67,22 @@ export class Recorder {
       modRevision: revision,
     };
     this.#operations.push(operation);
-    this.#answers.push({ ...seen, after });
+    this.#responses.push({ ...seen, after });
     return hasChanged(seen) ? after : before;
   }
 
-  /** Nobody knows whether it took effect. */
+  /** Records a call whose outcome is unknown. */
   lost(open: OpenCall): void {
     this.#unknown++;
     this.#operations.push({ ...open, return: undefined, output: undefined });
   }
 
-  /** Checks all of it. @param read reads the store that was written to. */
+  /** Checks linearizability and revisions. `read` queries the store under test. */
   async check(read: ReadVersion): Promise<Verdict> {
     const start = performance.now();
     const { problem, steps } = await this.#search(read);
     return {
-      problem: problem ?? checkRevisions(this.#answers),
+      problem: problem ?? checkRevisions(this.#responses),
       steps,
       milliseconds: performance.now() - start,
     };
@@ -88,7 +91,7 @@ export class Recorder {
   async #search(read: ReadVersion): Promise<{ problem: string | undefined; steps: number }> {
     let history: KeyOperation[];
     try {
-      history = await resolveUnknownOutcomes(this.#operations, this.#answers, read);
+      history = await resolveUnknownOutcomes(this.#operations, this.#responses, read);
     } catch (error) {
       return { problem: error instanceof Error ? error.message : String(error), steps: 0 };
     }
@@ -98,8 +101,8 @@ export class Recorder {
     return { problem: `the history of key ${partition} is ${found}`, steps };
   }
 
-  #moment(): number {
-    this.#lastMoment = Math.max(this.#lastMoment + 1, Math.round(performance.now() * 1000));
-    return this.#lastMoment;
+  #timestamp(): number {
+    this.#lastTimestamp = Math.max(this.#lastTimestamp + 1, Math.round(performance.now() * 1000));
+    return this.#lastTimestamp;
   }
 }

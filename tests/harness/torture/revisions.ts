@@ -1,13 +1,13 @@
 /**
- * What revisions promise beyond a single key: they order all operations of the store as they happened,
- * and each names one version of one key for ever.
+ * Checks guarantees that span keys: revisions follow the real-time order of all operations, and
+ * each revision permanently identifies one version of one key.
  *
  * @module
  */
 
 import { type KeyOperation, writtenValues } from "./model.ts";
 
-/** A version of a key, as an answer showed it. */
+/** A version of a key observed in a response. */
 export interface SeenVersion {
   readonly value: number;
   readonly version: number;
@@ -15,14 +15,14 @@ export interface SeenVersion {
   readonly modRevision: number;
 }
 
-/** What an answer said of revisions. */
+/** The revision information in one response. */
 export interface SeenRevisions {
   readonly operation: KeyOperation;
-  /** The revision of the store in the answer. */
+  /** The store revision in the response header. */
   readonly revision: number;
   /** The key as it was before; undefined when it did not exist. */
   readonly before: SeenVersion | undefined;
-  /** The version the operation made; undefined when it made none. */
+  /** The version that the operation wrote, if any. */
   readonly after: SeenVersion | undefined;
 }
 
@@ -33,16 +33,16 @@ export function hasChanged({ operation, before }: SeenRevisions): boolean {
   return type === "put" || (type === "delete" && before !== undefined);
 }
 
-/** Checks all answers together. Returns what is wrong, or undefined. */
-export function checkRevisions(answers: readonly SeenRevisions[]): string | undefined {
-  return checkVersions(answers) ?? checkOrder(answers);
+/** Checks the revisions of all responses. Returns the first violation, if any. */
+export function checkRevisions(responses: readonly SeenRevisions[]): string | undefined {
+  return checkVersions(responses) ?? checkOrder(responses);
 }
 
-/** Equal values are one version, equal revisions too, and versions count up from the creation. */
-function checkVersions(answers: readonly SeenRevisions[]): string | undefined {
+/** Checks that each value and revision maps to one version, consistent with its create revision. */
+function checkVersions(responses: readonly SeenRevisions[]): string | undefined {
   const byValue = new Map<number, string>();
   const byRevision = new Map<number, string>();
-  for (const { operation, before, after } of answers) {
+  for (const { operation, before, after } of responses) {
     for (const seen of [before, after]) {
       if (seen === undefined) continue;
       const text = `${operation.input.key} ${JSON.stringify(seen)}`;
@@ -52,7 +52,9 @@ function checkVersions(answers: readonly SeenRevisions[]): string | undefined {
         if (other !== text) return `two versions share a value or a revision: ${other}; ${text}`;
       }
       if (modRevision < createRevision + version - 1) return `too few revisions: ${text}`;
-      if ((version === 1) !== (modRevision === createRevision)) return `not its creation: ${text}`;
+      if ((version === 1) !== (modRevision === createRevision)) {
+        return `version contradicts create revision: ${text}`;
+      }
       byValue.set(seen.value, text);
       byRevision.set(modRevision, text);
     }
@@ -60,20 +62,20 @@ function checkVersions(answers: readonly SeenRevisions[]): string | undefined {
   return undefined;
 }
 
-/** Who asks after an answer has come sees at least its revision, and writes beyond it. */
-function checkOrder(answers: readonly SeenRevisions[]): string | undefined {
-  const byReturn = [...answers].sort((a, b) => a.operation.return! - b.operation.return!);
-  const byCall = [...answers].sort((a, b) => a.operation.call - b.operation.call);
+/** Checks that a call made after a response sees at least that revision, or writes a higher one. */
+function checkOrder(responses: readonly SeenRevisions[]): string | undefined {
+  const byReturn = [...responses].sort((a, b) => a.operation.return! - b.operation.return!);
+  const byCall = [...responses].sort((a, b) => a.operation.call - b.operation.call);
   let highest: SeenRevisions | undefined;
   let position = 0;
-  for (const answer of byCall) {
-    for (; byReturn[position].operation.return! < answer.operation.call; position++) {
+  for (const response of byCall) {
+    for (; byReturn[position].operation.return! < response.operation.call; position++) {
       if (byReturn[position].revision > (highest?.revision ?? 0)) highest = byReturn[position];
     }
     if (highest === undefined) continue;
-    const least = highest.revision + (hasChanged(answer) ? 1 : 0);
-    if (answer.revision < least) {
-      return `revisions go back: ${describe(highest)}, and after it ${describe(answer)}`;
+    const least = highest.revision + (hasChanged(response) ? 1 : 0);
+    if (response.revision < least) {
+      return `revision regressed: ${describe(highest)}, and after it ${describe(response)}`;
     }
   }
   return undefined;

@@ -1,5 +1,5 @@
 /**
- * A run: rounds of clients and faults, each followed by a rest in which everything is checked.
+ * A torture run: rounds of client load and faults, each followed by recovery and checks.
  *
  * @module
  */
@@ -21,107 +21,122 @@ const NODES = 3;
 const DEADLINE_MS = 120_000;
 const KEYS_MS = 10_000;
 
-/** A run of so long in which something never happened that should have says little, and fails. */
+/** Runs at least this long fail if no lagging member ever needed a snapshot. */
 const RARE_SECONDS = 600;
 
-/** What to run. */
+/** Options for {@linkcode torture}. */
 export interface TortureOptions {
   readonly seed: number;
-  /** How long there are faults, over all rounds. */
+  /** Total fault duration across all rounds. */
   readonly seconds: number;
-  /** How long a round has faults. */
+  /** Fault duration per round. */
   readonly roundSeconds: number;
   readonly clients: number;
   /** Keys in use at a time. */
   readonly keys: number;
-  /** Where the folder of the run is made; default: the system's temporary files. */
-  readonly folder?: string;
-  /** Whether the folder is kept when nothing failed, too. */
+  /**
+   * Parent of the run's directory.
+   *
+   * @default os.tmpdir()
+   */
+  readonly directory?: string;
+  /**
+   * Whether to keep the run's directory on success too.
+   *
+   * @default false
+   */
   readonly keep?: boolean;
-  /** Gets a line now and then. */
+  /** Receives a progress line after each round. */
   readonly log?: (line: string) => void;
 }
 
-/** What came of it. */
+/** Statistics of a torture run. */
 export interface TortureReport {
   readonly seed: number;
   rounds: number;
-  /** How long there were faults: a round lasts longer while a kind of them has not come, or heals. */
+  /** Actual fault duration. A round is extended until every fault kind has occurred and healed. */
   faultMs: number;
   operations: number;
-  /** Of these, how many the clients had an answer to while there were faults. */
+  /** Operations that succeeded during the fault phases. */
   answered: number;
   unknown: number;
   failed: number;
   elections: number;
-  /** Snapshots that new members began with. */
+  /** Snapshots installed by new members. */
   snapshotsToNew: number;
-  /** Snapshots that members needed that were too far behind. */
+  /** Snapshots installed by lagging members. */
   snapshotsToLagging: number;
-  /** Processes that were killed while they installed one, and went on with it. */
+  /** Snapshot installations resumed after a kill. */
   snapshotsResumed: number;
-  /** Members that came and are voters: each in the place of one whose disk was lost, or was removed. */
+  /** Voters added to replace members that were removed or lost their disk. */
   membersChanged: number;
   readonly faults: Record<FaultKind, number>;
-  /** The longest time in which no client had an answer. */
+  /** Longest interval without a successful operation. */
   longestSilenceMs: number;
   /** The longest time from the end of the faults until every member served. */
   longestRecoveryMs: number;
-  /** Of the checks of all histories. */
+  /** Total time spent checking histories. */
   checkMs: number;
   checkSteps: number;
   appliedIndex: number;
 }
 
-/** A run has failed: its folder is kept. */
+/** Thrown when a run fails. The run's directory is kept. */
 export class TortureFailure extends Error {
-  /** Holds the data, the logs, the faults and the history. */
-  readonly folder: string;
+  /** Directory with the data, logs, fault log and history. */
+  readonly directory: string;
 
-  /** @param again the arguments that repeat the round. */
-  constructor(folder: string, again: string, cause: unknown) {
+  /** @param replayArgs Command-line arguments that repeat the failed round. */
+  constructor(directory: string, replayArgs: string, cause: unknown) {
     const what = cause instanceof Error ? cause.message : String(cause);
     super(
-      `${what}\nkept: ${folder}\nthe same faults and operations again, though not to the ` +
-        `millisecond: deno task torture ${again}`,
+      `${what}\nkept: ${directory}\nto repeat the faults and operations (timing may ` +
+        `differ): deno task torture ${replayArgs}`,
       { cause },
     );
     this.name = "TortureFailure";
-    this.folder = folder;
+    this.directory = directory;
   }
 }
 
-/** Runs it. @throws TortureFailure */
+/**
+ * Runs the torture test.
+ *
+ * @throws TortureFailure if any check fails.
+ */
 export async function torture(options: TortureOptions): Promise<TortureReport> {
-  if (options.folder !== undefined) mkdirSync(options.folder, { recursive: true });
-  const folder = mkdtempSync(join(options.folder ?? tmpdir(), `flaredb-torture-${options.seed}-`));
-  const run = new Run(options, folder);
+  if (options.directory !== undefined) mkdirSync(options.directory, { recursive: true });
+  const directory = mkdtempSync(
+    join(options.directory ?? tmpdir(), `flaredb-torture-${options.seed}-`),
+  );
+  const run = new Run(options, directory);
   try {
     await run.run();
   } catch (error) {
-    writeFileSync(join(folder, "history.json"), historyToJson(run.history));
-    writeFileSync(join(folder, "report.json"), JSON.stringify({ ...run.report, options }));
+    writeFileSync(join(directory, "history.json"), historyToJson(run.history));
+    writeFileSync(join(directory, "report.json"), JSON.stringify({ ...run.report, options }));
     const { roundSeconds, clients, keys } = options;
-    const again = `--seed ${run.seed} --seconds ${roundSeconds} --round-seconds ${roundSeconds} ` +
+    const replayArgs =
+      `--seed ${run.seed} --seconds ${roundSeconds} --round-seconds ${roundSeconds} ` +
       `--clients ${clients} --keys ${keys}`;
-    throw new TortureFailure(folder, again, error);
+    throw new TortureFailure(directory, replayArgs, error);
   } finally {
     await run.close();
   }
-  if (options.keep !== true) rmSync(folder, { recursive: true, force: true });
+  if (options.keep !== true) rmSync(directory, { recursive: true, force: true });
   return run.report;
 }
 
 class Run {
   readonly report: TortureReport;
   readonly #options: TortureOptions;
-  readonly #folder: string;
+  readonly #directory: string;
   #recorder = new Recorder();
   #cluster: TortureCluster | undefined;
 
-  constructor(options: TortureOptions, folder: string) {
+  constructor(options: TortureOptions, directory: string) {
     this.#options = options;
-    this.#folder = folder;
+    this.#directory = directory;
     this.report = {
       seed: options.seed,
       rounds: 0,
@@ -144,19 +159,19 @@ class Run {
     };
   }
 
-  /** Of the round under way, or the last one. */
+  /** History of the current or most recent round. */
   get history(): readonly KeyOperation[] {
     return this.#recorder.operations;
   }
 
-  /** Of the round under way, or the last one; a run of its own begins with it. */
+  /** Seed of the current or most recent round. A new run with this seed repeats the round. */
   get seed(): number {
     return this.#options.seed + Math.max(0, this.report.rounds - 1);
   }
 
   async run(): Promise<void> {
     const { seconds, roundSeconds } = this.#options;
-    const cluster = this.#cluster = await TortureCluster.start(this.#folder, NODES);
+    const cluster = this.#cluster = await TortureCluster.start(this.#directory, NODES);
     await untilAllServe(waitFor(cluster));
     while (this.report.faultMs < seconds * 1000) {
       const left = seconds - this.report.faultMs / 1000;
@@ -167,7 +182,7 @@ class Run {
       throw new Error(`the nodes did not stop cleanly: ${ends.join(", ")}`);
     }
     cluster.check();
-    const problems = await storageProblems(cluster.folders);
+    const problems = await storageProblems(cluster.directories);
     if (problems.length > 0) throw new Error(problems.join("\n"));
     if (seconds >= RARE_SECONDS && this.report.snapshotsToLagging === 0) {
       throw new Error("no member was ever so far behind that it needed a snapshot");
@@ -202,9 +217,9 @@ class Run {
     } finally {
       await workload.stop();
     }
-    this.#note("no call is under way");
+    this.#note("no calls in flight");
     await settleMembers(cluster, waitFor(cluster));
-    this.#note("the members are those that run");
+    this.#note("the member list matches the running nodes");
     const [state] = await untilEqual(waitFor(cluster));
     this.#note("all members are in the same state");
     const { problem, steps, milliseconds } = await workload.check(DEADLINE_MS);
@@ -244,7 +259,7 @@ class Run {
 
   #note(text: string): void {
     const at = new Date().toISOString().slice(11, 23);
-    appendFileSync(join(this.#folder, "faults.log"), `${at} ${text}\n`);
+    appendFileSync(join(this.#directory, "faults.log"), `${at} ${text}\n`);
   }
 }
 

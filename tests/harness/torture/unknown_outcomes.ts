@@ -1,11 +1,12 @@
 /**
- * What can be known of unknown outcomes, so that the search for an order stays short. Every answer
- * tells the version of the key that it found, and versions count up from the creation of the key: so a
- * write that nobody saw, yet took effect, leaves a gap between versions, and the gap is closed by
- * reading the store as of the revision before. A write that neither was seen nor closes a gap did
- * nothing that anybody could tell, and is left out. One that did is a put of its value before that
- * was seen, whatever its comparison. What may have deleted a key stays, and may do so at any time,
- * where the key was gone and no answer says by whom.
+ * Resolves operations of unknown outcome, to keep the linearizability search small.
+ *
+ * Every response includes the key's version, so an unobserved write that took effect leaves a
+ * version gap, which a historical read fills. Then:
+ *
+ * - A write that was neither observed nor fills a gap had no visible effect and is dropped.
+ * - Any other write becomes an unconditional put that returns when its value was first observed.
+ * - A possible delete is kept, with no return time, if the key disappeared without a known delete.
  *
  * @module
  */
@@ -16,28 +17,28 @@ import { hasChanged, type SeenRevisions, type SeenVersion } from "./revisions.ts
 /** Reads a key as of a revision; undefined when it did not exist. */
 export type ReadVersion = (key: string, revision: number) => Promise<SeenVersion | undefined>;
 
-/** The versions of one key from a creation on, by their number. */
+/** The versions of a key between one creation and the next delete, by version number. */
 interface Lifetime {
   readonly key: string;
   readonly versions: Map<number, SeenVersion>;
-  /** When each version was seen first, by its number. */
+  /** Time at which each version number was first observed. */
   readonly seenAt: Map<number, number>;
-  /** Whether an answer says who deleted it, or that it exists at the end. */
+  /** Whether a response shows the key's deletion, or shows that the key exists at the end. */
   hasKnownEnd: boolean;
 }
 
 /**
- * The history with what is known put in: every operation left has an answer, is a put that took effect
- * before its `return`, or is a deletion that may have.
+ * Returns a history in which every operation has a response, is a put known to have taken effect
+ * before its `return`, or is a delete that may have taken effect.
  *
- * @throws Error when the store has a version that nobody wrote.
+ * @throws if the store contains a version that no client wrote.
  */
 export async function resolveUnknownOutcomes(
   history: readonly KeyOperation[],
-  answers: readonly SeenRevisions[],
+  responses: readonly SeenRevisions[],
   read: ReadVersion,
 ): Promise<KeyOperation[]> {
-  const lifetimes = lifetimesOf(answers);
+  const lifetimes = lifetimesOf(responses);
   for (const lifetime of lifetimes) await closeGaps(lifetime, read);
   const seenAt = new Map<number, number>();
   for (const { versions, seenAt: at } of lifetimes) {
@@ -46,9 +47,13 @@ export async function resolveUnknownOutcomes(
   const writable = new Set(history.flatMap(({ input }) => writtenValues(input)));
   const foreign = [...seenAt.keys()].find((value) => !writable.has(value));
   if (foreign !== undefined) {
-    throw new Error(`the store holds ${foreign}, which nobody wrote or whose write was refused`);
+    throw new Error(
+      `the store holds ${foreign}, which no client wrote or whose write was rejected`,
+    );
   }
-  const vanished = new Set(lifetimes.flatMap((one) => one.hasKnownEnd ? [] : [one.key]));
+  const vanished = new Set(
+    lifetimes.flatMap((candidate) => candidate.hasKnownEnd ? [] : [candidate.key]),
+  );
   return history.flatMap((operation) =>
     operation.return === undefined ? resolved(operation, seenAt, vanished) : [operation]
   );
@@ -60,11 +65,11 @@ function resolved(
   vanished: ReadonlySet<string>,
 ): KeyOperation[] {
   const { input, call } = operation;
-  const value = writtenValues(input).find((one) => seenAt.has(one));
+  const value = writtenValues(input).find((candidate) => seenAt.has(candidate));
   if (value !== undefined) {
     const at = seenAt.get(value)!;
     const put: KeyInput = { key: input.key, then: { type: "put", value }, else: GET };
-    // Seen before it was called: no order explains that, as the search will find.
+    // A value observed before its call is not linearizable, which the search will report.
     return [{ ...operation, input: put, return: at > call ? at : undefined }];
   }
   const mayDelete = input.then.type === "delete" || input.else.type === "delete";
@@ -72,21 +77,21 @@ function resolved(
   return [{ ...operation, input: { key: input.key, then: { type: "delete" }, else: GET } }];
 }
 
-/** All that answers show, by creation. */
-function lifetimesOf(answers: readonly SeenRevisions[]): Lifetime[] {
+/** Groups the observed versions by create revision. */
+function lifetimesOf(responses: readonly SeenRevisions[]): Lifetime[] {
   const found = new Map<number, Lifetime>();
   const last = new Map<string, SeenRevisions>();
-  for (const answer of answers) {
-    const { operation, before, after } = answer;
+  for (const response of responses) {
+    const { operation, before, after } = response;
     const { key } = operation.input;
     for (const seen of [before, after]) if (seen !== undefined) note(found, key, seen, operation);
-    if (before !== undefined && after === undefined && hasChanged(answer)) {
+    if (before !== undefined && after === undefined && hasChanged(response)) {
       found.get(before.createRevision)!.hasKnownEnd = true;
     }
-    if ((last.get(key)?.revision ?? -1) <= answer.revision) last.set(key, answer);
+    if ((last.get(key)?.revision ?? -1) <= response.revision) last.set(key, response);
   }
-  for (const answer of last.values()) {
-    const exists = answer.after ?? (hasChanged(answer) ? undefined : answer.before);
+  for (const response of last.values()) {
+    const exists = response.after ?? (hasChanged(response) ? undefined : response.before);
     if (exists !== undefined) found.get(exists.createRevision)!.hasKnownEnd = true;
   }
   return [...found.values()];
@@ -109,11 +114,11 @@ function note(
   seenAt.set(seen.version, Math.min(at, operation.return!));
 }
 
-/** Reads the versions that nobody saw below those that somebody did. */
+/** Reads from the store the unobserved versions below the highest observed version. */
 async function closeGaps({ key, versions, seenAt }: Lifetime, read: ReadVersion): Promise<void> {
   for (let number = Math.max(...versions.keys()); number > 1; number--) {
     if (versions.has(number - 1)) {
-      // It was there before the next one was.
+      // A version existed no later than its successor.
       seenAt.set(number - 1, Math.min(seenAt.get(number - 1)!, seenAt.get(number)!));
       continue;
     }

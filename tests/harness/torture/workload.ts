@@ -1,8 +1,7 @@
 /**
- * The clients: each asks one member or another for something under few keys, waits for the answer or
- * its deadline, and asks again. Every other one writes through a session, and tries a write again at
- * whichever member answers, which must take effect once. Comparisons are made with what some client saw of the key, so that
- * they hold now and then.
+ * Closed-loop clients that send random operations on a few keys to random members. Half of the
+ * clients use sessions and retry writes on any member; those writes must take effect exactly once.
+ * Comparisons use recently observed key states, so that some succeed.
  *
  * @module
  */
@@ -14,32 +13,32 @@ import { perform, readVersion } from "./operation.ts";
 import type { Recorder, Verdict } from "./recorder.ts";
 import type { SeenVersion } from "./revisions.ts";
 
-/** What the clients are. */
+/** Options for {@linkcode Workload}. */
 export interface WorkloadOptions {
   readonly seed: number;
   readonly endpoints: readonly string[];
   readonly clients: number;
   /** Keys that are in use at a time. */
   readonly keys: number;
-  /** After so long other keys are used: what is unknown of a key must stay little. */
+  /** Interval between switches to new keys, which limits the unknown outcomes per key. */
   readonly keysMs: number;
-  /** What the names of the keys begin with. */
+  /** Prefix of all keys. */
   readonly prefix: string;
   readonly recorder: Recorder;
 }
 
-/** What came of all operations so far. */
+/** Cumulative operation statistics. */
 export interface WorkloadCounts {
   succeeded: number;
-  /** Operations that certainly had no effect, and reads without an answer. */
+  /** Operations known to have had no effect, including reads without a response. */
   failed: number;
-  /** Milliseconds; the longest time in which nothing succeeded. */
+  /** Longest interval without a successful operation. */
   longestSilenceMs: number;
 }
 
 const DEADLINES_MS = [100, 200, 400, 1_000, 2_500] as const;
 const THINK_MS_MAX = 20;
-/** Of a thousand operations. */
+/** Operation probabilities, per thousand. */
 const READS = 350;
 const COMPARISONS = 450;
 const DELETIONS = 150;
@@ -50,7 +49,7 @@ export class Workload {
   readonly #options: WorkloadOptions;
   readonly #startedAt = performance.now();
   readonly #seen = new Map<string, SeenVersion | undefined>();
-  /** Values that keys were created with, by the revision that did it. */
+  /** The initial value of each key, by create revision. */
   readonly #creators = new Map<number, number>();
   readonly #loops: Promise<void>[] = [];
   #lastSuccessAt = performance.now();
@@ -65,20 +64,24 @@ export class Workload {
   start(): void {
     for (let client = 0; client < this.#options.clients; client++) {
       const loop = this.#run(client);
-      // Whoever stops the clients is told.
+      // Avoid an unhandled rejection. `stop` rethrows the error.
       loop.catch(() => {});
       this.#loops.push(loop);
     }
   }
 
-  /** Ends them; resolves when no call is under way. */
+  /** Stops the clients and waits for calls in flight. */
   async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#loops);
     this.#noteSilence();
   }
 
-  /** Reads all keys once more, at each member, and checks the history. @throws EtcdError */
+  /**
+   * Reads every key from every member, then checks the history.
+   *
+   * @throws EtcdError if a call fails.
+   */
   async check(deadlineMs: number): Promise<Verdict> {
     const { endpoints, recorder } = this.#options;
     const client = new EtcdClient({ endpoints, deadlineMs });
@@ -86,18 +89,18 @@ export class Workload {
       for (const endpoint of endpoints) {
         for (const key of this.#seen.keys()) {
           const open = recorder.call(-1, { key, then: GET, else: GET });
-          recorder.answered(open, await perform(client, open.input, { endpoint, deadlineMs }));
+          recorder.completed(open, await perform(client, open.input, { endpoint, deadlineMs }));
         }
       }
-      await this.#writeTwice(client, deadlineMs);
+      await this.#checkDeduplication(client, deadlineMs);
       return await recorder.check((key, revision) => readVersion(client, key, revision));
     } finally {
       client.close();
     }
   }
 
-  /** A write of a session that comes to one member after another must take effect once. */
-  async #writeTwice(client: EtcdClient, deadlineMs: number): Promise<void> {
+  /** Checks that a session write sent to every member takes effect exactly once. */
+  async #checkDeduplication(client: EtcdClient, deadlineMs: number): Promise<void> {
     const { endpoints, prefix } = this.#options;
     const key = `${prefix}-once`;
     const session = new EtcdSession();
@@ -115,36 +118,36 @@ export class Workload {
   }
 
   async #run(number: number): Promise<void> {
-    const chance = new RandomStream(this.#options.seed, number);
+    const random = new RandomStream(this.#options.seed, number);
     const { endpoints } = this.#options;
     const session = number % 2 === 1 ? new EtcdSession() : undefined;
     const client = new EtcdClient({ endpoints, session });
-    let endpoint = chance.pick(endpoints);
+    let endpoint = random.pick(endpoints);
     try {
       while (!this.#isOver) {
-        if (chance.hits(400)) endpoint = chance.pick(endpoints);
-        const asked = session === undefined ? endpoint : undefined;
-        const succeeded = await this.#ask(chance, client, number, asked);
-        if (!succeeded) endpoint = chance.pick(endpoints);
-        await new Promise((resolve) => setTimeout(resolve, chance.below(THINK_MS_MAX)));
+        if (random.hits(400)) endpoint = random.pick(endpoints);
+        const target = session === undefined ? endpoint : undefined;
+        const succeeded = await this.#performNext(random, client, number, target);
+        if (!succeeded) endpoint = random.pick(endpoints);
+        await new Promise((resolve) => setTimeout(resolve, random.below(THINK_MS_MAX)));
       }
     } finally {
       client.close();
     }
   }
 
-  async #ask(
-    chance: RandomStream,
+  async #performNext(
+    random: RandomStream,
     client: EtcdClient,
     number: number,
     endpoint: string | undefined,
   ): Promise<boolean> {
     const { recorder } = this.#options;
-    const open = recorder.call(number, this.#next(chance));
-    const deadlineMs = chance.pick(DEADLINES_MS);
+    const open = recorder.call(number, this.#next(random));
+    const deadlineMs = random.pick(DEADLINES_MS);
     try {
-      const answer = await perform(client, open.input, { endpoint, deadlineMs });
-      this.#see(open.input.key, recorder.answered(open, answer));
+      const response = await perform(client, open.input, { endpoint, deadlineMs });
+      this.#observe(open.input.key, recorder.completed(open, response));
       this.counts.succeeded++;
       this.#noteSilence();
       return true;
@@ -163,33 +166,33 @@ export class Workload {
     this.#lastSuccessAt = now;
   }
 
-  #see(key: string, version: SeenVersion | undefined): void {
+  #observe(key: string, version: SeenVersion | undefined): void {
     this.#seen.set(key, version);
     if (version?.version === 1) this.#creators.set(version.createRevision, version.value);
   }
 
-  #next(chance: RandomStream): KeyInput {
+  #next(random: RandomStream): KeyInput {
     const { prefix, keys, keysMs } = this.#options;
     const generation = Math.floor((performance.now() - this.#startedAt) / keysMs);
-    const key = `${prefix}-${generation}-${chance.below(keys)}`;
-    if (chance.hits(READS)) return { key, then: GET, else: GET };
-    const then = chance.hits(DELETIONS) ? { type: "delete" as const } : this.#put();
-    if (!chance.hits(COMPARISONS)) return { key, then, else: GET };
-    const otherwise = chance.hits(150) ? this.#put() : GET;
-    return { key, compare: this.#compare(chance, this.#seen.get(key)), then, else: otherwise };
+    const key = `${prefix}-${generation}-${random.below(keys)}`;
+    if (random.hits(READS)) return { key, then: GET, else: GET };
+    const then = random.hits(DELETIONS) ? { type: "delete" as const } : this.#put();
+    if (!random.hits(COMPARISONS)) return { key, then, else: GET };
+    const otherwise = random.hits(150) ? this.#put() : GET;
+    return { key, compare: this.#compare(random, this.#seen.get(key)), then, else: otherwise };
   }
 
   #put(): KeyAction {
     return { type: "put", value: this.#nextValue++ };
   }
 
-  #compare(chance: RandomStream, seen: SeenVersion | undefined): KeyCompare {
-    const same = chance.hits(800) ? "=" : "!=";
-    switch (chance.below(4)) {
+  #compare(random: RandomStream, seen: SeenVersion | undefined): KeyCompare {
+    const same = random.hits(800) ? "=" : "!=";
+    switch (random.below(4)) {
       case 0:
         return { field: "value", operator: same, operand: seen?.value ?? 0 };
       case 1: {
-        const operator = chance.pick(["=", "=", "!=", "<", ">"] as const);
+        const operator = random.pick(["=", "=", "!=", "<", ">"] as const);
         return { field: "version", operator, operand: seen?.version ?? 0 };
       }
       case 2: {

@@ -1,13 +1,13 @@
 /**
- * A node of its own with a key-value store, as a process that is killed:
- * `crash.ts <directory> <direct | worker> <run>`. Once it leads it prints `state` and, as JSON,
- * what it found when it started, and all keys, the store's revision and the highest version of a key;
- * then it puts keys `<run>-<number>`, each once, and prints `ack <key>` for each, on and on. With the
- * run `check` it ends after the state instead.
+ * Child process of the crash sweep: `crash.ts <directory> <direct | worker> <run>`.
  *
- * The store commits and syncs after a few puts, and the log is compacted soon, so that a kill finds
- * either at work, and a start finds a store that has applied a part of what the log holds. Some runs
- * begin with large commands that have no effect, whose space the log gives back later.
+ * Starts a single-node cluster and prints `state <JSON>` with the recovered state, all keys, the
+ * revision and the highest key version. Then puts unique keys `<run>-<number>` until killed,
+ * printing `ack <key>` for each. If `run` is `check`, exits after printing the state.
+ *
+ * Commit, sync and compaction thresholds are low, so kills interrupt these operations and restarts
+ * find a partially applied log. Some runs begin with large no-op commands, to trigger space
+ * reclamation in the log.
  *
  * @module
  */
@@ -29,13 +29,13 @@ import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 
 const [directory, writer, run] = process.argv.slice(2);
 
-/** Proposals under way at a time. */
+/** Number of proposals in flight. */
 const CONCURRENCY = 8;
 
-/** One run in so many begins with commands that are large and change nothing, before it prints its state. */
+/** Every n-th run proposes large no-op commands before printing its state. */
 const LARGE_RUNS = 6;
 
-/** How many follow each other, of each under way at a time, and their bytes: more than the log keeps free. */
+/** Large commands per proposer. Their total size exceeds the free space that the log retains. */
 const LARGE_COMMANDS = 5;
 const LARGE_BYTES = 256 * 1024;
 
@@ -76,7 +76,7 @@ if (run === "check") {
   process.exit(0);
 }
 
-/** A command that would put a large value if there were a key that never is. */
+/** Builds a large no-op: a transaction whose comparison always fails. */
 function largeCommand(): Uint8Array {
   const key = utf8.encode("absent");
   const [result, target] = [CompareResult.equal, CompareTarget.version];

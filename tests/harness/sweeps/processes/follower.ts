@@ -1,8 +1,8 @@
 /**
- * The scripted life of a follower as a process:
- * `follower.ts <directory> <auto | direct | worker> <snapshots>`. It prints (and writes to
- * `<directory>.acks`, for those who trace it) the number of each step once it is acknowledged, then
- * `done`; or, when the follower stops, `failed <codes> <opening | running> <times it was logged>`.
+ * Runs the follower script: `follower.ts <directory> <auto | direct | worker> <snapshots>`.
+ *
+ * Prints each acknowledged step number, then `done` or `failed <codes> <opening | running> <times
+ * logged>`. Output is copied to `<directory>.acks` so that it appears in the trace.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { SCRIPT } from "../follower_script.ts";
 const [directory, writer, snapshots] = process.argv.slice(2);
 const acks = openSync(`${directory}.acks`, "w");
 
-/** What was logged of a failure: that the node stops, or that a snapshot was given up. */
+/** Log messages that report a node failure or an aborted snapshot. */
 const failures: string[] = [];
 const options: FollowerOptions = {
   directory,
@@ -25,7 +25,7 @@ const options: FollowerOptions = {
   log: (text) => /is stopping: |aborted after/.test(text) && failures.push(text),
 };
 
-function say(line: string): void {
+function emit(line: string): void {
   writeSync(acks, line + "\n");
   writeSync(1, line + "\n");
 }
@@ -46,13 +46,13 @@ async function run(): Promise<void> {
       term = step.term;
       commit = step.kind === "append" ? step.commit : step.index;
     }
-    say(String(number + 1));
+    emit(String(number + 1));
     if (step.kind !== "restart") await follower.settle(commit, term);
   }
   await follower.stop();
 }
 
-/** The codes of an error and of what caused it. */
+/** Joins the codes of an error and its causes with slashes. */
 function codesOf(error: RaftError): string {
   const { cause } = error;
   return cause instanceof RaftError ? `${error.code}/${codesOf(cause)}` : error.code;
@@ -60,11 +60,11 @@ function codesOf(error: RaftError): string {
 
 try {
   await run();
-  say("done");
+  emit("done");
 } catch (error) {
   if (!(error instanceof RaftError)) throw error;
   const stops = failures.filter((text) => text.includes("is stopping: ")).length;
-  const said = error.code === "SNAPSHOT_STORE" && stops === 0 ? failures.length : stops;
-  say(`failed ${codesOf(error)} ${phase} ${said}`);
+  const logged = error.code === "SNAPSHOT_STORE" && stops === 0 ? failures.length : stops;
+  emit(`failed ${codesOf(error)} ${phase} ${logged}`);
 }
 process.exit(0);

@@ -1,8 +1,8 @@
 /**
- * A follower on the real parts that is killed while it installs a snapshot:
- * `install.ts <directory> <leader's address> <own address>`. It prints `arriving` when a
- * snapshot is being received from, `restoring` when its store begins to install it, and `applied <index>` as
- * that goes on.
+ * Child process of the install sweep: `install.ts <directory> <leader address> <listen address>`.
+ *
+ * Prints `arriving` when a snapshot transfer starts, `restoring` when the store starts to restore
+ * the snapshot, and `applied <index>` whenever the applied index changes.
  *
  * @module
  */

@@ -1,9 +1,9 @@
 /**
- * A node's log or its key-value store that goes on after a crash, as a process:
- * `restart.ts <log|store> <directory> <steps>`. It opens it, appends an entry or applies a
- * command a step, and prints (and writes to `<directory>.acks`, for those who trace it) the number of
- * each step once it is durable, then `done`; or `failed <code> <opening|running>` when a typed error
- * ends it. Where nothing fails it ends without closing what it opened.
+ * Resumes a log or store after a crash: `restart.ts <log|store> <directory> <steps>`.
+ *
+ * Each step appends an entry or applies a command. Prints each step number once durable, then
+ * `done` or `failed <code> <opening|running>`. Output is copied to `<directory>.acks` so that it
+ * appears in the trace. On success, exits without closing the database.
  *
  * @module
  */
@@ -19,17 +19,17 @@ const acks = openSync(`${directory}.acks`, "w");
 
 let phase = "opening";
 
-function say(line: string | number): void {
+function emit(line: string | number): void {
   phase = "running";
   writeSync(acks, `${line}\n`);
   writeSync(1, `${line}\n`);
 }
 
 try {
-  await (what === "log" ? continueLog : continueStore)(directory, Number(steps), say);
-  say("done");
+  await (what === "log" ? continueLog : continueStore)(directory, Number(steps), emit);
+  emit("done");
 } catch (error) {
   if (!(error instanceof RaftError)) throw error;
-  say(`failed ${error.code} ${phase}`);
+  emit(`failed ${error.code} ${phase}`);
 }
 process.exit(0);

@@ -1,8 +1,8 @@
 /**
- * The scripted run as a process: `workload.ts <directory> <direct | worker> <steps>`. It prints
- * (and writes to `<directory>.acks`, for those who trace it) the number of each step once it is
- * acknowledged, then `done`; or `failed <code>` when the storage stops with a typed error. Half way it
- * closes the storage and opens it again.
+ * Runs the log workload: `workload.ts <directory> <direct | worker> <steps>`.
+ *
+ * Prints each acknowledged step number, then `done` or `failed <code>`. Output is copied to
+ * `<directory>.acks` so that it appears in the trace. Reopens the storage halfway through.
  *
  * @module
  */
@@ -17,7 +17,7 @@ const [directory, writer, count] = process.argv.slice(2);
 const steps = Number(count);
 const acks = openSync(`${directory}.acks`, "w");
 
-function say(line: string): void {
+function emit(line: string): void {
   writeSync(acks, line + "\n");
   writeSync(1, line + "\n");
 }
@@ -30,15 +30,15 @@ try {
   let node = await open();
   for (let step = 0; step < steps; step++) {
     await runStep(node, step);
-    say(String(step + 1));
+    emit(String(step + 1));
     if (step !== Math.floor(steps / 2)) continue;
     await node.close();
     node = await open();
   }
   await node.close();
-  say("done");
+  emit("done");
 } catch (error) {
   if (!(error instanceof StorageError)) throw error;
-  say(`failed ${error.code}`);
+  emit(`failed ${error.code}`);
 }
 process.exit(0);

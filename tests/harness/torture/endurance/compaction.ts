@@ -1,5 +1,5 @@
 /**
- * Puts on the same keys for very long, with auto-compaction: the store must not go on growing.
+ * Overwrites a fixed set of keys for a long time. Auto-compaction must bound the store's size.
  *
  * @module
  */
@@ -12,33 +12,42 @@ import { reservePorts } from "../../reserved_ports.ts";
 
 const KEYS = 10_000;
 
-/** Writes under way at a time. */
+/** Number of writes in flight. */
 const WRITERS = 256;
 
-/** How often it is looked how large the store is, in milliseconds. */
-const LOOK_MS = 10_000;
+/** Interval between samples of the store's size. */
+const SAMPLE_MS = 10_000;
 
-/** When the size is taken that later ones are compared with, in milliseconds. */
-const FIRST_MS = 60_000;
+/** Earliest time at which the baseline size is measured. */
+const BASELINE_MS = 60_000;
 
-/** How much must be written by then, as the size depends on the rate as well; a slow machine takes longer. */
-const FIRST_REVISIONS = 50 * KEYS;
+/** Minimum revisions before the baseline is measured, so slow machines also reach steady state. */
+const BASELINE_REVISIONS = 50 * KEYS;
 
-/** What is to be written, and where. */
+/** Options for the compaction endurance run. */
 export interface CompactionRun {
-  /** Holds the data of the member. */
-  readonly folder: string;
-  /** How many revisions are written. */
+  /** Directory for the member's data. */
+  readonly directory: string;
+  /** Number of revisions to write. */
   readonly revisions: number;
   readonly log: (text: string) => void;
 }
 
-/** Runs it. @throws Error when the store has more than twice the size that it had after a minute */
-export async function putForLong({ folder, revisions, log }: CompactionRun): Promise<void> {
+/** Runs the workload. Throws if the store grows beyond twice its baseline size. */
+export async function runCompactionEndurance(
+  { directory, revisions, log }: CompactionRun,
+): Promise<void> {
   const [peer, client] = (await reservePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
   let output = "";
   const child = new ChildNode({
-    ...{ id: 1, clusterId: "endurance", data: join(folder, "node"), peer, client, peers: [peer] },
+    ...{
+      id: 1,
+      clusterId: "endurance",
+      data: join(directory, "node"),
+      peer,
+      client,
+      peers: [peer],
+    },
     members: `1=${formatAddress(peer)}/${formatAddress(client)}`,
     extraArguments: [
       ...["--auto-compaction-mode", "revision"],
@@ -47,14 +56,14 @@ export async function putForLong({ folder, revisions, log }: CompactionRun): Pro
   }, (line) => output = `${output}${line}\n`.slice(-4_000));
   const etcd = new EtcdClient({ endpoints: [formatAddress(client)], deadlineMs: 60_000 });
   const start = performance.now();
-  let [written, firstBytes, nextLook] = [0, 0, LOOK_MS];
-  const look = async (): Promise<void> => {
+  let [written, baselineBytes, nextSampleMs] = [0, 0, SAMPLE_MS];
+  const checkSize = async (): Promise<void> => {
     const { dbSizeBytes } = await etcd.status();
-    const isFirst = performance.now() - start >= FIRST_MS && written >= FIRST_REVISIONS;
+    const isFirst = performance.now() - start >= BASELINE_MS && written >= BASELINE_REVISIONS;
     log(`${written} revisions: ${(dbSizeBytes / 2 ** 20).toFixed(1)} MiB`);
-    if (firstBytes === 0 && isFirst) firstBytes = dbSizeBytes;
-    if (firstBytes > 0 && dbSizeBytes > 2 * firstBytes) {
-      throw new Error(`the store has ${dbSizeBytes} bytes: ${firstBytes} after the first minute`);
+    if (baselineBytes === 0 && isFirst) baselineBytes = dbSizeBytes;
+    if (baselineBytes > 0 && dbSizeBytes > 2 * baselineBytes) {
+      throw new Error(`the store grew to ${dbSizeBytes} bytes from a baseline of ${baselineBytes}`);
     }
   };
   try {
@@ -62,12 +71,12 @@ export async function putForLong({ folder, revisions, log }: CompactionRun): Pro
       while (written < revisions) {
         const value = written++;
         await etcd.put(`key-${value % KEYS}`, String(value).padEnd(100, "."));
-        if (performance.now() - start < nextLook) continue;
-        nextLook += LOOK_MS;
-        await look();
+        if (performance.now() - start < nextSampleMs) continue;
+        nextSampleMs += SAMPLE_MS;
+        await checkSize();
       }
     }));
-    await look();
+    await checkSize();
   } catch (error) {
     throw new Error(`${error}\n${output}`, { cause: error });
   } finally {

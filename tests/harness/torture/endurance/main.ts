@@ -1,6 +1,5 @@
 /**
- * `deno task torture endurance`: what must hold for very long, of watches and of compaction, with real
- * processes.
+ * `deno task torture endurance`: long-running watch and compaction tests on real processes.
  *
  * @module
  */
@@ -10,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Argument } from "commander";
 import { integer, task } from "../../../../scripts/options.ts";
-import { putForLong } from "./compaction.ts";
+import { runCompactionEndurance } from "./compaction.ts";
 import { watchThroughKills } from "./watch.ts";
 
 async function main(): Promise<void> {
@@ -24,19 +23,25 @@ async function main(): Promise<void> {
     .parse();
   const [scenario] = command.args;
   const { puts = scenario === "watch" ? 1_000_000 : 10_000_000 } = command.opts();
-  const folder = mkdtempSync(join(tmpdir(), "flaredb-endurance-"));
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-endurance-"));
   const log = console.log;
   try {
-    if (scenario === "compaction") await putForLong({ folder, revisions: puts, log });
-    else {
-      const { revisions, kills } = await watchThroughKills({ folder, puts, calmMs: 10_000, log });
-      log(`sound: ${revisions} revisions, each seen once and in order, through ${kills} kills`);
+    if (scenario === "compaction") {
+      await runCompactionEndurance({ directory, revisions: puts, log });
+    } else {
+      const { revisions, kills } = await watchThroughKills({
+        directory,
+        puts,
+        calmMs: 10_000,
+        log,
+      });
+      log(`passed: ${revisions} revisions, each seen once and in order, through ${kills} kills`);
     }
   } catch (error) {
-    console.error(`the data and logs are kept in ${folder}`);
+    console.error(`the data and logs are kept in ${directory}`);
     throw error;
   }
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }
 
 await main();

@@ -1,5 +1,5 @@
 /**
- * A watcher while members are killed, one after the other: it must see every revision once, in order.
+ * Kills members in turn while a watcher must receive every revision exactly once, in order.
  *
  * @module
  */
@@ -9,29 +9,29 @@ import { EtcdClient, EtcdError, type EtcdWatch } from "../../../../src/etcd/mod.
 import { TortureCluster } from "../cluster.ts";
 import { untilAllServe } from "../convergence.ts";
 
-/** Writes under way at a time. */
+/** Number of writes in flight. */
 const WRITERS = 256;
 
 const PREFIX = "watched/";
 const LAST = `${PREFIX}last`;
 const SERVING_DEADLINE_MS = 300_000;
 
-/** What is to be seen, and how far it has come. */
+/** Options for {@linkcode watchThroughKills}. */
 export interface WatchRun {
-  /** Holds the data and logs of the members. */
-  readonly folder: string;
-  /** How many puts are answered at least; it goes on until every member was killed. */
+  /** Directory for the members' data and logs. */
+  readonly directory: string;
+  /** Minimum acknowledged puts. The run also continues until every member has been killed. */
   readonly puts: number;
-  /** For how long all members serve between two kills, in milliseconds. */
+  /** Time between full recovery and the next kill. */
   readonly calmMs: number;
   readonly log: (text: string) => void;
 }
 
-/** Runs it. @returns how many revisions were seen, and through how many kills */
+/** Runs the workload and returns the number of observed revisions and kills. */
 export async function watchThroughKills(
-  { folder, puts, calmMs, log }: WatchRun,
+  { directory, puts, calmMs, log }: WatchRun,
 ): Promise<{ revisions: number; kills: number }> {
-  const cluster = await TortureCluster.start(folder, 3, false);
+  const cluster = await TortureCluster.start(directory, 3, false);
   const { endpoints } = cluster;
   const client = new EtcdClient({ endpoints, deadlineMs: 10_000 });
   const watcher = new EtcdClient({ endpoints, deadlineMs: SERVING_DEADLINE_MS });
@@ -40,31 +40,31 @@ export async function watchThroughKills(
   let isOver = false;
   try {
     await untilAllServe(serving);
-    let [answered, kills] = [0, 0];
+    let [acknowledged, kills] = [0, 0];
     // The first revision of an empty store is 1.
     const watch = watcher.watch(PREFIX, { prefix: true, startRevision: 2 });
     await watch.created;
-    const seeing = seeAll(watch);
-    // What it throws is told at the end; until then it would count as unhandled.
-    seeing.catch(() => isOver = true);
+    const checking = checkEvents(watch);
+    // Avoid an unhandled rejection. The error is thrown when the promise is awaited below.
+    checking.catch(() => isOver = true);
     const writing = Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
       while (!isOver) {
-        if (await isPut(client, `${PREFIX}${writer}`)) answered++;
+        if (await tryPut(client, `${PREFIX}${writer}`)) acknowledged++;
       }
     }));
     const { ids } = cluster;
-    while (!isOver && (answered < puts || kills < ids.length)) {
+    while (!isOver && (acknowledged < puts || kills < ids.length)) {
       const id = ids[kills++ % ids.length];
       await cluster.kill(id);
       await cluster.startNode(id);
       await untilAllServe(serving);
-      log(`${answered} puts were answered, through ${kills} kills`);
+      log(`${acknowledged} puts acknowledged, ${kills} kills`);
       await setTimeout(calmMs);
     }
     isOver = true;
     await writing;
-    while (!await isPut(client, LAST));
-    return { revisions: await seeing, kills };
+    while (!await tryPut(client, LAST));
+    return { revisions: await checking, kills };
   } finally {
     isOver = true;
     watcher.close();
@@ -73,8 +73,8 @@ export async function watchThroughKills(
   }
 }
 
-/** Whether a put was answered; without an answer it may have taken effect. */
-async function isPut(client: EtcdClient, key: string): Promise<boolean> {
+/** Returns whether the put was acknowledged. An unacknowledged put may still take effect. */
+async function tryPut(client: EtcdClient, key: string): Promise<boolean> {
   try {
     await client.put(key, "");
     return true;
@@ -84,13 +84,13 @@ async function isPut(client: EtcdClient, key: string): Promise<boolean> {
   }
 }
 
-/** Reads up to the last put. Each of the others is a revision of its own. */
-async function seeAll(watch: EtcdWatch): Promise<number> {
+/** Reads events up to the final put and checks that their revisions are consecutive. */
+async function checkEvents(watch: EtcdWatch): Promise<number> {
   const decoder = new TextDecoder();
   let revision = 1;
   for await (const { kv } of watch) {
     if (kv.modRevision !== revision + 1) {
-      throw new Error(`after revision ${revision} the watcher was told of ${kv.modRevision}`);
+      throw new Error(`the watcher received revision ${kv.modRevision} after ${revision}`);
     }
     revision++;
     if (decoder.decode(kv.key) === LAST) return revision - 1;

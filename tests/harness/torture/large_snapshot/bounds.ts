@@ -1,35 +1,35 @@
 /**
- * What a transfer may take: the bounds that the project promises, held against a report.
+ * Checks a snapshot transfer against the documented memory and latency bounds.
  *
  * @module
  */
 
 import type { LargeSnapshotReport } from "./run.ts";
 
-/** Most memory of either process beyond what the same writes take without a transfer, in MiB. */
+/** Maximum memory that a transfer may add to either process, relative to the write load alone. */
 const ABOVE_LOAD_MIB_MAX = 64;
 
-/** Most that the 99th percentile of writes may grow. */
+/** Maximum factor by which p99 write latency may grow. */
 const P99_GROWTH_MAX = 3;
 
-/** What a report is held against. */
+/** The report fields that have bounds. */
 export type BoundedReport =
   & Pick<LargeSnapshotReport, "before" | "sending" | "installing">
   & { readonly [side in "sender" | "receiver"]: { readonly aboveLoadMib: number } };
 
 /**
- * The bounds that a run did not keep, each as a sentence.
+ * Returns a message for each exceeded bound.
  *
- * @param boundsMemory whether memory counts: the engine of Bun counts as in use what it has not come to
- *   collect, and cannot be told to hold little of it.
+ * @param boundsMemory Whether to check memory. False on Bun, which counts uncollected garbage as in
+ * use and has no option to limit it.
  */
 export function exceededBounds(report: BoundedReport, boundsMemory: boolean): string[] {
   const failures: string[] = [];
   const { sender, receiver, before, sending, installing } = report;
-  for (const [who, { aboveLoadMib }] of Object.entries({ sender, receiver })) {
+  for (const [role, { aboveLoadMib }] of Object.entries({ sender, receiver })) {
     if (!boundsMemory || aboveLoadMib <= ABOVE_LOAD_MIB_MAX) continue;
     failures.push(
-      `the ${who} took ${aboveLoadMib} MiB above the same load without a transfer, more than ` +
+      `the ${role} took ${aboveLoadMib} MiB above the same load without a transfer, more than ` +
         `${ABOVE_LOAD_MIB_MAX}`,
     );
   }
@@ -38,9 +38,7 @@ export function exceededBounds(report: BoundedReport, boundsMemory: boolean): st
     const growth = writes.p99Ms / before.writes.p99Ms;
     if (growth <= P99_GROWTH_MAX) continue;
     failures.push(
-      `${phase}: the 99th percentile of writes was ${writes.p99Ms} ms, ${
-        growth.toFixed(2)
-      } times the ` +
+      `${phase}: p99 write latency was ${writes.p99Ms} ms, ${growth.toFixed(2)} times the ` +
         `${before.writes.p99Ms} ms before, more than ${P99_GROWTH_MAX} times`,
     );
   }

@@ -1,4 +1,4 @@
-/** The bounds that `deno task torture large-snapshot` holds a run against. */
+/** Tests the bounds enforced by `deno task torture large-snapshot`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BoundedReport, exceededBounds } from "./bounds.ts";
@@ -28,19 +28,19 @@ function report(
   };
 }
 
-test("a run at the bounds of a large snapshot keeps them", () => {
+test("a large snapshot run exactly at the bounds passes", () => {
   assert.deepEqual(exceededBounds(report(30, 30, 64, 64), true), []);
 });
 
-test("every bound of a large snapshot that a run does not keep is named", () => {
+test("every exceeded large snapshot bound is reported", () => {
   assert.deepEqual(exceededBounds(report(30.1, 31, 65, 66), true), [
     "the sender took 65 MiB above the same load without a transfer, more than 64",
     "the receiver took 66 MiB above the same load without a transfer, more than 64",
-    "sending: the 99th percentile of writes was 30.1 ms, 3.01 times the 10 ms before, more than 3 times",
-    "installing: the 99th percentile of writes was 31 ms, 3.10 times the 10 ms before, more than 3 times",
+    "sending: p99 write latency was 30.1 ms, 3.01 times the 10 ms before, more than 3 times",
+    "installing: p99 write latency was 31 ms, 3.10 times the 10 ms before, more than 3 times",
   ]);
 });
 
-test("memory does not count where it is not bounded, nor latency where nobody writes", () => {
+test("memory is ignored when unbounded, and latency when there are no writes", () => {
   assert.deepEqual(exceededBounds(report(99, 99, 99, 99, 0), false), []);
 });

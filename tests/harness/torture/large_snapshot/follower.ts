@@ -1,6 +1,6 @@
 /**
- * The process that receives: joins with an empty log, and says at the end what it has. It may join one
- * leader after the other, each time anew.
+ * The receiving process: joins with an empty log and reports its final state. It can join several
+ * leaders in turn, each time with a new data directory.
  *
  * @module
  */
@@ -11,34 +11,34 @@ import { digest, type RunningMember, startMember, stderrLogger } from "./member.
 import { type ProcessReport, ProcessWatch } from "./memory.ts";
 import { serve } from "./partner.ts";
 
-/** What a follower is asked. */
-export type FollowerQuestion =
-  /** To start in a directory, and where it listens then. */
-  | { readonly ask: "start"; readonly directory: string; readonly leader: string }
-  /** That it is idle from here on. */
-  | { readonly ask: "idle" }
-  /** What was seen since. */
-  | { readonly ask: "report" }
-  /** To have installed a snapshot. */
-  | { readonly ask: "installed" }
-  /** To have applied this index. */
-  | { readonly ask: "applied"; readonly index: number }
-  /** To stop. */
-  | { readonly ask: "stop" };
+/** A request to the follower process. */
+export type FollowerRequest =
+  /** Starts a member in `directory` and returns its address. */
+  | { readonly type: "start"; readonly directory: string; readonly leader: string }
+  /** Records current memory usage as the idle baseline. */
+  | { readonly type: "idle" }
+  /** Returns resource usage since the last report. */
+  | { readonly type: "report" }
+  /** Waits until a snapshot is installed. */
+  | { readonly type: "installed" }
+  /** Waits until `index` is applied. */
+  | { readonly type: "applied"; readonly index: number }
+  /** Stops the member. */
+  | { readonly type: "stop" };
 
-/** What it says once it has installed a snapshot. */
+/** Response to an `installed` request. */
 export interface InstalledReport {
   readonly atMs: number;
   readonly process: ProcessReport;
 }
 
-/** What it says once it has applied an index. */
+/** Response to an `applied` request. */
 export interface FollowerReport {
   readonly digest: string;
-  /** While it caught up. */
+  /** Resource usage during catch-up. */
   readonly process: ProcessReport;
   readonly lastApplied: number;
-  /** The index of the snapshot its log begins after. */
+  /** Index of the snapshot that precedes the follower's log. */
   readonly snapshotIndex: number;
 }
 
@@ -52,7 +52,7 @@ function start(directory: string, leader: string): Promise<RunningMember> {
   });
 }
 
-/** Resolves once it has applied an index. */
+/** Resolves once the member has applied `index`. */
 async function untilApplied({ node, store }: RunningMember, index: number): Promise<void> {
   while (store.lastApplied() < index) {
     const stopped = await Promise.race([node.stopped, setTimeout(5, "runs" as const)]);
@@ -79,10 +79,10 @@ async function applied(
 if (import.meta.main) {
   const watch = new ProcessWatch();
   let member: RunningMember | undefined;
-  await serve(async (question: FollowerQuestion) => {
-    switch (question.ask) {
+  await serve(async (request: FollowerRequest) => {
+    switch (request.type) {
       case "start":
-        member = await start(question.directory, question.leader);
+        member = await start(request.directory, request.leader);
         return { address: member.transport.address() };
       case "idle":
         return watch.idle();
@@ -95,7 +95,7 @@ if (import.meta.main) {
         return report;
       }
       case "applied":
-        return await applied(member!, watch, question.index);
+        return await applied(member!, watch, request.index);
       case "stop":
         await member?.node.stop();
         member = undefined;

@@ -1,6 +1,6 @@
 /**
- * The process that sends: leads alone, takes writes, and adds a follower that needs a snapshot.
- * Arguments: its directory.
+ * The sending process: a single voter that accepts writes and adds a follower that needs a
+ * snapshot. The only argument is the data directory.
  *
  * @module
  */
@@ -13,44 +13,44 @@ import { type ProcessReport, ProcessWatch } from "./memory.ts";
 import { serve } from "./partner.ts";
 import { type Latencies, Writers } from "./writers.ts";
 
-/** What a leader is asked. */
-export type LeaderQuestion =
-  /** To fill its store. */
-  | { readonly ask: "fill"; readonly bytes: number; readonly valueBytes: number }
-  /** Where it listens, once it leads. */
-  | { readonly ask: "address" }
-  /** That it is idle from here on. */
-  | { readonly ask: "idle" }
-  /** To take writes for so long. */
-  | { readonly ask: "writes"; readonly forMs: number; readonly writers: number }
-  /** To add a follower, and take writes from here on; answered when all of the snapshot has arrived. */
-  | { readonly ask: "send"; readonly address: string; readonly writers: number }
-  /** To take no more writes, as the follower had installed it at that moment. */
-  | { readonly ask: "installed"; readonly atMs: number }
-  /** What it holds, once the follower has been sent all. */
-  | { readonly ask: "digest" };
+/** A request to the leader process. */
+export type LeaderRequest =
+  /** Fills the store. */
+  | { readonly type: "fill"; readonly bytes: number; readonly valueBytes: number }
+  /** Waits for leadership and returns the peer address. */
+  | { readonly type: "address" }
+  /** Records current memory usage as the idle baseline. */
+  | { readonly type: "idle" }
+  /** Runs the write load for `forMs`. */
+  | { readonly type: "writes"; readonly forMs: number; readonly writers: number }
+  /** Starts the write load, adds a follower and waits until the snapshot is transferred. */
+  | { readonly type: "send"; readonly address: string; readonly writers: number }
+  /** Stops the write load. `atMs` is when the follower finished installing the snapshot. */
+  | { readonly type: "installed"; readonly atMs: number }
+  /** Waits for the follower to catch up and returns the leader's state. */
+  | { readonly type: "digest" };
 
-/** What was seen while writes were taken. */
+/** Latency and resource usage under write load. */
 export interface WritesReport {
   readonly writes: Latencies;
   readonly process: ProcessReport;
 }
 
-/** What was seen while the snapshot was sent. */
+/** Measurements taken during the snapshot transfer. */
 export interface SendReport extends WritesReport {
   readonly forMs: number;
   readonly resumptions: number;
 }
 
-/** What a leader holds. */
+/** The leader's final state. */
 export interface LeaderState {
   readonly digest: string;
   readonly lastApplied: number;
-  /** While the follower caught up. */
+  /** Resource usage while the follower caught up. */
   readonly process: ProcessReport;
 }
 
-/** Resolves once a snapshot was on its way and has arrived; how often it was resumed. */
+/** Waits for a snapshot transfer to start and finish. Returns how often it was resumed. */
 async function untilSent(node: Node): Promise<number> {
   let seen = false;
   let resumptions = 0;
@@ -73,10 +73,10 @@ if (import.meta.main) {
   });
   const watch = new ProcessWatch();
   let writers: Writers | undefined;
-  await serve(async (question: LeaderQuestion) => {
-    switch (question.ask) {
+  await serve(async (request: LeaderRequest) => {
+    switch (request.type) {
       case "fill":
-        await fill(node, question.bytes, question.valueBytes);
+        await fill(node, request.bytes, request.valueBytes);
         return store.size();
       case "address":
         while (node.status().role !== "leader") await setTimeout(20);
@@ -84,16 +84,16 @@ if (import.meta.main) {
       case "idle":
         return watch.idle();
       case "writes": {
-        writers = new Writers(node, question.writers);
-        await setTimeout(question.forMs);
+        writers = new Writers(node, request.writers);
+        await setTimeout(request.forMs);
         await writers.stop();
         const report: WritesReport = { writes: writers.report(), process: watch.report() };
         return report;
       }
       case "send": {
         const startMs = performance.now();
-        writers = new Writers(node, question.writers);
-        await node.addLearner({ peerId: 2, address: question.address });
+        writers = new Writers(node, request.writers);
+        await node.addLearner({ peerId: 2, address: request.address });
         const resumptions = await untilSent(node);
         const forMs = Math.round(performance.now() - startMs);
         const report: SendReport = {
@@ -107,7 +107,7 @@ if (import.meta.main) {
       case "installed": {
         const report: WritesReport = {
           writes: writers!.report(),
-          process: watch.report(question.atMs),
+          process: watch.report(request.atMs),
         };
         await writers!.stop();
         return report;

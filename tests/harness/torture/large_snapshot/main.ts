@@ -1,8 +1,8 @@
 /**
- * Sends a snapshot of 1 GiB over gRPC to a follower with an empty log, cutting the connection three
- * times, while writes go on: `deno task torture large-snapshot`. Prints what the two processes took in memory, for
- * how long their event loops stood still, and the latency of writes before and during the transfer. Ends
- * with 1, and says why, where the follower has not the same, or a bound of memory or latency is not kept.
+ * `deno task torture large-snapshot`: sends a 1 GiB snapshot over gRPC to an empty follower under
+ * write load, dropping the connection three times. Prints memory usage, event loop stalls and write
+ * latency. Exits with code 1 if the follower's data differs or a memory or latency bound is
+ * exceeded.
  *
  * @module
  */
@@ -26,31 +26,31 @@ const report = await runLargeSnapshot({ ...options, log: (text) => console.error
 console.log(JSON.stringify(report, undefined, json ? undefined : 2));
 if (!json) {
   const { sender, receiver, before, sending, installing, catchingUp } = report;
-  for (const [who, memory] of Object.entries({ sender, receiver })) {
+  for (const [role, memory] of Object.entries({ sender, receiver })) {
     console.log(
-      `${who}: ${memory.aboveIdleMib} MiB above idle, ${memory.aboveLoadMib} MiB above the same load ` +
+      `${role}: ${memory.aboveIdleMib} MiB above idle, ${memory.aboveLoadMib} MiB above the same load ` +
         `without a transfer, which took ${memory.loadAboveIdleMib} MiB; ` +
         `${memory.catchingUpAboveIdleMib} MiB above idle while the follower caught up`,
     );
   }
   const { p99Ms } = before.writes;
   for (const [phase, { writes, forMs }] of Object.entries({ sending, installing })) {
-    const latency = writes.count === 0 ? "" : `; 99th percentile of writes ${writes.p99Ms} ms, ` +
+    const latency = writes.count === 0 ? "" : `; p99 write latency ${writes.p99Ms} ms, ` +
       `${(writes.p99Ms / p99Ms).toFixed(2)} times the ${p99Ms} ms before`;
     console.log(`${phase}: ${forMs} ms${latency}`);
   }
   const blocks = { before, sending, installing, "catching up": catchingUp };
   for (const [phase, { process }] of Object.entries(blocks)) {
     console.log(
-      `${phase}: the leader's event loop stood still for ${process.longestBlockMs} ms at most`,
+      `${phase}: longest leader event loop stall: ${process.longestBlockMs} ms`,
     );
   }
   console.log(
-    `the follower's event loop stood still for ${report.installed.longestBlockMs} ms at most until it had ` +
-      `installed it, and for ${report.follower.process.longestBlockMs} ms while it caught up`,
+    `longest follower event loop stall: ${report.installed.longestBlockMs} ms until ` +
+      `installed, ${report.follower.process.longestBlockMs} ms during catch-up`,
   );
 }
 const failures = json ? [] : exceededBounds(report, process.versions.bun === undefined);
-if (!report.equal) failures.push("the follower has not the same as the leader");
+if (!report.equal) failures.push("the follower's data differs from the leader's");
 for (const failure of failures) console.error(`FAILED: ${failure}`);
 process.exit(failures.length === 0 ? 0 : 1);

@@ -1,5 +1,5 @@
 /**
- * One member on the real parts: SQLite for the log and the store, gRPC between nodes.
+ * A member built from production components: SQLite log and store, and gRPC transport.
  *
  * @module
  */
@@ -23,20 +23,24 @@ import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";
 const encoder = new TextEncoder();
 const CLUSTER_ID = "snapshot-large";
 
-/** A member that runs. */
+/** A running member. */
 export interface RunningMember {
   readonly node: Node;
   readonly store: KvStore;
   readonly transport: GrpcTransport;
 }
 
-/** What a member is started with. */
+/** Options for {@linkcode startMember}. */
 export interface MemberOptions {
   readonly nodeId: number;
   readonly directory: string;
   readonly members: readonly Member[];
   readonly join: boolean;
-  /** Where it listens for other nodes. Default: any free port of the loopback. */
+  /**
+   * Peer listen address.
+   *
+   * @default "127.0.0.1:0"
+   */
   readonly listen?: string;
   readonly logger?: Logger;
 }
@@ -62,9 +66,9 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   return { node, store, transport };
 }
 
-/** Logs what is worth to be told on standard error. */
-export function stderrLogger(who: string): Logger {
-  const log = (text: string) => void process.stderr.write(`${who}: ${text}\n`);
+/** Returns a logger that writes info level and above to standard error. */
+export function stderrLogger(prefix: string): Logger {
+  const log = (text: string) => void process.stderr.write(`${prefix}: ${text}\n`);
   return { debug() {}, info: log, warn: log, error: log };
 }
 
@@ -74,7 +78,7 @@ export function put(node: Node, key: string, value: Uint8Array): Promise<unknown
   return node.propose<KvOutcome>(command);
 }
 
-/** Puts `bytes` of values of `valueBytes` each, which no compression would shrink. */
+/** Writes incompressible values of `valueBytes` each, totalling `bytes`. */
 export async function fill(node: Node, bytes: number, valueBytes: number): Promise<void> {
   let next = 0;
   const count = Math.ceil(bytes / valueBytes);

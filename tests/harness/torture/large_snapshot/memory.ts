@@ -1,6 +1,5 @@
 /**
- * What a process takes in memory beyond what it took at first, and for how long it could not turn to
- * anything else.
+ * Measures a process's memory growth over its idle baseline, and its event loop stalls.
  *
  * @module
  */
@@ -10,38 +9,38 @@ import process from "node:process";
 const MIB = 1024 * 1024;
 const SAMPLE_MS = 10;
 
-/** What a process has in memory, in MiB. */
+/** Memory usage of a process. */
 export interface MemoryFigures {
-  /** Resident: what the system counts. */
+  /** Resident set size. */
   readonly residentMib: number;
-  /** In the heap of JavaScript, what is garbage by now included. */
+  /** JavaScript heap, including uncollected garbage. */
   readonly heapMib: number;
-  /** In buffers outside of it, what is garbage by now included. */
+  /** Off-heap buffers, including uncollected garbage. */
   readonly buffersMib: number;
 }
 
-/** What was seen in one phase. */
+/** Resource usage during one phase. */
 export interface ProcessReport {
-  /** The most memory beyond that when idle, in MiB. */
+  /** Peak resident memory above the idle baseline. */
   readonly aboveIdleMib: number;
-  /** The most in buffers beyond those when idle, in MiB; what is garbage by now included. */
+  /** Peak buffer memory above the idle baseline, including uncollected garbage. */
   readonly buffersAboveIdleMib: number;
-  /** The figures when it took the most. */
+  /** Memory usage at the resident peak. */
   readonly highest: MemoryFigures;
-  /** The longest time in which the event loop did not turn, in milliseconds. */
+  /** Longest event loop stall. */
   readonly longestBlockMs: number;
-  /** Time on processors, in milliseconds. */
+  /** User and system CPU time. */
   readonly cpuMs: number;
 }
 
 interface Sample {
   readonly atMs: number;
   readonly figures: MemoryFigures;
-  /** How late it was. */
+  /** Delay of this sample beyond the sampling interval. */
   readonly blockMs: number;
 }
 
-/** Watches this process. */
+/** Samples the resource usage of the current process. */
 export class ProcessWatch {
   readonly #timer: ReturnType<typeof setInterval>;
   #idle = figures();
@@ -49,20 +48,20 @@ export class ProcessWatch {
   #sampledAtMs = Date.now();
   #cpu = process.cpuUsage();
 
-  /** What the process takes now is what it takes when idle. */
+  /** Starts sampling, with current memory usage as the idle baseline. */
   constructor() {
     this.#sample();
     this.#timer = setInterval(() => this.#sample(), SAMPLE_MS);
   }
 
-  /** From here on, what the process takes now is what it takes when idle. */
+  /** Resets the idle baseline to current memory usage. */
   idle(): MemoryFigures {
     this.#idle = figures();
     this.report();
     return this.#idle;
   }
 
-  /** What was seen since the last call, until a moment of the clock of all processes. Default: now. */
+  /** Summarizes the samples from the previous report up to the wall-clock time `untilMs`. */
   report(untilMs = Date.now()): ProcessReport {
     this.#sample();
     const seen = this.#samples.filter(({ atMs }) => atMs <= untilMs);
@@ -83,7 +82,7 @@ export class ProcessWatch {
     };
   }
 
-  /** Stops watching. */
+  /** Stops sampling. */
   stop(): void {
     clearInterval(this.#timer);
   }

@@ -1,6 +1,6 @@
 /**
- * The processes of a run: each is asked one question after the other, as lines of JSON on its standard
- * input, and answers on its standard output.
+ * Controls child processes with sequential requests and responses, sent as JSON lines over standard
+ * input and output.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
 /**
- * Most MiB of each half of V8's young generation. By default it grows to several times as much under any
- * load of writes, and never shrinks while that lasts: what a transfer adds could not be told from it.
+ * Size limit of a V8 semi-space. By default the young generation grows several times larger under
+ * write load and does not shrink, which would mask the memory used by the transfer.
  */
 const SEMI_SPACE_MIB = 4;
 
-/** What comes before the path of a program. */
+/** Returns the runtime arguments that precede the script path. */
 function runtimeOptions(): string[] {
   const limit = `--max-semi-space-size=${SEMI_SPACE_MIB}`;
   if (process.versions.deno !== undefined) {
@@ -25,13 +25,13 @@ function runtimeOptions(): string[] {
   return process.versions.bun === undefined ? [limit] : [];
 }
 
-/** Another process of this run. */
+/** A child process that serves requests. */
 export class Partner {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
   readonly #program: string;
 
-  /** @param program a file beside this one. */
+  /** Spawns `program`, a path relative to this module. */
   constructor(program: string, ...options: string[]) {
     const path = fileURLToPath(new URL(program, import.meta.url));
     this.#program = program;
@@ -41,31 +41,31 @@ export class Partner {
     this.#lines = createInterface({ input: this.#child.stdout! })[Symbol.asyncIterator]();
   }
 
-  /** Asks a question. One at a time. */
-  async ask<Answer>(question: unknown): Promise<Answer> {
-    this.#child.stdin!.write(JSON.stringify(question) + "\n");
+  /** Sends a request and returns the response. Calls must not overlap. */
+  async call<Result>(request: unknown): Promise<Result> {
+    this.#child.stdin!.write(JSON.stringify(request) + "\n");
     const { done, value } = await this.#lines.next();
-    if (done === true) throw new Error(`${this.#program} has ended`);
-    return JSON.parse(value) as Answer;
+    if (done === true) throw new Error(`${this.#program} exited without responding`);
+    return JSON.parse(value) as Result;
   }
 
-  /** Asks nothing more, and waits until it has ended by itself. */
+  /** Closes the process's standard input and waits for it to exit. */
   async end(): Promise<void> {
     const ended = new Promise((resolve) => this.#child.once("exit", resolve));
     this.#child.stdin!.end();
     await ended;
   }
 
-  /** Kills it. */
+  /** Kills the process. */
   kill(): void {
     this.#child.kill("SIGKILL");
   }
 }
 
-/** Answers questions until there are no more. */
-export async function serve(answer: (question: never) => Promise<unknown>): Promise<void> {
+/** Serves requests until standard input closes. */
+export async function serve(handle: (request: never) => Promise<unknown>): Promise<void> {
   for await (const line of createInterface({ input: process.stdin })) {
-    const answered = await answer(JSON.parse(line) as never);
-    process.stdout.write(JSON.stringify(answered) + "\n");
+    const response = await handle(JSON.parse(line) as never);
+    process.stdout.write(JSON.stringify(response) + "\n");
   }
 }

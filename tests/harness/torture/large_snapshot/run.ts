@@ -1,8 +1,9 @@
 /**
- * Sends a large snapshot over gRPC to a follower with an empty log, cutting the connection several
- * times, while writes go on. Leader and follower are processes of their own; the connection between
- * them passes this one. What a load of writes alone takes is measured before, as a control: on the
- * leader, and on the follower, which follows another leader with a small store then.
+ * Sends a large snapshot over gRPC to an empty follower under write load. The leader and follower
+ * are child processes, connected through a proxy that drops the connection several times.
+ *
+ * As a control, both are first measured under the write load alone. For its control, the follower
+ * joins a separate leader with a small store.
  *
  * @module
  */
@@ -12,68 +13,68 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { LoopbackProxy } from "../../../transport/loopback_proxy.ts";
-import type { FollowerQuestion, FollowerReport, InstalledReport } from "./follower.ts";
-import type { LeaderQuestion, LeaderState, SendReport, WritesReport } from "./leader.ts";
+import type { FollowerReport, FollowerRequest, InstalledReport } from "./follower.ts";
+import type { LeaderRequest, LeaderState, SendReport, WritesReport } from "./leader.ts";
 import type { MemoryFigures, ProcessReport } from "./memory.ts";
 import { Partner } from "./partner.ts";
 
-/** What is to be sent. */
+/** Options for {@linkcode runLargeSnapshot}. */
 export interface LargeSnapshotOptions {
   readonly bytes: number;
   readonly valueBytes: number;
-  /** How often the connection is cut. */
+  /** Number of times to drop the connection. */
   readonly cuts: number;
-  /** How long writes are measured before the transfer at a time, in milliseconds. */
+  /** Duration of each control load before the transfer. */
   readonly beforeMs: number;
-  /** How often writes without a transfer are measured at most, until they take no more memory. */
+  /** Maximum number of control loads to run while waiting for memory to stabilize. */
   readonly loads: number;
-  /** How many clients write, each one pair after the other. */
+  /** Number of clients, each writing sequentially. */
   readonly writers: number;
   readonly log: (text: string) => void;
 }
 
-/** What one of the two took in memory, in MiB. */
+/** Memory usage of the sender or receiver. */
 export interface MemoryReport {
-  /** The most beyond idle while only writes were taken. */
+  /** Peak above idle under the write load alone. */
   readonly loadAboveIdleMib: number;
-  /** The most beyond idle with the transfer. */
+  /** Peak above idle during the transfer. */
   readonly aboveIdleMib: number;
-  /** The most with the transfer beyond the most with writes alone. */
+  /** Peak during the transfer minus the peak under the write load alone. */
   readonly aboveLoadMib: number;
-  /** The most in buffers beyond idle with the transfer; what is garbage by now included. */
+  /** Peak buffer memory above idle during the transfer, including uncollected garbage. */
   readonly buffersAboveIdleMib: number;
-  /** The most beyond idle after it, while the follower gets what was written meanwhile. */
+  /** Peak above idle while the follower catches up after the transfer. */
   readonly catchingUpAboveIdleMib: number;
 }
 
-/** What came of it. */
+/** Results of a large snapshot run. */
 export interface LargeSnapshotReport {
-  /** Whether the follower has exactly what the leader has. */
+  /** Whether the follower's data equals the leader's. */
   readonly equal: boolean;
   readonly sender: MemoryReport;
   readonly receiver: MemoryReport;
   readonly before: WritesReport;
-  /** Until all of it had arrived. */
+  /** Leader measurements during the transfer. */
   readonly sending: SendReport;
-  /** From then until the follower had installed it. */
+  /** Leader measurements while the follower installs the snapshot. */
   readonly installing: WritesReport & { readonly forMs: number };
-  /** The leader while the follower gets what was written meanwhile. */
+  /** Leader measurements while the follower catches up. */
   readonly catchingUp: { readonly process: ProcessReport };
-  /** The follower until it had installed it. */
+  /** Follower measurements during the transfer and installation. */
   readonly installed: ProcessReport;
   readonly follower: Omit<FollowerReport, "digest">;
 }
 
-/** How long a process may come to rest before it counts as idle, in milliseconds. */
+/** Settling time before the idle baseline is measured. */
 const REST_MS = 1000;
 
-/** Bytes of the store that the control sends. */
+/** Size of the snapshot in the control run. */
 const CONTROL_BYTES = 4 * 1024 * 1024;
 
-/** Writes are measured again and again until they take no more memory than this beyond the last time. */
+/** Memory counts as stable once a control load raises the peak by no more than this amount. */
 const FLAT_MIB = 2;
 
-/** Runs it. */
+/** Runs the control loads and the transfer in a temporary directory. */
 export async function runLargeSnapshot(
   options: LargeSnapshotOptions,
 ): Promise<LargeSnapshotReport> {
@@ -115,17 +116,21 @@ class Run {
       await this.#join(follower, "follower", address),
     );
     cutEvenly(proxy, this.#options);
-    const sending = await leader.ask<SendReport>({ ask: "send", address: proxy.address, writers });
+    const sending = await leader.call<SendReport>({
+      type: "send",
+      address: proxy.address,
+      writers,
+    });
     log(`sending: ${JSON.stringify(sending)}`);
     const arrivedMs = Date.now();
-    const installed = await follower.ask<InstalledReport>({ ask: "installed" });
+    const installed = await follower.call<InstalledReport>({ type: "installed" });
     log(`the follower: ${JSON.stringify(installed)}`);
     const { atMs } = installed;
-    const installing = await leader.ask<WritesReport>({ ask: "installed", atMs });
+    const installing = await leader.call<WritesReport>({ type: "installed", atMs });
     log(`installing: ${JSON.stringify(installing)}`);
-    const state = await leader.ask<LeaderState>({ ask: "digest" });
-    const applied: FollowerQuestion = { ask: "applied", index: state.lastApplied };
-    const { digest, ...report } = await follower.ask<FollowerReport>(applied);
+    const state = await leader.call<LeaderState>({ type: "digest" });
+    const applied: FollowerRequest = { type: "applied", index: state.lastApplied };
+    const { digest, ...report } = await follower.call<FollowerReport>(applied);
     await Promise.all([leader.end(), follower.end()]);
     return {
       equal: digest === state.digest,
@@ -146,24 +151,26 @@ class Run {
   }
 
   /**
-   * Has the follower get a small snapshot from another leader, so that it has run all of its code once
-   * when it is idle, and the same writes after that.
+   * Measures the follower under the write load alone. A small snapshot from a separate leader first
+   * warms up the follower's code, so that the idle baseline includes it.
    */
   async #control(follower: Partner): Promise<ProcessReport> {
     const leader = this.#leader("control-leader");
     const address = await addressOf(leader);
-    await leader.ask({ ask: "fill", bytes: CONTROL_BYTES, valueBytes: this.#options.valueBytes });
+    await leader.call({ type: "fill", bytes: CONTROL_BYTES, valueBytes: this.#options.valueBytes });
     const joined = await this.#join(follower, "control-follower", address);
-    await leader.ask({ ask: "send", address: joined, writers: 0 });
-    await follower.ask({ ask: "installed" });
+    await leader.call({ type: "send", address: joined, writers: 0 });
+    await follower.call({ type: "installed" });
     await rest(follower);
-    const load = await this.#load(leader, () => follower.ask<ProcessReport>({ ask: "report" }));
-    await follower.ask({ ask: "stop" });
+    const load = await this.#load(leader, () => follower.call<ProcessReport>({ type: "report" }));
+    await follower.call({ type: "stop" });
     await leader.end();
     return load.process;
   }
 
-  /** Writes until that takes no more memory than it did; what was seen the last time. */
+  /**
+   * Repeats the write load until memory is stable. Returns the last report with the overall peak.
+   */
   async #load(
     leader: Partner,
     processOf: (writes: WritesReport) => Promise<ProcessReport>,
@@ -171,8 +178,8 @@ class Run {
     const { writers, beforeMs: forMs, loads } = this.#options;
     let highestMib = -Infinity;
     for (let times = 1;; times++) {
-      const question: LeaderQuestion = { ask: "writes", forMs, writers };
-      const report = await leader.ask<WritesReport>(question);
+      const request: LeaderRequest = { type: "writes", forMs, writers };
+      const report = await leader.call<WritesReport>(request);
       const process = await processOf(report);
       const grownMib = process.aboveIdleMib - highestMib;
       highestMib = Math.max(highestMib, process.aboveIdleMib);
@@ -181,20 +188,20 @@ class Run {
     }
   }
 
-  /** In a process of its own, whose memory does not count. */
+  /** Fills the store in a separate process, so that filling does not affect memory measurements. */
   async #fill(name: string, bytes: number): Promise<void> {
     const filler = this.#leader(name);
     const { valueBytes } = this.#options;
-    const size = await filler.ask<{ inUseBytes: number }>({ ask: "fill", bytes, valueBytes });
+    const size = await filler.call<{ inUseBytes: number }>({ type: "fill", bytes, valueBytes });
     this.#options.log(`the store holds ${size.inUseBytes} bytes`);
     await filler.end();
   }
 
-  /** Starts the follower in a directory; where it listens. */
+  /** Starts the follower in the directory `name` and returns its address. */
   async #join(follower: Partner, name: string, leader: string): Promise<string> {
     const directory = join(this.#directory, name);
-    const question: FollowerQuestion = { ask: "start", directory, leader };
-    return (await follower.ask<{ address: string }>(question)).address;
+    const request: FollowerRequest = { type: "start", directory, leader };
+    return (await follower.call<{ address: string }>(request)).address;
   }
 
   #leader(name: string): Partner {
@@ -209,12 +216,12 @@ class Run {
 }
 
 async function addressOf(leader: Partner): Promise<string> {
-  return (await leader.ask<{ address: string }>({ ask: "address" })).address;
+  return (await leader.call<{ address: string }>({ type: "address" })).address;
 }
 
 async function rest(partner: Partner): Promise<void> {
   await setTimeout(REST_MS);
-  await partner.ask<MemoryFigures>({ ask: "idle" });
+  await partner.call<MemoryFigures>({ type: "idle" });
 }
 
 function memoryOf(

@@ -1,6 +1,5 @@
 /**
- * The clients of a run: each writes one pair of 256 bytes after the other, as fast as they are
- * acknowledged.
+ * The write load: each client puts 256-byte values in a closed loop.
  *
  * @module
  */
@@ -15,14 +14,14 @@ export interface Latencies {
   readonly p99Ms: number;
 }
 
-/** Clients that write until they are told to stop. */
+/** Clients that write until stopped. */
 export class Writers {
   readonly #node: Node;
   readonly #all: Promise<unknown>;
   #latencies: number[] = [];
   #over = false;
 
-  /** Starts `count` of them. */
+  /** Starts `count` clients. */
   constructor(node: Node, count: number) {
     this.#node = node;
     this.#all = Promise.all(Array.from({ length: count }, (_, client) => this.#write(client)));
