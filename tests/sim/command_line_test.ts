@@ -194,7 +194,7 @@ test("a run with an inconclusive linearizability check does not pass", async () 
   const lines: string[] = [];
   const print = (line: string): number => lines.push(line);
   assert.equal(await oneRun({ ...options, linearizabilityStepsMax: 1 }, args, print), 1);
-  assert.match(lines.at(-1)!, /^UNDECIDED no violation found, but the check/);
+  assert.match(lines.at(-1)!, /^UNDECIDED no violation found, but the linearizability check/);
   assert.equal(await oneRun(options, args, print), 1);
   assert.match(lines.at(-1)!, /^FAILED linearizability: /);
 });
