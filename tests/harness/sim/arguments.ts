@@ -1,5 +1,5 @@
 /**
- * The command line of `deno task sim`, and the run that belongs to a seed.
+ * Parses the command line of `deno task sim` and derives run options from a seed.
  *
  * @module
  */
@@ -22,9 +22,9 @@ export interface SimArguments {
   readonly verbose: boolean;
   readonly shrink: boolean;
   readonly history: string | undefined;
-  /** Whether the key-value store of production runs. */
+  /** Whether to simulate the production key-value store. */
   readonly store: boolean;
-  /** Options that hold for every seed. */
+  /** Options applied to every seed. */
   readonly options: Partial<SimulationOptions>;
 }
 
@@ -116,14 +116,16 @@ export function eventsOf({ store }: SimArguments): readonly string[] {
   return store ? STORE_EVENTS : RARE_EVENTS;
 }
 
-/** The run of a seed: every second one has 5 nodes instead of 3, every fourth two regions. */
+/**
+ * Returns a seed's options. Even seeds use 5 nodes instead of 3; multiples of 4 use two regions.
+ */
 export function runOfSeed(seed: number, options: Partial<SimulationOptions>): SimulationOptions {
   const nodes = seed % 2 === 0 ? 5 : 3;
   const regions = seed % 4 === 0 ? 2 : 1;
   return { seed, nodes, regions, ...options };
 }
 
-/** The command that repeats a run. */
+/** Returns the shell command that reproduces a run. */
 export function commandOf(options: SimulationOptions): string {
   const words = ["deno task sim", `--seed ${options.seed}`];
   for (const name of SIZES) {

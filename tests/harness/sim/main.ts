@@ -1,5 +1,5 @@
 /**
- * The command behind `deno task sim`.
+ * Implementation of `deno task sim`.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import process from "node:process";
 import { CommanderError } from "commander";
 import { eventsOf, parseSimArguments, runOfSeed, type SimArguments } from "./arguments.ts";
 import { oneRun } from "./one_run.ts";
-import { failureLines, fullReport, missedEvents, progressLine, shortcomings } from "./report.ts";
+import { failureLines, failureReasons, fullReport, missedEvents, progressLine } from "./report.ts";
 import type { Summary } from "./seeds.ts";
 import { oneStoreRun } from "./store/seeds.ts";
 import { mergeSummaries, writeSummary } from "./summary_files.ts";
@@ -16,7 +16,7 @@ import { sweep } from "./sweep.ts";
 
 const PROGRESS_INTERVAL_SECONDS = 5;
 
-/** Where the command prints. */
+/** Destination of the command's output. */
 export type Output = Pick<Console, "log" | "error">;
 
 /** Runs the command; returns its exit code. */
@@ -63,10 +63,10 @@ async function runSweep(args: SimArguments, output: Output): Promise<number> {
   output.log(fullReport(summary, events));
   output.log(`\n${progressLine(summary, seconds)}, ${seconds.toFixed(0)} s`);
   if (args.json !== undefined) writeSummary(args.json, summary, args, seconds);
-  const reasons = shortcomings(summary, args.seeds, events);
+  const reasons = failureReasons(summary, args.seeds, events);
   const missed = missedEvents(summary, events);
   if (reasons.length === 0 && missed.length > 0) {
-    output.log(`not reached by so few seeds: ${missed.join("; ")}`);
+    output.log(`not reached (too few seeds): ${missed.join("; ")}`);
   }
   return verdict(reasons, output);
 }
@@ -82,7 +82,7 @@ function merge(paths: readonly string[], output: Output): number {
   }
 }
 
-/** The exit code of a sweep. */
+/** Prints a sweep's failure reasons and returns the exit code. */
 function verdict(reasons: readonly string[], output: Output): number {
   for (const reason of reasons) output.error(`FAILED: ${reason}`);
   return reasons.length > 0 ? 1 : 0;

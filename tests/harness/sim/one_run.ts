@@ -1,5 +1,5 @@
 /**
- * One run: replayed with a readable trace, or shrunk.
+ * Replays a single seed with an optional trace, or shrinks a failing seed.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import { commandOf, type SimArguments } from "./arguments.ts";
 /** Writes a line. */
 export type Print = (line: string) => void;
 
-/** Runs one seed as the command line says; returns the exit code: 0 when all is known to be well. */
+/** Runs one seed and returns the exit code: 0 if every check completed and passed. */
 export async function oneRun(
   run: SimulationOptions,
   args: SimArguments,
@@ -30,7 +30,7 @@ export async function oneRun(
   return result.violation === undefined && !result.isUndecided ? 0 : 1;
 }
 
-/** A file a region, as each has keys and moments of its own. */
+/** Writes one client history file per region, since each region has its own keys and timeline. */
 function writeHistories(path: string, { histories }: SimulationResult): void {
   histories.forEach((history, position) => {
     writeFileSync(position === 0 ? path : `${path}.${position + 1}`, historyToJson(history));
@@ -50,7 +50,7 @@ async function shrinkRun(
   const { options, result, runs } = shrunk;
   if (args.history !== undefined) writeHistories(args.history, result);
   describe(result, print);
-  print(`after ${runs} runs, what is left: ${commandOf(options)} --verbose`);
+  print(`after ${runs} runs, minimized to: ${commandOf(options)} --verbose`);
   return 1;
 }
 
@@ -66,7 +66,7 @@ function describe(result: SimulationResult, print: Print): void {
 function verdict({ violation, isUndecided }: SimulationResult): string {
   if (violation !== undefined) return `FAILED ${violation.message}`;
   if (isUndecided) {
-    return "UNDECIDED no violation found, but the check of linearizability was given up";
+    return "UNDECIDED no violation found, but the linearizability check did not finish";
   }
   return "no violation";
 }

@@ -1,5 +1,5 @@
 /**
- * How a sweep is shown.
+ * Formats and evaluates the results of a seed sweep.
  *
  * @module
  */
@@ -7,15 +7,15 @@
 import { RARE_EVENTS } from "../../../src/sim/mod.ts";
 import type { FailedSeed, Summary } from "./seeds.ts";
 
-/** Sweeps of fewer seeds may miss a rare event without being wrong. */
+/** Minimum number of seeds at which a sweep must reach every rare event. */
 export const SEEDS_FOR_RARE_EVENTS = 5_000;
 
-/** How many of a thousand checks of linearizability may be given up, where more than one is. */
+/** Undecided linearizability checks allowed per thousand seeds. One is always allowed. */
 const UNDECIDED_PER_MILLE = 2;
 
 const FAILURES_SHOWN = 20;
 
-/** One line about how far a sweep is. */
+/** Formats a one-line progress report. */
 export function progressLine(summary: Summary, seconds: number): string {
   const { seeds, events, failed } = summary;
   return `${seeds} seeds, ${(seeds / seconds).toFixed(0)} seeds/s, ` +
@@ -30,18 +30,18 @@ export function missedEvents(
   return events.filter((_, position) => summary.coverage[position] === 0);
 }
 
-/** Why a sweep that was to run so many seeds fails: nothing when all is well. */
-export function shortcomings(
+/** Returns the reasons why a sweep of `requested` seeds failed, or an empty array if it passed. */
+export function failureReasons(
   summary: Summary,
-  asked: number,
+  requested: number,
   events: readonly string[] = RARE_EVENTS,
 ): string[] {
   const { seeds, undecided, failed } = summary;
   const found: string[] = [];
-  if (failed.length > 0) found.push(`${failed.length} seeds broke a property`);
-  if (seeds < asked) found.push(`${seeds} of ${asked} seeds ran`);
+  if (failed.length > 0) found.push(`${failed.length} seeds violated a property`);
+  if (seeds < requested) found.push(`${seeds} of ${requested} seeds ran`);
   if (undecided > 1 && undecided * 1000 > seeds * UNDECIDED_PER_MILLE) {
-    found.push(`${undecided} checks of linearizability were given up: too many to say much`);
+    found.push(`${undecided} linearizability checks were undecided, which exceeds the limit`);
   }
   const missed = missedEvents(summary, events);
   if (seeds >= SEEDS_FOR_RARE_EVENTS && missed.length > 0) {
@@ -53,7 +53,7 @@ export function shortcomings(
 /** The table of rare events, the faults and the failures. */
 export function fullReport(summary: Summary, events: readonly string[] = RARE_EVENTS): string {
   const { seeds, events: steps, undecided, failed } = summary;
-  const lines = ["", "rare event                                              times   a seed"];
+  const lines = ["", "rare event                                              times per seed"];
   events.forEach((event, position) => {
     const count = summary.coverage[position];
     const perSeed = (count / Math.max(1, seeds)).toFixed(3);
@@ -65,14 +65,14 @@ export function fullReport(summary: Summary, events: readonly string[] = RARE_EV
   }
   lines.push(
     "",
-    `${seeds} seeds, ${steps} events, ${failed.length} violations, ${undecided} checks of ` +
-      "linearizability given up",
+    `${seeds} seeds, ${steps} events, ${failed.length} violations, ${undecided} undecided ` +
+      "linearizability checks",
   );
   for (const failure of failed.slice(0, FAILURES_SHOWN)) lines.push("", failureLines(failure));
   return lines.join("\n");
 }
 
-/** A failing seed, and the command that repeats it. */
+/** Formats a failure and the command that reproduces it. */
 export function failureLines({ message, command }: FailedSeed): string {
   return `FAILED ${message}\n  ${command} --verbose`;
 }

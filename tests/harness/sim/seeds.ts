@@ -1,5 +1,5 @@
 /**
- * Runs a range of seeds in this process and sums up what happened.
+ * Runs a range of seeds in this process and aggregates the results.
  *
  * @module
  */
@@ -7,34 +7,34 @@
 import { RARE_EVENTS, simulate, type SimulationOptions } from "../../../src/sim/mod.ts";
 import { commandOf, runOfSeed } from "./arguments.ts";
 
-/** A seed that broke a property. */
+/** A seed whose run violated a property. */
 export interface FailedSeed {
   readonly seed: number;
   readonly message: string;
-  /** The command that repeats it. */
+  /** Shell command that reproduces the failure. */
   readonly command: string;
 }
 
-/** What became of some seeds. */
+/** Aggregated results of a range of seeds. */
 export interface Summary {
   seeds: number;
   events: number;
-  /** Checks of linearizability that were given up. */
+  /** Number of linearizability checks that ended undecided. */
   undecided: number;
-  /** Counts of `RARE_EVENTS`, or of another list of events, in their order. */
+  /** Occurrences of each event, indexed like the event list (`RARE_EVENTS` by default). */
   coverage: number[];
-  /** Faults that struck, by kind. */
+  /** Number of injected faults by kind. */
   faults: Record<string, number>;
   failed: FailedSeed[];
 }
 
-/** A summary of nothing. */
+/** Creates a summary with all counts at zero. */
 export function emptySummary(events: readonly string[] = RARE_EVENTS): Summary {
   const coverage = events.map(() => 0);
   return { seeds: 0, events: 0, undecided: 0, coverage, faults: {}, failed: [] };
 }
 
-/** Adds a summary to another. */
+/** Adds `part` to `sum` in place. */
 export function addSummary(sum: Summary, part: Summary): void {
   sum.seeds += part.seeds;
   sum.events += part.events;

@@ -1,21 +1,21 @@
 /**
- * Summaries of sweeps as JSON files, and the sum of several of them.
+ * Writes sweep summaries to JSON files and merges them.
  *
  * @module
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { RARE_EVENTS, type RareEvent, type SimulationOptions } from "../../../src/sim/mod.ts";
-import { fullReport, shortcomings } from "./report.ts";
+import { failureReasons, fullReport } from "./report.ts";
 import { addSummary, emptySummary, type Summary } from "./seeds.ts";
 
-/** What a sweep was asked for. */
+/** The parameters of a sweep. */
 export interface Sweep {
   /** The first seed. */
   readonly from: number;
-  /** How many seeds were to run. */
+  /** Number of seeds requested. */
   readonly seeds: number;
-  /** Options that held for every seed. */
+  /** Options applied to every seed. */
   readonly options: Partial<SimulationOptions>;
 }
 
@@ -23,7 +23,7 @@ export interface Sweep {
 interface WrittenSweep {
   readonly path: string;
   readonly summary: Summary;
-  /** Undefined in files of earlier versions. */
+  /** The sweep's parameters, or undefined if the file does not record them. */
   readonly asked: Sweep | undefined;
 }
 
@@ -38,17 +38,17 @@ export function writeSummary(path: string, summary: Summary, asked: Sweep, secon
 }
 
 /**
- * The sum of sweeps that were written to files, as a table, and why a sweep of all their seeds would
- * have failed.
+ * Merges summary files. Returns the combined report and the reasons, if any, why the combined sweep
+ * fails.
  *
- * @throws Error when a file cannot be read.
+ * @throws Error if a file cannot be read.
  */
 export function mergeSummaries(paths: readonly string[]): { table: string; reasons: string[] } {
   const parts = paths.map(readSummary);
   const sum = emptySummary();
   for (const { summary } of parts) addSummary(sum, summary);
   const asked = parts.reduce((total, part) => total + (part.asked?.seeds ?? 0), 0);
-  return { table: fullReport(sum), reasons: [...shortcomings(sum, asked), ...overlaps(parts)] };
+  return { table: fullReport(sum), reasons: [...failureReasons(sum, asked), ...overlaps(parts)] };
 }
 
 function readSummary(path: string): WrittenSweep {
@@ -63,13 +63,13 @@ function readSummary(path: string): WrittenSweep {
   }
 }
 
-/** The same seed of the same world counts once. */
+/** Reports summaries that cover the same seeds with the same options and would be counted twice. */
 function overlaps(parts: readonly WrittenSweep[]): string[] {
   const found: string[] = [];
   const earlier: { path: string; from: number; end: number; world: string }[] = [];
   for (const { path, summary, asked } of parts) {
     if (asked === undefined) {
-      found.push(`${path} does not say which seeds it is of`);
+      found.push(`${path} does not record its seed range`);
       continue;
     }
     const { from } = asked;
@@ -77,7 +77,7 @@ function overlaps(parts: readonly WrittenSweep[]): string[] {
     const world = JSON.stringify(asked.options);
     for (const other of earlier) {
       if (other.world !== world || end <= other.from || other.end <= from) continue;
-      found.push(`${other.path} and ${path} are of the same seeds`);
+      found.push(`${other.path} and ${path} have overlapping seed ranges`);
     }
     earlier.push({ path, from, end, world });
   }

@@ -1,5 +1,5 @@
 /**
- * A sweep over seeds by several worker processes.
+ * Distributes a range of seeds across worker processes.
  *
  * @module
  */
@@ -12,11 +12,11 @@ import { fileURLToPath } from "node:url";
 import { eventsOf, type SimArguments } from "./arguments.ts";
 import { addSummary, emptySummary, type Summary } from "./seeds.ts";
 
-/** Seeds a worker runs before it reports. */
+/** Number of seeds in each batch sent to a worker. */
 const SEEDS_PER_RANGE = 50;
 const WORKER = fileURLToPath(new URL("./worker.ts", import.meta.url));
 
-/** Told now and then how far a sweep is. */
+/** Called with the running totals after each batch of seeds. */
 export type Progress = (summary: Summary, seconds: number) => void;
 
 /** Runs a sweep to its end, or until enough seeds have failed, or `signal` is aborted. */
@@ -66,5 +66,5 @@ async function work(
     send();
   }
   const code = await ended;
-  if (code !== 0) throw new Error(`a worker of the sweep ended with exit code ${code}`);
+  if (code !== 0) throw new Error(`sweep worker exited with code ${code}`);
 }

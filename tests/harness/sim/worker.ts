@@ -1,6 +1,6 @@
 /**
- * A worker process of a sweep: runs the ranges of seeds it is told, one line each, and answers each
- * with a summary.
+ * A sweep worker process. Reads one seed range per line from stdin and writes a JSON summary of
+ * each range to stdout.
  *
  * @module
  */
@@ -10,10 +10,10 @@ import { createInterface } from "node:readline";
 import { runSeeds } from "./seeds.ts";
 import { runStoreSeeds } from "./store/seeds.ts";
 
-// Errors are results here; their stacks would cost a tenth of the time.
+// Errors are routine in simulations, and capturing their stacks would cost 10% of the run time.
 Error.stackTraceLimit = 0;
 
-// A sweep that is interrupted waits for what is under way: its workers end with their input.
+// An interrupted sweep waits for the batches in progress. Workers exit when stdin closes.
 process.on("SIGINT", () => {});
 
 for await (const line of createInterface({ input: process.stdin })) {

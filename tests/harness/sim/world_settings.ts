@@ -1,5 +1,5 @@
 /**
- * Settings of the world on the command line: `NAME=VALUE`, the value as JSON.
+ * Parses the simulator's `--world NAME=VALUE` flags, whose values are JSON.
  *
  * @module
  */
@@ -9,23 +9,23 @@ import type { Environment } from "../../../src/sim/world/environment.ts";
 import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
 
 /**
- * Reads settings of the world.
+ * Parses simulation environment overrides.
  *
- * @throws Error when there is no such setting, or its value is of another type than it has.
+ * @throws Error if a setting is unknown or its value has the wrong type.
  */
 export function parseWorld(settings: readonly string[]): Partial<Environment> {
-  const some = drawEnvironment(new RandomStream(0, 0), {}) as unknown as Record<string, unknown>;
+  const example = drawEnvironment(new RandomStream(0, 0), {}) as unknown as Record<string, unknown>;
   const world: Record<string, unknown> = {};
   for (const setting of settings) {
     const position = setting.indexOf("=");
     if (position < 1) throw new Error(`--world must be NAME=VALUE: found ${setting}`);
     const name = setting.slice(0, position);
-    if (!Object.hasOwn(some, name)) {
+    if (!Object.hasOwn(example, name)) {
       throw new Error(
-        `--world must name one of ${Object.keys(some).join(", ")}: found ${name}`,
+        `--world must name one of ${Object.keys(example).join(", ")}: found ${name}`,
       );
     }
-    world[name] = parseValue(name, setting.slice(position + 1), some[name]);
+    world[name] = parseValue(name, setting.slice(position + 1), example[name]);
   }
   return world;
 }

@@ -1,4 +1,4 @@
-/** The format of trace files: blocks, command lines, arguments, and what is malformed. */
+/** Tests the parsing of trace blocks, command lines and arguments, including malformed input. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function argumentsOf(commandLine: string): Arguments {
   return new Arguments(onlyBlock(`${commandLine}\n----\nok\n`));
 }
 
-test("a block has comments, a command, input lines and an expectation, with their lines", () => {
+test("parses a block's command, input, expected output and line numbers", () => {
   const block = onlyBlock("\n# why\n# so\nsimple  a\nv1 l2\nr3\n----\none\n  two\n\n");
   assert.equal(block.problem, undefined);
   assert.equal(block.command, "simple");
@@ -37,13 +37,13 @@ test("blank lines separate blocks, however many there are", () => {
   assert.deepEqual(blocks.map(({ command, line }) => [command, line]), [["a", 3], ["b", 9]]);
 });
 
-test("a block of comments alone is skipped", () => {
+test("a comment-only block is skipped", () => {
   assert.equal(parseTrace("# a story\n# of two lines\n\ncampaign 1\n----\nok\n").blocks.length, 1);
   assert.equal(parseTrace("# nothing else").blocks.length, 0);
   assert.equal(parseTrace("").blocks.length, 0);
 });
 
-test("a # within the expectation is part of it", () => {
+test("a # in the expected output is not a comment", () => {
   assert.deepEqual(onlyBlock("a\n----\n# text\n----\n").expected, ["# text", "----"]);
 });
 
@@ -87,7 +87,7 @@ test("a list ends at the parenthesis that ends the word", () => {
   assert.deepEqual(entries.values, ["1/12:f(x)", "1/13:y"]);
 });
 
-test("quotes and equal signs in data are bytes like any other", () => {
+test("quotes and equal signs in data are literal", () => {
   for (const data of ['"foo"', "a=b", "=", "a=b=c", "\\", "#x"]) {
     const args = argumentsOf(`propose 1 ${data}`);
     assert.equal(args.integer("a node"), 1);
@@ -103,13 +103,13 @@ test("bytes that are not valid UTF-8 reach the command unchanged", () => {
   assert.deepEqual(toBytes(args.text("data")), bytes);
 });
 
-test("an argument that no command reads is refused", () => {
+test("an unused argument is rejected", () => {
   const args = argumentsOf("add-nodes 1 votres=(1)");
   args.integer("a number");
   assert.throws(() => args.finish(), TraceFormatError);
 });
 
-test("an option that is given twice is refused", () => {
+test("a duplicate option is rejected", () => {
   assert.throws(() => argumentsOf("add-nodes 1 index=2 index=3"), TraceFormatError);
 });
 
@@ -123,7 +123,7 @@ test("numbers must be safe integers", () => {
   assert.equal(argumentsOf("set-priority -9007199254740991").integer("it"), -9007199254740991);
 });
 
-test("an option of one value refuses a list of several", () => {
+test("a single-valued option rejects multiple values", () => {
   assert.throws(() => argumentsOf("a index=(1,2)").option("index"), TraceFormatError);
   assert.equal(argumentsOf("a index=(7)").integerOption("index"), 7);
 });

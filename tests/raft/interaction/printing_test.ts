@@ -1,4 +1,4 @@
-/** How traces print entries, messages, Ready and states, down to the last space. */
+/** Tests the exact trace format of entries, messages, Readys and progress. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -53,7 +53,7 @@ function entry(index: number, text: string) {
   return createEntry({ term: 1, index, command: new TextEncoder().encode(text) });
 }
 
-test("an entry of data is quoted", () => {
+test("a normal entry's data is quoted", () => {
   assert.equal(describeEntry(entry(4, "")), '1/4 EntryNormal ""');
   assert.equal(describeEntry(entry(5, '"x"')), '1/5 EntryNormal "\\"x\\""');
 });
@@ -75,12 +75,12 @@ test("a configuration change shows its steps", () => {
   );
 });
 
-test("a change without steps has no text and no space", () => {
+test("an empty configuration change has no trailing space", () => {
   const leave = createEntry({ term: 1, index: 9, type: "conf-change-v2" });
   assert.equal(describeEntry(leave), "1/9 EntryConfChangeV2");
 });
 
-test("a message shows only what is neither zero nor empty", () => {
+test("a message omits zero and empty optional fields", () => {
   assert.equal(
     describeMessage(createMessage({ type: "heartbeat", from: 1, to: 2 })),
     "1->2 MsgHeartbeat Term:0 Log:0/0",
@@ -103,12 +103,12 @@ test("a message shows only what is neither zero nor empty", () => {
   );
 });
 
-test("a rejection shows its hint, also when that is 0", () => {
+test("a rejection shows its hint even if the hint is 0", () => {
   const rejection = createMessage({ type: "append-response", from: 2, to: 1, reject: true });
   assert.equal(describeMessage(rejection), "2->1 MsgAppResp Term:0 Log:0/0 Rejected (Hint: 0)");
 });
 
-test("several entries, a snapshot and responses have lines of their own", () => {
+test("multiple entries, snapshots and responses are printed on separate lines", () => {
   const message = createMessage({
     type: "storage-append",
     from: 1,
@@ -141,12 +141,12 @@ test("several entries, a snapshot and responses have lines of their own", () => 
   );
 });
 
-test("the storage threads and nobody have names", () => {
+test("the storage threads and peer ID 0 are printed by name", () => {
   const ids = [0, 9, 10, APPEND_THREAD, APPLY_THREAD];
   assert.deepEqual(ids.map(describePeer), ["None", "9", "a", "AppendThread", "ApplyThread"]);
 });
 
-test("every kind of message has a name of its own, found by that name", () => {
+test("message type names are unique and round-trip", () => {
   const names = Object.values(MESSAGE_NAMES);
   assert.equal(names.length, 24);
   assert.equal(new Set(names).size, 24);
@@ -157,11 +157,11 @@ test("every kind of message has a name of its own, found by that name", () => {
   assert.equal(messageTypeNamed("toString"), undefined);
 });
 
-test("an empty Ready says so, without a line end", () => {
+test("an empty Ready prints a placeholder without a newline", () => {
   assert.equal(describeReady(EMPTY_READY, []), "<empty Ready>");
 });
 
-test("a Ready shows its parts in their order", () => {
+test("a Ready prints its fields in order", () => {
   const ready: Ready = {
     ...EMPTY_READY,
     softState: { leader: 16, role: "precandidate" },
@@ -192,7 +192,7 @@ Messages:
   );
 });
 
-test("a peer's progress shows what is out of the ordinary", () => {
+test("progress shows only non-default flags", () => {
   const quiet = {
     state: "replicate",
     matchIndex: 11,

@@ -1,4 +1,4 @@
-/** Quoting of bytes as Go's %q does it. The expectations are what Go prints. */
+/** Tests that bytes are quoted like Go's %q. The expected values are Go's output. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ function quoted(data: string | readonly number[]): string {
   return toText(quote(bytes));
 }
 
-test("printable ASCII is itself, in double quotes", () => {
+test("printable ASCII is quoted without escapes", () => {
   assert.equal(quoted(""), '""');
   assert.equal(quoted("prop_1 ~!'`"), '"prop_1 ~!\'`"');
 });
@@ -20,12 +20,12 @@ test("quotes and backslashes are escaped", () => {
   assert.equal(quoted("a\\b"), '"a\\\\b"');
 });
 
-test("control characters have their names or two hexadecimal digits", () => {
+test("control characters use named or hexadecimal escapes", () => {
   assert.equal(quoted("\x07\b\t\n\v\f\r"), '"\\a\\b\\t\\n\\v\\f\\r"');
   assert.equal(quoted([0, 0x1b, 0x7f]), '"\\x00\\x1b\\x7f"');
 });
 
-test("printable characters beyond ASCII are themselves", () => {
+test("printable non-ASCII characters are not escaped", () => {
   for (const text of ["é", "日本", "∞", "🦀", "Ω≤", "\ufffd"]) {
     assert.equal(quoted(text), `"${text}"`);
   }

@@ -1,4 +1,4 @@
-/** The runner itself: what makes it fail, what it prints then, and what --rewrite does. */
+/** Tests the trace runner's failure detection, failure reports and --rewrite. */
 
 import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -66,13 +66,13 @@ vote cfg=(1,2) cfgj=(2,3) votes=(y,n,_)
 VoteLost
 `;
 
-/** A folder of its own for one test. */
-async function inDirectory(use: (folder: string) => Promise<void>): Promise<void> {
-  const folder = await mkdtemp(join(tmpdir(), "raft-runner-test-"));
+/** Runs `use` with a temporary directory. */
+async function inDirectory(use: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await mkdtemp(join(tmpdir(), "raft-runner-test-"));
   try {
-    await use(folder);
+    await use(directory);
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }
 
@@ -82,13 +82,13 @@ async function run(...parameters: string[]): Promise<{ status: number; printed: 
   return { status, printed: lines.join("\n") };
 }
 
-test("traces of all kinds pass, whatever their files are called", () =>
-  inDirectory(async (folder) => {
-    await mkdir(join(folder, "quorum"));
-    await writeFile(join(folder, "quorum", "a trace"), INTERACTION);
-    await writeFile(join(folder, "changer.txt"), QUORUM);
-    await writeFile(join(folder, "z.golden"), CHANGER);
-    const { status, printed } = await run(folder);
+test("traces of all kinds pass regardless of file name", () =>
+  inDirectory(async (directory) => {
+    await mkdir(join(directory, "quorum"));
+    await writeFile(join(directory, "quorum", "a trace"), INTERACTION);
+    await writeFile(join(directory, "changer.txt"), QUORUM);
+    await writeFile(join(directory, "z.golden"), CHANGER);
+    const { status, printed } = await run(directory);
     assert.equal(printed, "3 passed, 0 failed");
     assert.equal(status, 0);
   }));
@@ -97,8 +97,8 @@ for (const [kind, content] of Object.entries({ INTERACTION, CHANGER, QUORUM })) 
   fullTest(
     `changing any one character of an expectation fails and shows the line: ${kind}`,
     () =>
-      inDirectory(async (folder) => {
-        const file = join(folder, "any-name");
+      inDirectory(async (directory) => {
+        const file = join(directory, "any-name");
         const lines = content.split("\n");
         let expectation = false;
         for (const [position, line] of lines.entries()) {
@@ -120,36 +120,36 @@ for (const [kind, content] of Object.entries({ INTERACTION, CHANGER, QUORUM })) 
   );
 }
 
-test("a line too many, a line too few and a space at the end fail", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
-    const damaged = [
+test("extra lines, missing lines and whitespace differences fail", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
+    const variants = [
       QUORUM.replace("5\n", "5\n5\n"),
       QUORUM.replace("5\n", ""),
       QUORUM.replace("5\n", "5 \n"),
       QUORUM.replace("5\n", " 5\n"),
       QUORUM.replace("5\n", "5\r\n"),
     ];
-    for (const content of damaged) {
+    for (const content of variants) {
       await writeFile(file, content);
       assert.equal((await run(file)).status, 1, content);
     }
   }));
 
 test("the last line counts files, and a failing block does not hide those after it", () =>
-  inDirectory(async (folder) => {
-    await writeFile(join(folder, "1.txt"), QUORUM);
-    await writeFile(join(folder, "2.txt"), QUORUM.replace("5\n", "6\n").replace("Lost", "Won"));
-    const { status, printed } = await run(folder);
+  inDirectory(async (directory) => {
+    await writeFile(join(directory, "1.txt"), QUORUM);
+    await writeFile(join(directory, "2.txt"), QUORUM.replace("5\n", "6\n").replace("Lost", "Won"));
+    const { status, printed } = await run(directory);
     assert.equal(status, 1);
     assert.match(printed, /2\.txt:1: committed cfg=\(1, 2, 3\)[^]*2\.txt:9: vote cfg=/);
     assert.match(printed, /expected:\n6\nactual:\n5\n/);
     assert.ok(printed.endsWith("\n1 passed, 1 failed"), printed);
   }));
 
-test("an unknown command fails, even where its refusal is expected", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
+test("an unknown command fails even if the trace expects the error", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
     for (const expected of ["ok", "unknown command", "unknown command: frobnicate"]) {
       await writeFile(file, `${QUORUM}\nfrobnicate 1\n----\n${expected}\n`);
       const { status, printed } = await run(file);
@@ -159,9 +159,9 @@ test("an unknown command fails, even where its refusal is expected", () =>
     }
   }));
 
-test("arguments that no command takes fail, as do nodes that do not exist", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
+test("invalid arguments and unknown nodes fail", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
     const commands = [
       "add-nodes 1 votres=(1) index=3",
       "add-nodes",
@@ -187,23 +187,23 @@ test("arguments that no command takes fail, as do nodes that do not exist", () =
   }));
 
 test("a block without a separator fails", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
     await writeFile(file, `${QUORUM}\nvote\nVoteWon\n`);
     const { status, printed } = await run(file);
     assert.equal(status, 1);
     assert.ok(printed.includes(`${file}:13: vote`), printed);
   }));
 
-test("a folder without traces, a missing path and a file without blocks fail", () =>
-  inDirectory(async (folder) => {
-    await writeFile(join(folder, "README.md"), "# Notes\n\nvote\n----\nVoteWon\n");
-    const nothing = await run(folder);
+test("a directory without traces, a missing path and a file without blocks fail", () =>
+  inDirectory(async (directory) => {
+    await writeFile(join(directory, "README.md"), "# Notes\n\nvote\n----\nVoteWon\n");
+    const nothing = await run(directory);
     assert.equal(nothing.status, 1);
     assert.match(nothing.printed, /no trace found/);
-    assert.equal((await run(join(folder, "missing.txt"))).status, 1);
+    assert.equal((await run(join(directory, "missing.txt"))).status, 1);
     assert.equal((await run()).status, 1);
-    const file = join(folder, "empty.txt");
+    const file = join(directory, "empty.txt");
     await writeFile(file, "# comments alone\n");
     const { status, printed } = await run(file);
     assert.equal(status, 1);
@@ -211,18 +211,18 @@ test("a folder without traces, a missing path and a file without blocks fail", (
   }));
 
 test("an unknown storage or option fails", () =>
-  inDirectory(async (folder) => {
-    await writeFile(join(folder, "trace.txt"), QUORUM);
-    assert.equal((await run(folder, "--storage=tape")).status, 1);
-    assert.equal((await run(folder, "--loud")).status, 1);
-    assert.equal((await run(folder, "--storage=sqlite")).status, 0);
+  inDirectory(async (directory) => {
+    await writeFile(join(directory, "trace.txt"), QUORUM);
+    assert.equal((await run(directory, "--storage=tape")).status, 1);
+    assert.equal((await run(directory, "--loud")).status, 1);
+    assert.equal((await run(directory, "--storage=sqlite")).status, 0);
   }));
 
-test("a broken invariant fails the block, whatever it expects", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
-    // Nobody but the runner's user takes a Ready of a node whose last one was not concluded; here
-    // applying a change that does not fit ends the Ready half-way.
+test("an invariant violation fails the block even if the trace expects it", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
+    // Applying the invalid configuration change aborts the Ready before `advance()`, so taking the
+    // next Ready violates an invariant.
     await writeFile(
       file,
       `add-nodes 1 voters=(1) index=3 disable-conf-change-validation=true
@@ -258,9 +258,9 @@ two accepted Ready structs without a call to advance
     assert.ok(!printed.includes(`${file}:18:`), printed);
   }));
 
-test("--rewrite records what is printed and leaves everything else as it is", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
+test("--rewrite updates only the expected output", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
     const blank = `# Comment.\n\n\n${INTERACTION}\n\n`.replaceAll(/----\n(.+\n)+/g, "----\n");
     await writeFile(file, blank);
     assert.equal((await run(file)).status, 1);
@@ -270,9 +270,9 @@ test("--rewrite records what is printed and leaves everything else as it is", ()
     assert.equal((await run(file, "--rewrite")).printed, "");
   }));
 
-test("--rewrite refuses to record an unknown command, and leaves the file as it is", () =>
-  inDirectory(async (folder) => {
-    const file = join(folder, "trace.txt");
+test("--rewrite rejects an unknown command and leaves the file unchanged", () =>
+  inDirectory(async (directory) => {
+    const file = join(directory, "trace.txt");
     const content = "vote\n----\nno idea\n\nfrobnicate\n----\n";
     await writeFile(file, content);
     const { status, printed } = await run(file, "--rewrite");

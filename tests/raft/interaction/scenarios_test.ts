@@ -1,6 +1,6 @@
 /**
- * Every scenario of this folder, and every shared conformance trace where they are at hand, on memory
- * and on SQLite. A scenario that fails names its line, what it expects and what was printed.
+ * Runs every scenario in testdata, and the shared conformance traces if available, on both memory
+ * and SQLite storage.
  */
 
 import assert from "node:assert/strict";

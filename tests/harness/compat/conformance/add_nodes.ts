@@ -1,5 +1,5 @@
 /**
- * The `add-nodes` command: the snapshot that nodes start from, and every option of their cores.
+ * The `add-nodes` trace command, which sets the initial snapshot and Raft options of new nodes.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { CommandError } from "./errors.ts";
 import type { CoreOptions } from "./member.ts";
 import { TraceFormatError } from "./parser.ts";
 
-/** Ticks of an election timeout, unless a trace fixes another. */
+/** Default election timeout, in ticks. */
 export const ELECTION_TICK = 3;
 /** Ticks between heartbeats. */
 export const HEARTBEAT_TICK = 1;

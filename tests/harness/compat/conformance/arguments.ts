@@ -1,6 +1,6 @@
 /**
- * Reads the arguments of a command by name and type. Every argument must be asked for: one that no
- * command reads is a mistake in the trace and fails its block.
+ * Typed access to the arguments of a trace command. An argument that the command does not consume
+ * fails the block.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import type { ByteString } from "./byte_string.ts";
 import { type Argument, type Block, TraceFormatError } from "./parser.ts";
 
-/** Commands that take an argument as written; what looks like an option may be there twice. */
+/** Commands with free-text arguments, which are exempt from the duplicate option check. */
 const TEXT_COMMANDS: ReadonlySet<string> = new Set(["propose", "read-index"]);
 
 /** The arguments of one block, consumed by the command that runs it. */
@@ -33,7 +33,7 @@ export class Arguments {
     return this.#remaining.shift();
   }
 
-  /** Takes the next argument as written, whatever bytes it has. */
+  /** Consumes the next argument verbatim. */
   text(name: string): ByteString {
     const argument = this.next();
     if (argument === undefined) throw this.#missing(name);
@@ -97,7 +97,11 @@ export class Arguments {
     throw new TraceFormatError(`${key} must be true or false: found ${value}`);
   }
 
-  /** Checks that nothing is left. @throws TraceFormatError naming what is. */
+  /**
+   * Checks that all arguments were consumed.
+   *
+   * @throws TraceFormatError naming the first unused argument.
+   */
   finish(): void {
     const rest = this.#remaining[0];
     if (rest !== undefined) {
@@ -110,7 +114,11 @@ export class Arguments {
   }
 }
 
-/** Reads an integer, which may be negative. @throws TraceFormatError when it is none. */
+/**
+ * Parses a signed integer.
+ *
+ * @throws TraceFormatError if `text` is not a safe integer.
+ */
 export function parseInteger(name: string, text: ByteString): number {
   const value = Number(text);
   if (!/^-?[0-9]+$/.test(text) || !Number.isSafeInteger(value)) {

@@ -1,6 +1,6 @@
 /**
- * The commands of configuration changer traces: one configuration a file, changed by simple changes
- * and through joint configurations.
+ * Commands of configuration change traces. Each file applies simple and joint changes to a single
+ * configuration.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { parseChanges } from "./conf_changes.ts";
 import { CommandError, isPrintedError } from "./errors.ts";
 import { describeProgress } from "./printing.ts";
 
-/** Changes the membership, or throws. */
+/** Applies a membership change. Throws if the change is invalid. */
 type Change = (from: Membership, args: Arguments, peers: NewPeers) => Membership;
 
 const CHANGES: ReadonlyMap<string, Change> = new Map<string, Change>([
@@ -34,12 +34,12 @@ const CHANGES: ReadonlyMap<string, Change> = new Map<string, Change>([
 /** The names of the changer's commands. */
 export const CHANGER_COMMANDS: readonly string[] = [...CHANGES.keys()];
 
-/** The changer of one file: an empty configuration at first. */
+/** State of one configuration change trace, starting from an empty configuration. */
 export class ChangerScenario {
   #membership: Membership = { confState: createConfState(), progress: new Map() };
   #lastIndex = 0;
 
-  /** Runs one command and prints the configuration it made, or why it was refused. */
+  /** Runs one command and returns the resulting configuration or the error message. */
   run(args: Arguments): ByteString {
     const peers = { lastIndex: this.#lastIndex, limits: { countMax: 10, bytesMax: Infinity } };
     this.#lastIndex++;

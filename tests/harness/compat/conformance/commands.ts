@@ -1,5 +1,5 @@
 /**
- * The commands of interaction traces: each reads its arguments and works on the environment.
+ * Commands of interaction traces, which drive a group of Raft nodes step by step.
  *
  * @module
  */
@@ -21,7 +21,9 @@ import { TraceFormatError } from "./parser.ts";
 import { describeEntries, describeMessage, describeProgress, describeRole } from "./printing.ts";
 import { readMessage, readMessageType } from "./step_message.ts";
 
-/** One command; an error it throws is printed, or fails the block (see `isPrintedError`). */
+/**
+ * A trace command. `isPrintedError` decides whether a thrown error is output or fails the block.
+ */
 export type Command = (environment: Environment, args: Arguments) => void | Promise<void>;
 
 /** The commands of interaction traces, by name. */
@@ -206,11 +208,11 @@ function step(environment: Environment, args: Arguments): void {
   args.finish();
   const { core } = environment.member(id);
   environment.output.write(describeMessage(message) + "\n");
-  const refusal = core.step(message);
-  if (refusal !== undefined) throw refusal;
+  const rejection = core.step(message);
+  if (rejection !== undefined) throw rejection;
 }
 
-/** A command on each of several nodes; with one node alone, without header and indentation. */
+/** Creates a command that runs on each listed node. Headers are printed only for multiple nodes. */
 function processEach(
   title: string,
   process: (environment: Environment, id: number) => Promise<void>,
@@ -239,7 +241,7 @@ function deliverMessages(environment: Environment, args: Arguments): void {
   if (environment.deliver(recipients, type) === 0) environment.output.write("no messages\n");
 }
 
-/** Receivers and `drop=(…)`, in the order in which they are written. */
+/** Parses the recipient IDs and `drop=(…)` lists, preserving their order. */
 function readRecipients(args: Arguments): Recipient[] {
   const recipients: Recipient[] = [];
   for (let argument = args.next(); argument !== undefined; argument = args.next()) {

@@ -17,7 +17,7 @@ const TYPES: ReadonlyMap<string, ConfChangeType> = new Map([
   ["u", "update-node"],
 ]);
 
-/** Reads the input lines of a block; no lines are no changes. */
+/** Parses a block's input lines as a possibly empty list of configuration changes. */
 export function parseChanges(input: readonly ByteString[]): ConfChangeSingle[] {
   return input.flatMap((line) => line.split(/\s+/)).filter((word) => word !== "").map(parseChange);
 }

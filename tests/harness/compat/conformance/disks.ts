@@ -1,6 +1,6 @@
 /**
- * Where the nodes of a trace keep their logs: in memory, or in SQLite databases of a temporary
- * folder, one a node. A restart closes the storage and opens it again, checks included.
+ * Log storage for trace nodes: in memory, or one SQLite database per node in a temporary directory.
+ * A restart reopens the storage, which runs its startup checks.
  *
  * @module
  */
@@ -18,17 +18,17 @@ export const STORAGE_KINDS = ["memory", "sqlite"] as const;
 /** A kind of storage. */
 export type StorageKind = (typeof STORAGE_KINDS)[number];
 
-/** Opens the storage of one node; each time on the same contents. */
+/** Opens a node's storage. Every call opens the same underlying data. */
 type Open = () => Promise<NodeStorage>;
 
 const REGION_ID = 1;
 
-/** Memory of Linux as files: a trace restarts processes, never machines, and need not wait for a disk. */
+/** Linux tmpfs, used for speed. Traces never simulate power loss, so they need no real disk. */
 const MEMORY_DIRECTORY = "/dev/shm";
 
 /** The disk of one node. */
 export class Disk {
-  /** The stored log; another object after `reopen`. */
+  /** The Raft log storage. Replaced by `reopen`. */
   storage: RaftStorage;
   readonly #open: Open;
   #node: NodeStorage;
@@ -39,7 +39,7 @@ export class Disk {
     this.storage = storage;
   }
 
-  /** A disk with the log of a replica that starts as `initial` says, or empty. */
+  /** Creates a disk whose log is bootstrapped from `initial`, or empty if that is omitted. */
   static async create(open: Open, id: PeerId, initial?: SnapshotMetadata): Promise<Disk> {
     const node = await open();
     const bootstrap = { regionId: REGION_ID, peerId: id };
@@ -54,11 +54,11 @@ export class Disk {
     await this.#node.close();
     this.#node = await this.#open();
     const storage = this.#node.region(REGION_ID);
-    if (storage === undefined) throw new Error("the storage has lost its region");
+    if (storage === undefined) throw new Error("the region is missing after reopening the storage");
     this.storage = storage;
   }
 
-  /** Closes the storage for good. */
+  /** Closes the storage. */
   async close(): Promise<void> {
     await this.#node.close();
   }
@@ -68,23 +68,23 @@ export class Disk {
 export class Disks {
   readonly #kind: StorageKind;
   readonly #disks: Disk[] = [];
-  #folder: string | undefined;
+  #directory: string | undefined;
 
   constructor(kind: StorageKind) {
     this.#kind = kind;
   }
 
-  /** The disk of a new node, which starts as `initial` says, or empty. */
+  /** Creates a new node's disk, bootstrapped from `initial` if given. */
   async create(id: PeerId, initial: SnapshotMetadata | undefined): Promise<Disk> {
     const disk = await Disk.create(await this.#opener(id), id, initial);
     this.#disks.push(disk);
     return disk;
   }
 
-  /** Closes all disks and removes what they hold. */
+  /** Closes all disks and deletes their data. */
   async close(): Promise<void> {
     for (const disk of this.#disks) await disk.close();
-    if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
+    if (this.#directory !== undefined) await rm(this.#directory, { recursive: true, force: true });
   }
 
   async #opener(id: PeerId): Promise<Open> {
@@ -94,11 +94,11 @@ export class Disks {
       return () => Promise.resolve(new MemoryNodeStorage(identity, contents));
     }
     const parent = existsSync(MEMORY_DIRECTORY) ? MEMORY_DIRECTORY : tmpdir();
-    this.#folder ??= await mkdtemp(join(parent, "raft-conformance-"));
-    const directory = join(this.#folder, `node-${id}`);
-    // Loaded only when asked for: the module needs node:sqlite.
+    this.#directory ??= await mkdtemp(join(parent, "raft-conformance-"));
+    const directory = join(this.#directory, `node-${id}`);
+    // Imported lazily because the module requires node:sqlite.
     const { SqliteNodeStorage } = await import("../../../../src/storage/sqlite/mod.ts");
-    // Directly: to time the disk, and to start a thread, would cost more than a trace.
+    // Use the direct writer: measuring the disk and starting a thread take longer than a trace.
     return () => SqliteNodeStorage.open({ directory, identity, writer: "direct" });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The world of an interaction trace: the nodes, and one ordered list of messages in flight. Its
- * methods are the steps that commands are made of; each prints what it does.
+ * The environment of an interaction trace: the nodes and an ordered list of in-flight messages.
+ * Trace commands are built from its methods, which print each step.
  *
  * @module
  */
@@ -24,21 +24,21 @@ import { Output } from "./output.ts";
 import { TraceFormatError } from "./parser.ts";
 import { describeMessage, describeReady } from "./printing.ts";
 
-/** Rounds after which `stabilize` gives up: messages go in circles. */
+/** Number of rounds after which `stabilize` assumes a message loop and fails. */
 const STABILIZE_ROUNDS_MAX = 10_000;
 
 /** A receiver of `deliver-msgs`. */
 export interface Recipient {
   readonly id: PeerId;
-  /** Whether its messages are dropped instead of stepped. */
+  /** Whether to drop this node's messages instead of delivering them. */
   readonly drop: boolean;
 }
 
-/** The nodes of one trace and what is under way between them. */
+/** The nodes and in-flight messages of one trace. */
 export class Environment {
   readonly output = new Output();
   readonly members: Member[] = [];
-  /** Messages under way, oldest first. */
+  /** In-flight messages, oldest first. */
   inFlight: Message[] = [];
   readonly #disks: Disks;
 
@@ -46,14 +46,18 @@ export class Environment {
     this.#disks = disks;
   }
 
-  /** The node with that id. @throws TraceFormatError when there is none. */
+  /**
+   * Returns the node with the given ID.
+   *
+   * @throws TraceFormatError if the node does not exist.
+   */
   member(id: PeerId): Member {
     const member = this.members[id - 1];
     if (member === undefined) throw new TraceFormatError(`there is no node ${id}`);
     return member;
   }
 
-  /** Adds nodes, each started from a snapshot of `start`, or empty without it. */
+  /** Adds nodes, bootstrapped from the snapshot `start` if given. */
   async addNodes(
     count: number,
     options: CoreOptions,
@@ -71,7 +75,7 @@ export class Environment {
     }
   }
 
-  /** Takes one Ready of a node and does what it asks. */
+  /** Processes one Ready of a node. */
   async processReady(id: PeerId): Promise<void> {
     const member = this.member(id);
     const ready = member.core.ready();
@@ -93,7 +97,7 @@ export class Environment {
     else this.inFlight.push(message);
   }
 
-  /** Does the oldest item of a node's append queue. */
+  /** Processes the oldest message in a node's append queue. */
   async processAppendThread(id: PeerId): Promise<void> {
     const member = this.member(id);
     const message = member.appendQueue.shift();
@@ -105,7 +109,7 @@ export class Environment {
     });
   }
 
-  /** Does the oldest item of a node's apply queue. */
+  /** Processes the oldest message in a node's apply queue. */
   async processApplyThread(id: PeerId): Promise<void> {
     const member = this.member(id);
     const message = member.applyQueue.shift();
@@ -124,13 +128,13 @@ export class Environment {
   }
 
   /**
-   * Delivers or drops the messages in flight to each recipient in turn, oldest first, all or those
-   * of one type. Returns how many there were.
+   * Delivers or drops each recipient's in-flight messages, oldest first, optionally filtered by
+   * type. Returns the number of messages handled.
    */
   deliver(recipients: readonly Recipient[], type?: MessageType): number {
     let handled = 0;
     for (const { id, drop } of recipients) {
-      const messages = this.inFlight.filter((message) => concerns(message, id, drop, type));
+      const messages = this.inFlight.filter((message) => matches(message, id, drop, type));
       this.inFlight = this.inFlight.filter((message) => !messages.includes(message));
       for (const message of messages) {
         this.output.write(`${drop ? "dropped: " : ""}${describeMessage(message)}\n`);
@@ -142,11 +146,11 @@ export class Environment {
   }
 
   #step(message: Message): void {
-    const refusal = this.member(message.to).core.step(message);
-    if (refusal !== undefined) this.output.write(refusal.message + "\n");
+    const rejection = this.member(message.to).core.step(message);
+    if (rejection !== undefined) this.output.write(rejection.message + "\n");
   }
 
-  /** Lets the listed nodes work and talk until nothing happens any more. */
+  /** Processes Readys, messages and storage work until the listed nodes are idle. */
   async stabilize(ids: readonly PeerId[]): Promise<void> {
     for (let round = 0; round < STABILIZE_ROUNDS_MAX; round++) {
       const worked = [
@@ -199,14 +203,14 @@ export class Environment {
   }
 }
 
-/** Whether a message is for `id` and may be handled so: local ones cannot be dropped. */
-function concerns(message: Message, id: PeerId, drop: boolean, type?: MessageType): boolean {
+/** Whether a message matches the recipient and type. Local messages cannot be dropped. */
+function matches(message: Message, id: PeerId, drop: boolean, type?: MessageType): boolean {
   const local = message.from === message.to || message.from === APPEND_THREAD ||
     message.from === APPLY_THREAD;
   return message.to === id && !(drop && local) && (type === undefined || message.type === type);
 }
 
-/** What to write of a Ready or a storage message; what is empty stays as it is on disk. */
+/** Builds the log write for a Ready or storage message. Empty fields leave storage unchanged. */
 function logWrite(
   { entries, snapshot, hardState }: LogWrite & { readonly hardState: HardState | undefined },
 ): LogWrite {

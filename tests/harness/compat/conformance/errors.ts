@@ -1,6 +1,5 @@
 /**
- * What may go wrong while a command runs, told apart by where it belongs: in the printed output, or
- * in the report of a failing block.
+ * Classifies the errors of trace commands as either printed output or block failures.
  *
  * @module
  */
@@ -18,7 +17,7 @@ import {
   UnavailableError,
 } from "../../../../src/raft/mod.ts";
 
-/** A refusal of the environment itself, printed like one of the core. */
+/** An error from the test environment that is printed as trace output, like a Raft error. */
 export class CommandError extends Error {
   override name = "CommandError";
 }
@@ -38,8 +37,8 @@ const PRINTED_ERRORS = [
 ];
 
 /**
- * Whether `error` is an answer that a trace may expect. A broken invariant, a failing disk or a bug
- * is none: it fails the block, whatever the block expects.
+ * Whether `error` may appear in a trace's expected output. Invariant violations, storage failures
+ * and bugs always fail the block.
  */
 export function isPrintedError(error: unknown): error is Error {
   return PRINTED_ERRORS.some((kind) => error instanceof kind);

@@ -1,5 +1,5 @@
 /**
- * The command line of the conformance runner: finds the files, runs them, and says which passed.
+ * The conformance runner's CLI: finds trace files, runs them and reports the results.
  *
  * @module
  */
@@ -11,22 +11,22 @@ import { task } from "../../../../scripts/options.ts";
 import { STORAGE_KINDS, type StorageKind } from "./disks.ts";
 import { type BlockFailure, type FileResult, rewriteFile, runFile } from "./runner.ts";
 
-/** What lies beside traces in a folder and is none. */
+/** Files to skip when searching a directory for traces. */
 const OTHER_FILES = /(^\.|\.(md|ts)$)/;
 
-/** What the command line asks for. */
+/** The parsed command line. */
 interface Request {
   readonly paths: readonly string[];
   readonly storage: StorageKind;
   readonly rewrite: boolean;
 }
 
-/** Where the runner prints. */
+/** Prints a line of runner output. */
 export type Print = (line: string) => void;
 
 /**
- * Runs the command line and returns the exit status: 0 when every file passed, 1 when one failed,
- * none was found, or the command line makes no sense.
+ * Runs the CLI. Returns exit status 0 if every file passed, or 1 if a file failed, no trace was
+ * found or the arguments are invalid.
  */
 export async function main(parameters: readonly string[], print: Print): Promise<number> {
   try {
@@ -57,10 +57,10 @@ function readRequest(parameters: readonly string[], print: Print): Request {
 }
 
 /**
- * The files among `paths`, and those anywhere below the folders among them: all but notes (`.md`),
- * sources (`.ts`) and hidden files. Sorted within each folder; none twice.
+ * Expands `paths` to a list of unique trace files. Directories are searched recursively in sorted
+ * order, skipping `.md`, `.ts` and hidden files.
  *
- * @throws when a path does not exist.
+ * @throws Error if a path does not exist.
  */
 export async function findTraces(paths: readonly string[]): Promise<string[]> {
   const files = new Set<string>();
@@ -71,10 +71,10 @@ export async function findTraces(paths: readonly string[]): Promise<string[]> {
   return [...files];
 }
 
-async function collect(folder: string, files: Set<string>): Promise<void> {
-  for (const name of (await readdir(folder)).sort()) {
+async function collect(directory: string, files: Set<string>): Promise<void> {
+  for (const name of (await readdir(directory)).sort()) {
     if (OTHER_FILES.test(name)) continue;
-    const path = join(folder, name);
+    const path = join(directory, name);
     const found = await stat(path);
     if (found.isDirectory()) await collect(path, files);
     else if (found.isFile()) files.add(path);
@@ -96,7 +96,7 @@ function report({ file, failures }: FileResult, print: Print): void {
   for (const failure of failures) print(describeFailure(file, failure));
 }
 
-/** A failing block: where it stands, what it expects, what was printed. */
+/** Formats a failed block's location, expected output and actual output. */
 export function describeFailure(file: string, failure: BlockFailure): string {
   const { line, differsAtLine, commandLine, expected, actual } = failure;
   return `${file}:${line}: ${commandLine}\n` +
@@ -104,7 +104,7 @@ export function describeFailure(file: string, failure: BlockFailure): string {
     `expected:\n${expected}actual:\n${actual}`;
 }
 
-/** Rewrites each file that can be; the others are named and left as they are. */
+/** Rewrites each file's expected output. Files that fail are reported and left unchanged. */
 async function rewriteAll(files: readonly string[], storage: StorageKind, print: Print) {
   let failed = 0;
   for (const file of files) {

@@ -19,18 +19,18 @@ import {
 import type { LogWrite } from "../../../../src/storage/mod.ts";
 import type { Disk } from "./disks.ts";
 
-/** The options of a core, without what the runner supplies itself. */
+/** Raft options, excluding those that the runner supplies. */
 export type CoreOptions = Omit<Config, "id" | "storage" | "random" | "applied">;
 
-/** One node: what it runs, what it has stored, and what is queued for its storage threads. */
+/** A trace node with its Raft core, storage and storage thread queues. */
 export class Member {
   readonly id: PeerId;
   readonly options: CoreOptions;
-  /** Storage messages that the append thread has yet to do. */
+  /** Messages queued for the append thread. */
   appendQueue: Message[] = [];
-  /** Storage messages that the apply thread has yet to do. */
+  /** Messages queued for the apply thread. */
   applyQueue: Message[] = [];
-  /** The state machine after each entry it applied, oldest first; the first is its start. */
+  /** State machine snapshots: the initial state, followed by one per applied entry. */
   readonly snapshots: Snapshot[];
   core: RawNode;
   readonly #disk: Disk;
@@ -53,18 +53,18 @@ export class Member {
     return this.snapshots.at(-1) as Snapshot;
   }
 
-  /** Crashes and restarts: what was only in memory is gone. */
+  /** Simulates a crash and restart, discarding unpersisted state. */
   async restart(): Promise<void> {
     this.appendQueue = [];
     this.applyQueue = [];
     await this.#disk.reopen();
-    // What the log says the configuration is, and what the state machine says, must agree.
+    // The log storage and the state machine must agree on the configuration.
     const stored = this.#disk.storage.initialState().confState;
     deepStrictEqual(stored, this.newestSnapshot.metadata.confState);
     this.core = this.#startCore();
   }
 
-  /** Writes to the log in one step; an installed snapshot becomes the state machine's state. */
+  /** Writes to the log atomically. A snapshot in the write replaces the state machine's state. */
   async append(write: LogWrite): Promise<void> {
     await this.#disk.storage.append(write);
     if (write.snapshot !== undefined) this.snapshots.push(write.snapshot);
@@ -111,7 +111,7 @@ export class Member {
       id: this.id,
       storage: this.#storageForCore(),
       applied: this.newestSnapshot.metadata.index,
-      // The shortest timeout, always: traces that need another set it.
+      // Always use the minimum election timeout. Traces can override it explicitly.
       random: () => 0,
     });
   }

@@ -1,6 +1,5 @@
 /**
- * Collects what a command prints: silent at log level `none`, indented by two spaces where a command
- * prints for one node of several.
+ * Buffers the output of a trace command, with support for indentation and log level `none`.
  *
  * @module
  */
@@ -18,7 +17,7 @@ export class Output {
     if (!this.quiet) this.#text += text;
   }
 
-  /** Runs `print` and indents each line it writes; its last line ends, whether it said so or not. */
+  /** Runs `print`, indents its output and ensures a trailing newline. */
   async indented(print: () => void | Promise<void>): Promise<void> {
     const outer = this.#text;
     this.#text = "";
@@ -31,7 +30,7 @@ export class Output {
     }
   }
 
-  /** Returns what was written since the last call. */
+  /** Returns and clears the buffered output. */
   take(): ByteString {
     const text = this.#text;
     this.#text = "";

@@ -1,7 +1,7 @@
 /**
- * The format of trace files: blocks of comments, a command line, input lines, `----`, and the
- * expected output. Parsing is pure and never throws: what is malformed becomes a block with a
- * `problem`, so that a report can name its line.
+ * Parser for trace files. A block consists of comments, a command line, input lines, `----` and the
+ * expected output. A malformed block has `problem` set instead of causing an exception, so that the
+ * report can give its line number.
  *
  * @module
  */
@@ -10,9 +10,9 @@ import type { ByteString } from "./byte_string.ts";
 
 /** One argument of a command line. */
 export interface Argument {
-  /** A bare word, or what stands before `=`. */
+  /** A bare word, or the text before `=`. */
   readonly key: ByteString;
-  /** What stands after `=`, split at commas within parentheses; undefined for a bare word. */
+  /** The value or parenthesized list after `=`. Undefined for a bare word. */
   readonly values: readonly ByteString[] | undefined;
   /** The argument as written. */
   readonly text: ByteString;
@@ -43,14 +43,14 @@ export interface Trace {
   readonly blocks: readonly Block[];
 }
 
-/** Thrown for an argument that a command cannot take; its block then fails, whatever it expects. */
+/** Thrown for an invalid command argument. Fails the block regardless of its expected output. */
 export class TraceFormatError extends Error {
   override name = "TraceFormatError";
 }
 
 const SEPARATOR = "----";
 
-/** Splits a file into blocks; blocks of comments alone are skipped. */
+/** Splits a file into blocks, skipping comment-only blocks. */
 export function parseTrace(content: ByteString): Trace {
   const lines = content.split("\n");
   const blocks: Block[] = [];
@@ -96,7 +96,11 @@ function parseBlock(lines: readonly string[], start: number, end: number): Block
   };
 }
 
-/** Splits a command line into its words. @throws TraceFormatError for an unclosed parenthesis. */
+/**
+ * Splits a command line into words.
+ *
+ * @throws TraceFormatError if a parenthesis is not closed.
+ */
 export function parseWords(line: ByteString): Argument[] {
   const words: Argument[] = [];
   let position = 0;

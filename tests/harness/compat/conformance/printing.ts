@@ -1,6 +1,6 @@
 /**
- * How traces print what the core produces: Ready, entries, messages, snapshots, states. Pure
- * functions from values to byte strings; a change of one character here breaks every trace.
+ * Formats Readys, entries, messages, snapshots and states for traces. The output must match the
+ * golden files byte for byte.
  *
  * @module
  */
@@ -30,7 +30,7 @@ import type {
 import { type ByteString, fromText } from "./byte_string.ts";
 import { quote } from "./quote.ts";
 
-/** The names traces give to the kinds of message. */
+/** etcd's name for each message type, as used in traces. */
 export const MESSAGE_NAMES: Readonly<Record<MessageType, string>> = {
   "hup": "MsgHup",
   "beat": "MsgBeat",
@@ -78,13 +78,13 @@ const CHANGE_LETTERS: Readonly<Record<ConfChangeType, string>> = {
   "update-node": "u",
 };
 
-/** The kind of message a trace calls `name`, or undefined. */
+/** Looks up a message type by its etcd name, such as `MsgApp`. */
 export function messageTypeNamed(name: string): MessageType | undefined {
   const types = Object.keys(MESSAGE_NAMES) as MessageType[];
   return types.find((type) => MESSAGE_NAMES[type] === name);
 }
 
-/** A whole Ready, each part only when present. Without a final newline when it is empty. */
+/** Formats the non-empty fields of a Ready. An empty Ready has no trailing newline. */
 export function describeReady(ready: Ready, messages: readonly Message[]): ByteString {
   const { softState, hardState, readStates, entries, snapshot, committedEntries } = ready;
   let text = "";
@@ -119,7 +119,7 @@ function describeReadStates(states: readonly ReadState[]): string {
   return `[${described.join(" ")}]`;
 }
 
-/** Entries, each on a line of its own. */
+/** Formats entries, one per line. */
 export function describeEntries(entries: readonly RaftLogEntry[]): ByteString {
   return entries.map((entry) => describeEntry(entry) + "\n").join("");
 }
@@ -159,7 +159,7 @@ function describeConfState(confState: ConfState): string {
     `AutoLeave:${confState.autoLeave}`;
 }
 
-/** One message, on several lines when it carries several entries, a snapshot or responses. */
+/** Formats a message. Multiple entries, a snapshot and responses go on additional lines. */
 export function describeMessage(message: Message, indent = ""): ByteString {
   const { entries, snapshot, responses } = message;
   let text = `${indent}${describePeer(message.from)}->${describePeer(message.to)} ` +
@@ -184,7 +184,7 @@ export function describeMessage(message: Message, indent = ""): ByteString {
   return text;
 }
 
-/** What only the opt-in features send; the shared traces have none of them. */
+/** Formats the fields of opt-in features, which never appear in the shared traces. */
 function describeOptional({ priority, requestSnapshot, commitTerm }: Message): string {
   return (priority === 0 ? "" : ` Priority:${priority}`) +
     (requestSnapshot === 0 ? "" : ` RequestSnapshot:${requestSnapshot}`) +
@@ -199,7 +199,7 @@ export function describePeer(id: PeerId): string {
   return id.toString(16);
 }
 
-/** What `status` and the changer print about one peer. */
+/** The progress fields printed by `status` and the configuration change commands. */
 export interface DescribedProgress {
   readonly state: "probe" | "replicate" | "snapshot";
   readonly matchIndex: number;
@@ -218,7 +218,7 @@ const PROGRESS_NAMES: Readonly<Record<DescribedProgress["state"], string>> = {
   snapshot: "StateSnapshot",
 };
 
-/** One peer as its leader sees it, on a line of its own. */
+/** Formats a peer's replication progress as one line. */
 export function describeProgress(id: PeerId, progress: DescribedProgress): string {
   let text = `${id}: ${PROGRESS_NAMES[progress.state]} ` +
     `match=${progress.matchIndex} next=${progress.nextIndex}`;

@@ -1,6 +1,6 @@
 /**
- * The commands of quorum traces: the committed index and the vote result of majority and joint
- * quorums, with the identities that must hold whatever the numbers are.
+ * Commands of quorum traces. They compute the committed index and vote result of majority and joint
+ * quorums, and check that equivalent quorums agree.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { type Arguments, parseInteger } from "./arguments.ts";
 import { type ByteString, fromText } from "./byte_string.ts";
 import { TraceFormatError } from "./parser.ts";
 
-/** What both kinds of quorum can tell. */
+/** Methods shared by majority and joint quorums. */
 type Quorum = Pick<MajorityQuorum, "committedIndex" | "voteResult">;
 
 interface Configuration {
@@ -32,7 +32,7 @@ export function runCommitted(args: Arguments): ByteString {
   });
 }
 
-/** Runs `vote`: what the votes cast so far decide. */
+/** Runs `vote`: the election result given the votes cast so far. */
 export function runVote(args: Arguments): ByteString {
   const configuration = readConfiguration(args);
   const votes = assign(configuration, "votes", args.list("votes") ?? [], readVote);
@@ -50,7 +50,7 @@ function readConfiguration(args: Arguments): Configuration {
   return { incoming, outgoing, joint: second !== undefined };
 }
 
-/** Gives each voter its value, in the order of first appearance; `_` is no value. */
+/** Maps voters to values in order of first appearance. `_` marks a missing value. */
 function assign<T>(
   { incoming, outgoing }: Configuration,
   name: string,
@@ -82,7 +82,7 @@ function readVote(value: ByteString): boolean {
   return value === "y";
 }
 
-/** Prints the result, and a line for each identity that does not hold. */
+/** Formats the result, plus a line for each equivalent quorum that disagrees. */
 function evaluate(
   { incoming, outgoing, joint }: Configuration,
   result: (quorum: Quorum) => string,

@@ -47,7 +47,7 @@ function quoteCodePoint(codePoint: number): ByteString {
   return codePoint < 0x10000 ? "\\u" + hex(codePoint, 4) : "\\U" + hex(codePoint, 8);
 }
 
-/** Bytes of the well-formed UTF-8 sequence at `position` (RFC 3629), or 0 when there is none. */
+/** Returns the length of the UTF-8 sequence at `position` (RFC 3629), or 0 if it is invalid. */
 function sequenceLength(data: Uint8Array, position: number): number {
   const first = data[position];
   if (first < 0x80) return 1;

@@ -1,6 +1,6 @@
 /**
- * Runs trace files block by block and compares what is printed with what is expected, byte for byte.
- * What kind of trace a file is follows from its commands.
+ * Runs trace files block by block and compares actual with expected output, byte for byte. The kind
+ * of trace is inferred from its commands.
  *
  * @module
  */
@@ -16,20 +16,20 @@ import { isPrintedError } from "./errors.ts";
 import { type Block, parseTrace, type Trace } from "./parser.ts";
 import { runCommitted, runVote } from "./quorum.ts";
 
-/** A block that did not print what it was expected to. */
+/** A block whose output differs from the expected output. */
 export interface BlockFailure {
-  /** The line of the block's command, from 1. */
+  /** The 1-based line number of the block's command. */
   readonly line: number;
   /** The command line. */
   readonly commandLine: string;
-  /** The first line at which the expectation differs, or the command's when it could not be run. */
+  /** The first differing line, or the command's line if the block could not run. */
   readonly differsAtLine: number;
-  /** What the file expects, and what was printed. */
+  /** The expected output from the trace file. */
   readonly expected: string;
   readonly actual: string;
 }
 
-/** What became of one file. */
+/** The result of running one trace file. */
 export interface FileResult {
   readonly file: string;
   readonly blocks: number;
@@ -37,19 +37,23 @@ export interface FileResult {
   readonly failures: readonly BlockFailure[];
 }
 
-/** What a block printed; `broken` when it could not be run at all, whatever it expects. */
+/** A block's output. `broken` means that the block could not run, which is always a failure. */
 interface BlockOutcome {
   readonly actual: ByteString;
   readonly broken: boolean;
 }
 
-/** Runs one file on fresh nodes. @throws when the file cannot be read. */
+/**
+ * Runs one trace file on new nodes.
+ *
+ * @throws Error if the file cannot be read.
+ */
 export async function runFile(file: string, storage: StorageKind): Promise<FileResult> {
   const trace = parseTrace(fromBytes(await readFile(file)));
   return { file, blocks: trace.blocks.length, failures: await runTrace(trace, storage) };
 }
 
-/** Runs the blocks of a trace in order; a failing block does not end it. */
+/** Runs the blocks of a trace in order, continuing after failures. */
 export async function runTrace(trace: Trace, storage: StorageKind): Promise<BlockFailure[]> {
   if (trace.blocks.length === 0) {
     return [{
@@ -76,10 +80,10 @@ export async function runTrace(trace: Trace, storage: StorageKind): Promise<Bloc
 }
 
 /**
- * Runs one file and replaces its expectations by what was printed. Returns how many blocks changed.
+ * Replaces a file's expected output with the actual output and returns the number of changed
+ * blocks.
  *
- * @throws when a block cannot be run, or prints what an expectation cannot hold; the file is then
- * left as it is.
+ * @throws Error if a block cannot run or prints a blank line. The file is left unchanged.
  */
 export async function rewriteFile(file: string, storage: StorageKind): Promise<number> {
   const trace = parseTrace(fromBytes(await readFile(file)));
@@ -135,7 +139,7 @@ async function runBlock(
   }
 }
 
-/** What the command prints; undefined when there is no such command. */
+/** Runs a command and returns its output, or undefined if the command is unknown. */
 async function runCommand(
   block: Block,
   environment: Environment,
@@ -147,14 +151,14 @@ async function runCommand(
   if (CHANGER_COMMANDS.includes(command)) return changer.run(new Arguments(block));
   const run = INTERACTION_COMMANDS.get(command);
   if (run === undefined) return undefined;
-  let refusal = "";
+  let rejection = "";
   try {
     await run(environment, new Arguments(block));
   } catch (error) {
     if (!isPrintedError(error)) throw error;
-    refusal = fromText(error.message);
+    rejection = fromText(error.message);
   }
-  return environment.output.take() + refusal;
+  return environment.output.take() + rejection;
 }
 
 function endLine(text: ByteString): ByteString {

@@ -1,6 +1,6 @@
 /**
- * Builds the message of a `step` command from its arguments, so that a trace can hand a core any
- * message, also one that no correct peer would send.
+ * Builds the message of a `step` command, which lets a trace inject any Raft message, including
+ * invalid ones.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { type ByteString, toBytes } from "./byte_string.ts";
 import { TraceFormatError } from "./parser.ts";
 import { messageTypeNamed } from "./printing.ts";
 
-/** Reads the message that `step` hands to node `to`. */
+/** Parses the message that `step` delivers to node `to`. */
 export function readMessage(args: Arguments, to: PeerId): Message {
   const type = readMessageType(args);
   if (type === undefined) throw new TraceFormatError("step needs type=: found none");
@@ -36,12 +36,12 @@ export function readMessage(args: Arguments, to: PeerId): Message {
   });
 }
 
-/** Reads `type=`, the kind of message by its name in traces; undefined when it is absent. */
+/** Parses the optional `type=` argument, an etcd message name such as `MsgApp`. */
 export function readMessageType(args: Arguments): MessageType | undefined {
   const name = args.option("type");
   if (name === undefined) return undefined;
   const type = messageTypeNamed(name);
-  if (type === undefined) throw new TraceFormatError(`there is no kind of message called ${name}`);
+  if (type === undefined) throw new TraceFormatError(`unknown message type ${name}`);
   return type;
 }
 

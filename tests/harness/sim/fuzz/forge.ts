@@ -1,6 +1,6 @@
 /**
- * Forged messages for the fuzzer: copies of real traffic with a few fields changed, so that they get
- * deep into the core before they turn out wrong, and messages made up from nothing.
+ * Generates fuzzer input: random messages, and mutated copies of real traffic, which reach deeper
+ * into the Raft core before being rejected.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import {
 } from "../../../../src/raft/mod.ts";
 import type { Random } from "./random.ts";
 
-/** All kinds of messages there are. */
+/** Every Raft message type. */
 export const MESSAGE_TYPES: readonly MessageType[] = [
   "hup",
   "beat",
@@ -52,7 +52,7 @@ export const MESSAGE_TYPES: readonly MessageType[] = [
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "normal", "conf-change", "conf-change-v2"];
 
-/** Numbers at the edges of what is allowed, and beyond. */
+/** Boundary and out-of-range values for numeric fields. */
 const EDGES = [
   0,
   1,
@@ -98,7 +98,7 @@ const NUMBER_FIELDS: readonly NumberField[] = [
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** A copy of `message` with one to three things changed. */
+/** Returns a copy of `message` with one to three mutations. */
 export function mutate(random: Random, message: Message, ids: readonly number[]): Message {
   const copy: Writable<Message> = { ...message };
   for (let changes = 1 + random.below(3); changes > 0; changes--) change(random, copy, ids);
@@ -117,7 +117,7 @@ function change(random: Random, message: Writable<Message>, ids: readonly number
       message.reject = !message.reject;
       break;
     case 3:
-      message.context = someBytes(random);
+      message.context = randomBytes(random);
       break;
     case 4:
       message.entries = mutateEntries(random, message.entries);
@@ -132,7 +132,7 @@ function change(random: Random, message: Writable<Message>, ids: readonly number
   }
 }
 
-/** Most often a little more or less; now and then an edge. */
+/** Returns a number that is usually close to `value`, and occasionally a boundary value. */
 function nearby(random: Random, value: number): number {
   if (random.oneIn(12)) return random.pick(EDGES);
   return random.oneIn(3) ? random.below(30) : value + random.below(7) - 3;
@@ -145,14 +145,14 @@ function mutateEntries(random: Random, entries: readonly RaftLogEntry[]): readon
   if (choice === 1) return copies.slice(0, random.below(copies.length + 1));
   const last = copies[copies.length - 1];
   if (choice === 2 || last === undefined) {
-    return [...copies, someEntry(random, (last?.index ?? random.below(20)) + 1, last?.term ?? 1)];
+    return [...copies, randomEntry(random, (last?.index ?? random.below(20)) + 1, last?.term ?? 1)];
   }
   const entry = random.pick(copies);
   if (choice === 3) entry.term = nearby(random, entry.term);
   else if (choice === 4) entry.index = nearby(random, entry.index);
   else {
     entry.type = random.oneIn(20) ? ("none" as EntryType) : random.pick(ENTRY_TYPES);
-    entry.command = someCommand(random);
+    entry.command = randomCommand(random);
   }
   return copies;
 }
@@ -162,7 +162,7 @@ function mutateSnapshot(
   snapshot: Snapshot | undefined,
   ids: readonly number[],
 ): Snapshot | undefined {
-  if (snapshot === undefined || random.oneIn(6)) return someSnapshot(random, ids);
+  if (snapshot === undefined || random.oneIn(6)) return randomSnapshot(random, ids);
   const { index, term, confState } = snapshot.metadata;
   const changed = random.below(3);
   return {
@@ -170,13 +170,13 @@ function mutateSnapshot(
     metadata: {
       index: changed === 0 ? nearby(random, index) : index,
       term: changed === 1 ? nearby(random, term) : term,
-      confState: changed === 2 ? someConfState(random, ids) : confState,
+      confState: changed === 2 ? randomConfState(random, ids) : confState,
     },
   };
 }
 
-/** A message made up from nothing. */
-export function invent(random: Random, ids: readonly number[]): Message {
+/** Generates a random message. */
+export function randomMessage(random: Random, ids: readonly number[]): Message {
   const type = random.pick(MESSAGE_TYPES);
   const ofStorage = type.startsWith("storage-") && !random.oneIn(4);
   return createMessage({
@@ -192,23 +192,23 @@ export function invent(random: Random, ids: readonly number[]): Message {
     requestSnapshot: random.oneIn(8) ? random.below(30) : 0,
     commitTerm: random.oneIn(4) ? random.below(8) : 0,
     priority: random.below(5) - 2,
-    context: random.oneIn(3) ? someBytes(random) : undefined,
+    context: random.oneIn(3) ? randomBytes(random) : undefined,
     entries: random.oneIn(2)
-      ? Array.from({ length: 1 + random.below(3) }, (_, i) => someEntry(random, i + 1, 1))
+      ? Array.from({ length: 1 + random.below(3) }, (_, i) => randomEntry(random, i + 1, 1))
       : [],
-    snapshot: random.oneIn(5) ? someSnapshot(random, ids) : undefined,
+    snapshot: random.oneIn(5) ? randomSnapshot(random, ids) : undefined,
   });
 }
 
-function someEntry(random: Random, index: number, term: number): RaftLogEntry {
+function randomEntry(random: Random, index: number, term: number): RaftLogEntry {
   const type = random.pick(ENTRY_TYPES);
-  const command = type === "normal" ? someBytes(random) : someCommand(random);
+  const command = type === "normal" ? randomBytes(random) : randomCommand(random);
   return createEntry({ index, term: term + (random.oneIn(4) ? 1 : 0), type, command });
 }
 
-/** The command of a configuration change: one that fits or not, or bytes that are none. */
-function someCommand(random: Random): Uint8Array {
-  if (random.oneIn(3)) return someBytes(random) ?? new Uint8Array(0);
+/** Generates a configuration change payload, which may be invalid or undecodable. */
+function randomCommand(random: Random): Uint8Array {
+  if (random.oneIn(3)) return randomBytes(random) ?? new Uint8Array(0);
   const changes: ConfChangeSingle[] = Array.from({ length: random.below(3) }, () => ({
     type: random.pick(["add-node", "remove-node", "add-learner"] as const),
     peerId: random.below(7),
@@ -217,18 +217,18 @@ function someCommand(random: Random): Uint8Array {
   return encodeConfChangeV2({ transition, changes, context: undefined });
 }
 
-function someSnapshot(random: Random, ids: readonly number[]): Snapshot {
+function randomSnapshot(random: Random, ids: readonly number[]): Snapshot {
   return {
     metadata: {
       index: random.below(40),
       term: random.below(8),
-      confState: someConfState(random, ids),
+      confState: randomConfState(random, ids),
     },
     data: new Uint8Array(0),
   };
 }
 
-function someConfState(random: Random, ids: readonly number[]): ConfState {
+function randomConfState(random: Random, ids: readonly number[]): ConfState {
   const some = (n: number) => ids.filter(() => random.oneIn(n));
   if (random.oneIn(2)) {
     const voters = some(1);
@@ -244,7 +244,7 @@ function someConfState(random: Random, ids: readonly number[]): ConfState {
   });
 }
 
-function someBytes(random: Random): Uint8Array | undefined {
+function randomBytes(random: Random): Uint8Array | undefined {
   const length = random.pick([0, 1, 7, 8, 9, 16]);
   if (length === 16 && random.oneIn(2)) {
     return Uint8Array.from("CampaignTransfer", (char) => char.charCodeAt(0));

@@ -1,10 +1,10 @@
 /**
- * The fuzz task: throws real, mutated and made-up messages at groups of replicas in every role and
- * with every option, and checks after each that nothing is thrown, that what is refused leaves no
- * trace, and that the invariants of a replica hold.
+ * The Raft message fuzzer. Sends real, mutated and random messages to replicas in every role and
+ * with every option. Checks that `step` never throws, that rejected messages change no state, and
+ * that replica invariants hold.
  *
- * `deno task sim fuzz [--count=1000000] [--seed=1] [--world=1000]`; a failure names the seed of its world:
- * `--seed=<that> --count=<world>` repeats it.
+ * Usage: `deno task sim fuzz [--count=1000000] [--seed=1] [--world=1000]`. To reproduce a failure,
+ * pass the reported seed as `--seed` and the value of `--world` as `--count`.
  *
  * @module
  */
@@ -14,56 +14,56 @@ import { integer, task } from "../../../../scripts/options.ts";
 import { MESSAGE_TYPES } from "./forge.ts";
 import { World } from "./world.ts";
 
-/** Who receives messages: the roles, with learners by themselves. */
+/** Receiver roles in the report. Learners are counted separately from followers. */
 const RECEIVERS = ["follower", "precandidate", "candidate", "leader", "learner"] as const;
 
-/** What a run did. */
+/** Statistics of a fuzzer run. */
 export interface FuzzReport {
   /** Messages handled. */
   readonly count: number;
-  /** Messages refused. */
-  readonly refused: number;
+  /** Messages rejected. */
+  readonly rejected: number;
   readonly worlds: number;
-  /** Messages of each kind that each kind of receiver got. */
+  /** Message counts by message type and receiver role. */
   readonly table: ReadonlyMap<string, ReadonlyMap<string, number>>;
 }
 
 /**
- * Runs worlds one after the other, of consecutive seeds, until `count` messages were handled.
+ * Fuzzes one Raft group per consecutive seed until `count` messages have been handled.
  *
- * @throws FuzzFailure naming the seed of the world that failed.
+ * @throws FuzzFailure with the failing seed.
  */
 export function fuzz(seed: number, count: number, messagesPerWorld = 1000): FuzzReport {
   const table = new Map(MESSAGE_TYPES.map((type) => [type as string, new Map<string, number>()]));
-  let refused = 0;
+  let rejected = 0;
   let handled = 0;
   let worlds = 0;
   const observe = (type: string, role: string, isRejected: boolean) => {
     const row = table.get(type);
     row?.set(role, (row.get(role) ?? 0) + 1);
-    if (isRejected) refused++;
+    if (isRejected) rejected++;
   };
   while (handled < count) {
     const size = Math.min(messagesPerWorld, count - handled);
     new World(
       seed + worlds,
-      (message, role, refusal) => observe(message.type, role, refusal !== undefined),
+      (message, role, rejection) => observe(message.type, role, rejection !== undefined),
     ).run(size);
     handled += size;
     worlds++;
   }
-  return { count: handled, refused, worlds, table };
+  return { count: handled, rejected, worlds, table };
 }
 
-function print({ count, refused, worlds, table }: FuzzReport, seconds: number): void {
+function print({ count, rejected, worlds, table }: FuzzReport, seconds: number): void {
   console.log(["message".padEnd(24), ...RECEIVERS.map((name) => name.padStart(13))].join(""));
   for (const [type, row] of table) {
     const cells = RECEIVERS.map((name) => String(row.get(name) ?? 0).padStart(13));
     console.log([type.padEnd(24), ...cells].join(""));
   }
   console.log(
-    `${count} messages to ${worlds} groups, ${refused} refused, no failure; ` +
-      `${Math.round(count / seconds)} messages a second`,
+    `${count} messages to ${worlds} groups, ${rejected} rejected, no failure; ` +
+      `${Math.round(count / seconds)} messages/s`,
   );
 }
 

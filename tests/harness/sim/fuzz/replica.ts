@@ -1,6 +1,6 @@
 /**
- * One replica under fuzz: a `RawNode`, its storage, and a host that carries out what it asks for, at
- * once or with delays, with synchronous or asynchronous writes.
+ * A fuzzed replica: a `RawNode`, its storage, and a host that processes each Ready with random
+ * delays, using synchronous or asynchronous storage writes.
  *
  * @module
  */
@@ -22,10 +22,10 @@ import { MemoryStorage } from "../../../../src/storage/mod.ts";
 import { InvariantViolation } from "./invariants.ts";
 import type { Random } from "./random.ts";
 
-/** Most answers of the storage that are remembered. */
-const ANSWERS_MAX = 20;
+/** Maximum number of storage responses kept for mutation. */
+const RESPONSES_MAX = 20;
 
-/** The options that vary from world to world. */
+/** Raft options that are randomized for each group. */
 export type ReplicaOptions = Omit<Config, "id" | "storage" | "random">;
 
 /** A replica and its host. */
@@ -37,12 +37,12 @@ export class Replica {
   node: RawNode;
   #applied: number;
   #configuration: ConfState;
-  /** With asynchronous writes: what the storage threads have still to do. */
+  /** Pending work of the storage threads (asynchronous writes only). */
   #appends: Message[] = [];
   #applies: Message[] = [];
-  /** The latest answers of the storage threads, to be forged from. */
-  readonly answers: Message[] = [];
-  /** With synchronous writes: a Ready was carried out and not concluded yet. */
+  /** Recent storage responses, used as input for mutation. */
+  readonly storageResponses: Message[] = [];
+  /** Whether a processed Ready still awaits `advance()` (synchronous writes only). */
   #mustAdvance = false;
 
   constructor(id: PeerId, confState: ConfState, options: ReplicaOptions, random: Random) {
@@ -66,7 +66,7 @@ export class Replica {
     });
   }
 
-  /** The process dies; what was not written is gone. */
+  /** Simulates a crash and restart, discarding unpersisted state. */
   restart(): void {
     this.#appends = [];
     this.#applies = [];
@@ -74,7 +74,7 @@ export class Replica {
     this.node = this.#start();
   }
 
-  /** Does some of what is to be done; returns the messages for others. */
+  /** Processes part of the pending work and returns the outgoing messages. */
   drive(): Message[] {
     if (this.options.asyncStorageWrites === true) return this.#driveAsync();
     return this.#driveSync();
@@ -94,7 +94,7 @@ export class Replica {
       this.#write(ready.entries, ready.snapshot, ready.hardState);
       out.push(...ready.messagesAfterAppend);
       this.#apply(ready.committedEntries);
-      // Now and then messages arrive before the Ready is concluded.
+      // Occasionally let messages arrive between `ready()` and `advance()`.
       if (this.#random.oneIn(4)) break;
     }
     return out;
@@ -140,8 +140,8 @@ export class Replica {
         out.push(response);
         continue;
       }
-      this.answers.push(response);
-      if (this.answers.length > ANSWERS_MAX) this.answers.shift();
+      this.storageResponses.push(response);
+      if (this.storageResponses.length > RESPONSES_MAX) this.storageResponses.shift();
       this.node.step(response);
     }
   }
@@ -155,14 +155,14 @@ export class Replica {
     const last = entries[entries.length - 1];
     const lastIndex = last?.index ?? snapshot?.metadata.index;
     if (lastIndex !== undefined && this.storage.lastIndex() !== lastIndex) {
-      throw new InvariantViolation(`the storage refuses to write up to ${lastIndex}`);
+      throw new InvariantViolation(`storage rejected an append up to index ${lastIndex}`);
     }
     const stored = this.storage.initialState().hardState;
     if (
       hardState !== undefined &&
       (stored.currentTerm !== hardState.currentTerm || stored.votedFor !== hardState.votedFor)
     ) {
-      throw new InvariantViolation("the storage refuses the hard state");
+      throw new InvariantViolation("storage rejected the hard state");
     }
     if (snapshot !== undefined && snapshot.metadata.index > this.#applied) {
       this.#applied = snapshot.metadata.index;
@@ -181,7 +181,7 @@ export class Replica {
     }
   }
 
-  /** A forged change may not fit; a host then voids it. */
+  /** Applies a configuration change. Invalid (forged) changes are ignored, as in a real host. */
   #applyConfChange(entry: RaftLogEntry): void {
     try {
       const change = decodeConfChange(entry.type, entry.command);
@@ -206,11 +206,10 @@ export class Replica {
   }
 
   /**
-   * Whether an answer of the storage claims what this host knows to be untrue: that something is
-   * written or applied that is not. Only the host itself could tell such a lie, and the core has to
-   * believe it.
+   * Whether a storage response acknowledges an append or apply that has not happened. The Raft core
+   * must trust its host, so the fuzzer does not deliver such responses.
    */
-  isLie(message: Message): boolean {
+  isFalseStorageAck(message: Message): boolean {
     if (message.type === "storage-apply-response") {
       return message.entries.some((entry) => entry.index > this.#applied);
     }

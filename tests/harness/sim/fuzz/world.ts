@@ -1,6 +1,6 @@
 /**
- * A group of replicas with real traffic between them, into which forged messages are thrown. One seed
- * determines the group, its options and everything that happens.
+ * A Raft group whose real traffic is mixed with forged messages. A single seed determines the
+ * membership, the options and every event.
  *
  * @module
  */
@@ -20,26 +20,26 @@ import {
   SnapshotRequestDroppedError,
   type Status,
 } from "../../../../src/raft/mod.ts";
-import { invent, mutate } from "./forge.ts";
+import { mutate, randomMessage } from "./forge.ts";
 import { checkStatus, InvariantViolation } from "./invariants.ts";
 import { Random } from "./random.ts";
 import { Replica, type ReplicaOptions } from "./replica.ts";
 
-/** Most messages on their way, and most remembered to be forged from. */
+/** Limits on the messages in flight and the messages kept for mutation. */
 const WIRE_MAX = 60;
 const TRAFFIC_MAX = 150;
-/** More than a refusal: these must leave no trace. */
-const TRACELESS = [MessageRejectedError, LocalMessageError, PeerNotFoundError];
+/** Rejections that must leave the replica's state unchanged. */
+const SIDE_EFFECT_FREE_ERRORS = [MessageRejectedError, LocalMessageError, PeerNotFoundError];
 
-/** What a message met: its kind, the role of its receiver, whether it was refused. */
-export type Observer = (message: Message, role: string, refusal: RaftError | undefined) => void;
+/** Called for each delivered message with the receiver's role and the rejection, if any. */
+export type Observer = (message: Message, role: string, rejection: RaftError | undefined) => void;
 
-/** Why a run failed, with what is needed to see it again. */
+/** A fuzzer failure. The message includes the seed and step needed to reproduce it. */
 export class FuzzFailure extends Error {
   override readonly name = "FuzzFailure";
 }
 
-/** One group of replicas under fuzz. */
+/** A Raft group being fuzzed. */
 export class World {
   readonly #seed: number;
   readonly #random: Random;
@@ -57,8 +57,8 @@ export class World {
     this.#seed = seed;
     this.#observe = observe;
     const random = this.#random = new Random(seed);
-    const confState = someGroup(random);
-    const options = someOptions(random);
+    const confState = randomGroup(random);
+    const options = randomOptions(random);
     this.#window = options.maxInflightMessages!;
     this.#ids = [...confState.voters, ...confState.learners, 6];
     this.#replicas = [...confState.voters, ...confState.learners].map((id) =>
@@ -67,7 +67,11 @@ export class World {
     for (const replica of this.#replicas) this.#statuses.set(replica.id, replica.node.status());
   }
 
-  /** Throws messages at the group until `count` were handled. @throws FuzzFailure */
+  /**
+   * Runs until the group has handled `count` messages.
+   *
+   * @throws FuzzFailure if a replica throws or violates an invariant.
+   */
   run(count: number): void {
     try {
       for (let handled = 0; handled < count; this.#steps++) handled += this.#step();
@@ -81,14 +85,14 @@ export class World {
     }
   }
 
-  /** One random event; returns how many messages were handled. */
+  /** Runs one random event and returns the number of messages handled. */
   #step(): number {
     const random = this.#random;
     const replica = random.pick(this.#replicas);
     const choice = random.below(100);
     if (choice < 55) return this.#deliver();
     if (choice < 75) return this.#forge(replica);
-    if (choice < 77) return this.#throw(replica, invent(random, this.#ids));
+    if (choice < 77) return this.#send(replica, randomMessage(random, this.#ids));
     this.#last = `host call ${choice} on ${replica.id}`;
     if (choice < 89) replica.node.tick();
     else this.#call(replica, choice);
@@ -98,45 +102,49 @@ export class World {
 
   #deliver(): number {
     if (this.#wire.length === 0) return 0;
-    // Mostly in order; now and then late, lost or twice.
+    // Deliver mostly in order, but occasionally reorder, drop or duplicate a message.
     const position = this.#random.oneIn(5) ? this.#random.below(this.#wire.length) : 0;
     const message = this.#wire[position];
     if (!this.#random.oneIn(15)) this.#wire.splice(position, 1);
     if (this.#random.oneIn(20)) return 0;
     const receiver = this.#replicas.find((replica) => replica.id === message.to);
-    return receiver === undefined ? 0 : this.#throw(receiver, message);
+    return receiver === undefined ? 0 : this.#send(receiver, message);
   }
 
   #forge(replica: Replica): number {
-    const pool = this.#random.oneIn(8) ? replica.answers : this.#traffic;
+    const pool = this.#random.oneIn(8) ? replica.storageResponses : this.#traffic;
     if (pool.length === 0) return 0;
     const message = mutate(this.#random, this.#random.pick(pool), this.#ids);
-    return this.#throw(replica, message);
+    return this.#send(replica, message);
   }
 
-  #throw(replica: Replica, message: Message): number {
-    if (replica.isLie(message)) return 0;
+  #send(replica: Replica, message: Message): number {
+    if (replica.isFalseStorageAck(message)) return 0;
     this.#last = message;
     const before = this.#statuses.get(replica.id)!;
     const hadReady = replica.node.hasReady();
-    const refusal = replica.node.step(message);
+    const rejection = replica.node.step(message);
     const role = before.confState.learners.includes(replica.id) ? "learner" : before.softState.role;
-    this.#observe(message, role, refusal);
-    if (refusal !== undefined && !(refusal instanceof RaftError)) {
-      throw new InvariantViolation(`refused with ${String(refusal)}`);
+    this.#observe(message, role, rejection);
+    if (rejection !== undefined && !(rejection instanceof RaftError)) {
+      throw new InvariantViolation(
+        `step returned a value that is not a RaftError: ${String(rejection)}`,
+      );
     }
-    if (refusal instanceof RaftInvariantError) throw refusal;
-    if (TRACELESS.some((kind) => refusal instanceof kind)) {
+    if (rejection instanceof RaftInvariantError) throw rejection;
+    if (SIDE_EFFECT_FREE_ERRORS.some((kind) => rejection instanceof kind)) {
       const same = JSON.stringify(plain(replica.node.status())) === JSON.stringify(plain(before));
       if (!same || replica.node.hasReady() !== hadReady) {
-        throw new InvariantViolation(`refused (${refusal!.message}) but not without a trace`);
+        throw new InvariantViolation(
+          `a rejected message changed the replica's state: ${rejection!.message}`,
+        );
       }
     }
     this.#after(replica);
     return 1;
   }
 
-  /** What the host of a replica may ask for at any time. */
+  /** Calls a random `RawNode` method that a host may call at any time. */
   #call(replica: Replica, choice: number): void {
     const { node } = replica;
     const peer = this.#random.pick(this.#ids);
@@ -205,14 +213,14 @@ export class World {
   }
 }
 
-/** A group of one to five voters, often with a learner. */
-function someGroup(random: Random): ConfState {
+/** Generates a configuration of one to five voters, half of the time with a learner. */
+function randomGroup(random: Random): ConfState {
   const voters = Array.from({ length: random.pick([1, 2, 3, 3, 3, 5]) }, (_, i) => i + 1);
   const learners = random.oneIn(2) ? [voters.length + 1] : [];
   return createConfState({ voters, learners });
 }
 
-function someOptions(random: Random): ReplicaOptions {
+function randomOptions(random: Random): ReplicaOptions {
   const checkQuorum = random.oneIn(2);
   return {
     electionTick: 6,

@@ -1,6 +1,6 @@
 /**
- * Whether leases live as long as was promised. The leader that ends one has let its whole time to live pass
- * by its own clock, since the lease was renewed and since it leads itself: nobody could renew it before.
+ * Checks that leases never expire early. On the leader's clock, a full TTL must have elapsed since
+ * both the last renewal and the leader's election, because clients cannot renew without a leader.
  *
  * @module
  */
@@ -8,37 +8,39 @@
 import { violated } from "../../../../src/sim/errors.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 
-/** How much faster the time of stores goes than that of the simulator, whose clusters are fast. */
+/**
+ * Ratio of store time to simulator time. Simulated clusters use shorter timeouts than real ones.
+ */
 export const PACE = 10;
 
-/** What a clock that jumps may take from a lease, in milliseconds: the most that counts between two looks. */
+/** Maximum lease time lost per clock jump, in ms: the cap on elapsed time between clock reads. */
 const JUMP_MS = 1_000;
 
-/** What the clocks of all nodes show at a moment, without their jumps. */
-type Moment = ReadonlyMap<number, { readonly ms: number; readonly jumps: number }>;
+/** Simultaneous readings of all node clocks, excluding clock jumps. */
+type ClockReadings = ReadonlyMap<number, { readonly ms: number; readonly jumps: number }>;
 
-/** A leader found the time of a lease to be over. */
-interface Finding {
+/** The leader that detected a lease's expiry, and the time of detection. */
+interface Expiry {
   readonly nodeId: number;
-  readonly at: Moment;
+  readonly at: ClockReadings;
 }
 
-/** When leases were renewed, and found to be over. */
+/** Tracks lease renewal and expiry times. */
 export class LeaseTimes {
   readonly #hosts: Iterable<readonly [number, Host]>;
-  readonly #renewals = new Map<bigint, Moment>();
-  /** By lease, term and index of the command that ends it. */
-  readonly #findings = new Map<string, Finding>();
-  readonly #ended = new Map<bigint, Finding>();
-  /** When the leader of each term was first seen to lead. */
-  readonly #terms = new Map<number, Moment>();
+  readonly #renewals = new Map<bigint, ClockReadings>();
+  /** Proposed expiries, keyed by the lease ID, term and index in the expiry command. */
+  readonly #expiries = new Map<string, Expiry>();
+  readonly #ended = new Map<bigint, Expiry>();
+  /** Time at which each term's leader was first observed. */
+  readonly #terms = new Map<number, ClockReadings>();
 
   constructor(hosts: Iterable<readonly [number, Host]>) {
     this.#hosts = hosts;
   }
 
-  /** The clocks now. */
-  now(): Moment {
+  /** Reads the clocks of all nodes. */
+  now(): ClockReadings {
     const moment = new Map<number, { ms: number; jumps: number }>();
     for (const [id, { clock }] of this.#hosts) {
       const jumped = clock.jumps.reduce((sum, ms) => sum + ms, 0);
@@ -47,44 +49,44 @@ export class LeaseTimes {
     return moment;
   }
 
-  /** A term has a leader. */
+  /** Records that `term` has a leader. */
   leads(term: number): void {
     if (!this.#terms.has(term)) this.#terms.set(term, this.now());
   }
 
-  /** A lease was granted or renewed. */
+  /** Records that a lease was granted or renewed. */
   renewed(id: bigint): void {
     this.#renewals.set(id, this.now());
   }
 
-  /** A client was told that a lease lives on, for which it had asked at `askedAt`. */
-  acknowledged(id: bigint, ttl: number, askedAt: Moment): void {
-    const finding = this.#ended.get(id);
-    if (finding !== undefined) this.#check(id, ttl, askedAt, finding);
+  /** Records a successful keep-alive that the client sent at `requestedAt`. */
+  acknowledged(id: bigint, ttl: number, requestedAt: ClockReadings): void {
+    const expiry = this.#ended.get(id);
+    if (expiry !== undefined) this.#check(id, ttl, requestedAt, expiry);
     const renewal = this.#renewals.get(id);
-    const [node] = askedAt.keys();
-    if (renewal === undefined || renewal.get(node)!.ms >= askedAt.get(node)!.ms) return;
-    this.#renewals.set(id, askedAt);
+    const [node] = requestedAt.keys();
+    if (renewal === undefined || renewal.get(node)!.ms >= requestedAt.get(node)!.ms) return;
+    this.#renewals.set(id, requestedAt);
   }
 
-  /** A member proposes to end a lease whose time is over. */
+  /** Records that a member proposed to expire a lease. */
   found(id: bigint, term: number, index: number, nodeId: number): void {
     const name = `${id} ${term} ${index}`;
-    if (!this.#findings.has(name)) this.#findings.set(name, { nodeId, at: this.now() });
+    if (!this.#expiries.has(name)) this.#expiries.set(name, { nodeId, at: this.now() });
   }
 
-  /** A lease has ended by such a proposal. */
+  /** Records a committed lease expiry and checks that it was not early. */
   ended(id: bigint, ttl: number, term: number, index: number): void {
-    const finding = this.#findings.get(`${id} ${term} ${index}`)!;
-    this.#ended.set(id, finding);
-    this.#check(id, ttl, this.#renewals.get(id)!, finding);
-    this.#check(id, ttl, this.#terms.get(term)!, finding);
+    const expiry = this.#expiries.get(`${id} ${term} ${index}`)!;
+    this.#ended.set(id, expiry);
+    this.#check(id, ttl, this.#renewals.get(id)!, expiry);
+    this.#check(id, ttl, this.#terms.get(term)!, expiry);
     this.#renewals.delete(id);
   }
 
-  #check(id: bigint, ttl: number, renewal: Moment, { nodeId, at }: Finding): void {
+  #check(id: bigint, ttl: number, renewal: ClockReadings, { nodeId, at }: Expiry): void {
     const [before, after] = [renewal.get(nodeId), at.get(nodeId)!];
-    // A member that came later has begun the time later.
+    // A member that joined after the renewal also started its lease timer after the renewal.
     if (before === undefined) return;
     const livedMs = after.ms - before.ms;
     if (livedMs + JUMP_MS * (after.jumps - before.jumps) >= ttl * 1_000) return;

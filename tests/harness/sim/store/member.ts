@@ -1,6 +1,6 @@
 /**
- * What a server of the etcd API has on one simulated process: the node that replicates its commands, the
- * store, the time of leases and automatic compaction, all as in production.
+ * An etcd server on a simulated process: a Raft node with the production store, lessor and
+ * automatic compaction.
  *
  * @module
  */
@@ -23,21 +23,21 @@ import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
 import type { StoreOracle } from "./store_oracle.ts";
 
-/** How long a request may take that says nothing of it, in milliseconds. */
+/** Default request timeout, in milliseconds. */
 const DEADLINE_MS = 5_000;
 
-/** The process that a client was connected to has ended: what it asked for may have taken effect. */
+/** Thrown when the server process exits during a request. The request may have taken effect. */
 export class ConnectionLostError extends Error {}
 
-/** What a proposal came to. */
-export interface Answer {
+/** The result of an applied proposal. */
+export interface ProposalResult {
   readonly index: number;
   readonly term: number;
   readonly result: KvOutcome;
 }
 
-/** What a member is made of. */
-export interface MemberParts {
+/** Dependencies of a {@link Member}. */
+export interface MemberDependencies {
   readonly host: Host;
   readonly replica: Replica;
   readonly nodeOf: (peerId: number) => number;
@@ -50,18 +50,18 @@ export interface MemberParts {
   };
 }
 
-/** One process. */
+/** A simulated etcd server process. */
 export class Member implements ReplicatedNode {
   readonly store: KvStore;
   readonly lessor: Lessor;
-  readonly #parts: MemberParts;
+  readonly #deps: MemberDependencies;
   readonly #compaction: AutoCompaction;
   readonly #connections = new Set<() => void>();
 
-  constructor(parts: MemberParts) {
-    const { clock, host, store, world } = parts;
+  constructor(deps: MemberDependencies) {
+    const { clock, host, store, world } = deps;
     const { retention } = world.oracle;
-    this.#parts = parts;
+    this.#deps = deps;
     this.store = store;
     this.lessor = new Lessor(this, store, clock);
     const compacting: ReplicatedNode = {
@@ -85,31 +85,31 @@ export class Member implements ReplicatedNode {
     this.#compaction.start();
   }
 
-  /** Whether it belongs to the cluster: a new node waits to be added, and one that was removed ends. */
+  /** Whether this node is a voter or learner in the current configuration. */
   get isMember(): boolean {
-    const { peerId, oracle } = this.#parts.replica;
+    const { peerId, oracle } = this.#deps.replica;
     const { voters, learners } = oracle.configuration;
     return voters.includes(peerId) || learners.includes(peerId);
   }
 
-  /** Whether it answers now. */
+  /** Whether this member can currently serve requests. */
   get isServing(): boolean {
-    return this.#parts.host.isAwake && this.isMember;
+    return this.#deps.host.isAwake && this.isMember;
   }
 
-  /** Ends what it does by itself. */
+  /** Stops lease expiry and automatic compaction. */
   stop(): void {
     this.lessor.stop();
     this.#compaction.stop();
   }
 
-  /** The process has ended. */
+  /** Fails all in-flight client requests after the process has exited. */
   ended(): void {
     for (const lose of [...this.#connections]) lose();
   }
 
-  /** Waits for an answer as a client does, who hears of the process's end. */
-  connect<T>(answer: Promise<T>): Promise<T> {
+  /** Awaits a response, rejecting with `ConnectionLostError` if the process exits first. */
+  connect<T>(response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const lose = (): void => reject(new ConnectionLostError());
       this.#connections.add(lose);
@@ -117,19 +117,19 @@ export class Member implements ReplicatedNode {
         this.#connections.delete(lose);
         settle();
       };
-      answer.then((value) => end(() => resolve(value)), (error) => end(() => reject(error)));
+      response.then((value) => end(() => resolve(value)), (error) => end(() => reject(error)));
     });
   }
 
   status(): ReplicatedNodeStatus {
-    const { host, replica, nodeOf } = this.#parts;
+    const { host, replica, nodeOf } = this.#deps;
     const { id: peerId, term, leader, commitIndex, lastApplied } = replica.peer!;
     const leaderNodeId = leader === 0 ? 0 : nodeOf(leader);
     return { nodeId: host.id, peerId, term, leaderNodeId, commitIndex, lastApplied, learners: [] };
   }
 
-  propose(command: Uint8Array, { deadlineMs = DEADLINE_MS } = {}): Promise<Answer> {
-    const { host, replica, world } = this.#parts;
+  propose(command: Uint8Array, { deadlineMs = DEADLINE_MS } = {}): Promise<ProposalResult> {
+    const { host, replica, world } = this.#deps;
     const { oracle, regionId } = replica;
     const decoded = decodeCommand(command);
     if (decoded.kind === "lease-expire") {
@@ -143,7 +143,7 @@ export class Member implements ReplicatedNode {
         resolve: (value) => {
           oracle.checkResponse(attempt, value.index, value.result);
           replica.world.requestFlush();
-          resolve(value as Answer);
+          resolve(value as ProposalResult);
         },
         reject: (error) => {
           if (!error.mayHaveTakenEffect) oracle.dropped(attempt);
@@ -156,11 +156,11 @@ export class Member implements ReplicatedNode {
   }
 
   read(): Promise<void> {
-    const { host, replica } = this.#parts;
+    const { host, replica } = this.#deps;
     const { regionId, oracle } = replica;
     const floor = oracle.commitIndex;
     return new Promise((resolve, reject) => {
-      const answer = {
+      const response = {
         resolve: ({ index }: { index: number }) => {
           inspectRead(replica, index, floor);
           replica.world.requestFlush();
@@ -168,7 +168,7 @@ export class Member implements ReplicatedNode {
         },
         reject,
       };
-      const read = new ReadRequest(host.clock.nowMs + DEADLINE_MS / PACE, answer);
+      const read = new ReadRequest(host.clock.nowMs + DEADLINE_MS / PACE, response);
       host.read(regionId, read);
     });
   }

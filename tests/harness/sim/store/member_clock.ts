@@ -1,7 +1,6 @@
 /**
- * The clock of a simulated process, as the store and its helpers wait by it. It runs at the speed of its
- * node's clock and jumps with it. A process that is paused does nothing, and one that has ended nothing
- * ever again.
+ * The clock and timers of a simulated process. Follows the rate and jumps of the node's clock.
+ * Timers are deferred while the process is paused and never fire after it exits.
  *
  * @module
  */
@@ -12,7 +11,7 @@ import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { World } from "../../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 
-/** How late the event loop may be, in microseconds. */
+/** Maximum simulated event loop delay, in microseconds. */
 const LATE_MAX_US = 300;
 
 /** The clock of one process. */
@@ -20,15 +19,15 @@ export class MemberClock implements Clock {
   readonly #host: Host;
   readonly #incarnation: number;
   readonly #world: World;
-  readonly #chance: RandomStream;
+  readonly #random: RandomStream;
   readonly #enter: (run: () => void) => void;
 
-  /** @param enter runs code of the process. */
-  constructor(host: Host, world: World, chance: RandomStream, enter: (run: () => void) => void) {
+  /** @param enter Runs a timer callback in the context of the process. */
+  constructor(host: Host, world: World, random: RandomStream, enter: (run: () => void) => void) {
     this.#host = host;
     this.#incarnation = host.incarnation;
     this.#world = world;
-    this.#chance = chance;
+    this.#random = random;
     this.#enter = enter;
   }
 
@@ -49,16 +48,16 @@ export class MemberClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): () => void {
-    let isOver = false;
+    let isCancelled = false;
     const delayUs = delayMs * 1_000 / PACE / this.#host.clock.rate;
     this.#schedule(Math.round(delayUs), () => {
-      if (!isOver) this.#enter(run);
+      if (!isCancelled) this.#enter(run);
     });
-    return () => isOver = true;
+    return () => isCancelled = true;
   }
 
   #schedule(delayUs: number, run: () => void): void {
-    this.#world.schedule(delayUs + this.#chance.below(LATE_MAX_US), () => this.#whenAwake(run));
+    this.#world.schedule(delayUs + this.#random.below(LATE_MAX_US), () => this.#whenAwake(run));
   }
 
   #whenAwake(run: () => void): void {

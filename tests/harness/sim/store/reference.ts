@@ -1,6 +1,6 @@
 /**
- * What the key-value store should do: a plain model that keeps the state of every revision in memory,
- * all events and the leases. It carries out the committed commands in the order of the log.
+ * Reference model of the key-value store. Executes committed commands in log order and keeps every
+ * revision, event and lease in memory.
  *
  * @module
  */
@@ -25,39 +25,39 @@ import {
 
 const decoder = new TextDecoder();
 
-/** The pairs of a revision by key. */
+/** The key-value pairs at one revision, by key. */
 type State = ReadonlyMap<string, KeyValue>;
 
 /** A change of one key. */
 export interface Change {
-  /** What was written; of a deletion key and revision, with version 0. */
+  /** The new key-value pair. A deletion has only a key and revision, with version 0. */
   readonly pair: KeyValue;
-  /** What was there before the revision. */
+  /** The key-value pair before this revision. */
   readonly previous: KeyValue | undefined;
 }
 
-/** Whether a key lies in a range as etcd gives one. */
+/** Whether `name` is in the etcd key range given by `key` and `rangeEnd`. */
 export function isInRange(name: string, key: Uint8Array, rangeEnd: Uint8Array): boolean {
   const [first, end] = [decoder.decode(key), decoder.decode(rangeEnd)];
   if (end === "") return name === first;
   return name >= first && (end === "\0" || name < end);
 }
 
-/** A key as text. The simulated ones are ASCII. */
+/** Decodes a key to a string. Simulated keys are ASCII. */
 export function nameOf({ key }: { readonly key: Uint8Array }): string {
   return decoder.decode(key);
 }
 
-/** The store as it should be. */
+/** In-memory model that defines the expected behavior of the store. */
 export class Reference {
-  /** The leases that have not ended. */
+  /** Active leases by ID. */
   readonly leases = new Map<bigint, Lease>();
-  /** Reads before this revision are refused; -1 for none. */
+  /** Reads below this revision are rejected. -1 before the first compaction. */
   compactedRevision = -1;
   readonly #states: State[] = [new Map(), new Map()];
-  /** What changed at each revision, in the order of writing. */
+  /** The changes of each revision, in write order. */
   readonly #changes: (readonly Change[])[] = [[], []];
-  /** The state that the command under way makes, and its changes. */
+  /** Working state and changes of the command being executed. */
   #draft = new Map<string, KeyValue>();
   #written: Change[] = [];
 
@@ -66,23 +66,23 @@ export class Reference {
     return this.#states.length - 1;
   }
 
-  /** What changed at a revision. */
+  /** Returns the changes made at a revision. */
   changesAt(revision: number): readonly Change[] {
     return this.#changes[revision] ?? [];
   }
 
-  /** The pairs as of a revision. */
+  /** Returns the key-value pairs at a revision. */
   stateAt(revision: number): State {
     return this.#states[revision];
   }
 
-  /** Reads as of a revision, when the newest one is `revision`. */
+  /** Evaluates a range request as if the store's current revision were `revision`. */
   range({ key, rangeEnd, revision: wanted }: RangeRequest, revision = this.revision): RangeResult {
     const pairs = pairsIn(this.#states[wanted || revision], key, rangeEnd);
     return { kind: "range", revision, pairs, more: false, count: pairs.length };
   }
 
-  /** Carries out a command, and says what it comes to. */
+  /** Executes a command and returns its result. */
   execute(command: KvCommand, entry: { term: number; index: number }): KvResult {
     this.#draft = new Map(this.#states[this.revision]);
     this.#written = [];
@@ -98,14 +98,14 @@ export class Reference {
     switch (command.kind) {
       case "put":
       case "delete-range":
-        return this.#rejectionOf([command]) ?? this.#carryOut(command);
+        return this.#rejectionOf([command]) ?? this.#executeOperation(command);
       case "txn": {
         const { compare, success, failure } = command.request;
-        const succeeded = compare.every((one) => holds(this.#draft, one));
+        const succeeded = compare.every((comparison) => holds(this.#draft, comparison));
         const operations = succeeded ? success : failure;
-        const refusal = this.#rejectionOf(operations);
-        if (refusal !== undefined) return refusal;
-        const results = operations.map((operation) => this.#carryOut(operation));
+        const rejection = this.#rejectionOf(operations);
+        if (rejection !== undefined) return rejection;
+        const results = operations.map((operation) => this.#executeOperation(operation));
         return { kind: "txn", revision: this.#nextRevision(), succeeded, results };
       }
       case "compact":
@@ -121,8 +121,8 @@ export class Reference {
         return this.#endLease(command.request.id);
       case "lease-expire": {
         const { renewedIndex = 0 } = this.leases.get(command.request.id) ?? {};
-        const isMeant = command.request.term === term && renewedIndex <= command.request.index;
-        return isMeant ? this.#endLease(command.request.id) : this.#done();
+        const isCurrent = command.request.term === term && renewedIndex <= command.request.index;
+        return isCurrent ? this.#endLease(command.request.id) : this.#done();
       }
       case "lease-renew":
         for (const id of command.request.ids) {
@@ -163,7 +163,7 @@ export class Reference {
     return this.#done();
   }
 
-  #carryOut(operation: TxnOperation): KvSuccess {
+  #executeOperation(operation: TxnOperation): KvSuccess {
     const state = this.#draft;
     switch (operation.kind) {
       case "put":
@@ -220,7 +220,7 @@ function pairsIn(state: State, key: Uint8Array, rangeEnd: Uint8Array): KeyValue[
   return names.map((name) => state.get(name)!);
 }
 
-/** Comparisons of the simulated clients are of versions and revisions of single keys. */
+/** Evaluates a txn comparison. Simulated clients compare only one key's version or mod revision. */
 function holds(state: State, { key, target, result, operand }: Compare): boolean {
   const { version = 0, modRevision = 0 } = state.get(decoder.decode(key)) ?? {};
   const difference = (target === CompareTarget.version ? version : modRevision) - Number(operand);

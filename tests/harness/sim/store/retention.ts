@@ -1,6 +1,6 @@
 /**
- * Whether automatic compaction keeps what it was told to keep: some revisions, or those that were the newest
- * ones within some time, by the clock of the leader.
+ * Checks that automatic compaction honors the configured retention: a number of revisions, or a
+ * period on the leader's clock.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import { violated } from "../../../../src/sim/errors.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import { PACE } from "./lease_times.ts";
 
-/** When each revision was made. */
+/** Tracks the creation time of each revision. */
 export class Retention {
-  /** What is kept; undefined for all. */
+  /** The retention policy, or undefined if automatic compaction is disabled. */
   readonly options: AutoCompactionOptions | undefined;
   readonly #hosts: Iterable<readonly [number, Host]>;
-  /** What the clock of each node showed, in milliseconds, by revision. */
+  /** Each node's clock reading in milliseconds, indexed by revision. */
   readonly #made: ReadonlyMap<number, number>[] = [];
 
   constructor(
@@ -26,12 +26,14 @@ export class Retention {
     this.options = options;
   }
 
-  /** A revision was made. */
+  /** Records the creation time of a revision. */
   made(revision: number): void {
     this.#made[revision] ??= this.#now();
   }
 
-  /** A leader proposes to compact what is before `revision`, of `newest`. */
+  /**
+   * Checks a leader's proposal to compact at `revision` while the store is at revision `newest`.
+   */
   check(revision: number, newest: number, nodeId: number): void {
     const options = this.options!;
     const ageMs = this.#now().get(nodeId)! - (this.#made[revision]?.get(nodeId) ?? -Infinity);

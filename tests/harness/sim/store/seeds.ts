@@ -1,5 +1,5 @@
 /**
- * Runs a range of seeds with the key-value store of production, and sums up what happened.
+ * Runs the key-value store simulation over a range of seeds and aggregates the results.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { addSummary, emptySummary, type Summary } from "../seeds.ts";
 import { simulateStore, type StoreRunOptions, type StoreRunResult } from "./simulate_store.ts";
 import { STORE_EVENTS } from "./store_world.ts";
 
-/** The command that repeats a run. */
+/** Returns the shell command that reproduces a run. */
 function commandOf(seed: number): string {
   return `deno task sim --store --seed ${seed}`;
 }
@@ -34,7 +34,7 @@ function summaryOf({ seed, steps, counts, faults, violation }: StoreRunResult): 
   return summary;
 }
 
-/** Runs one seed and prints what became of it; returns the exit code. */
+/** Runs one seed, prints the result and returns the exit code. */
 export async function oneStoreRun(
   options: StoreRunOptions,
   print: (line: string) => void,

@@ -1,6 +1,6 @@
 /**
- * A run of the simulator with the key-value store of production: its history, watches, leases and
- * compaction, in a cluster with faults. One seed decides everything.
+ * Simulates the production key-value store (MVCC, watches, leases and compaction) in a cluster with
+ * injected faults. A run is fully determined by its seed.
  *
  * @module
  */
@@ -29,24 +29,28 @@ import { StoreOracle } from "./store_oracle.ts";
 import { StoreWatcher } from "./store_watcher.ts";
 import { type StoreCounts, StoreWorld } from "./store_world.ts";
 
-/** What a run is told. */
+/** Options for {@link simulateStore}. */
 export interface StoreRunOptions {
   /** An integer from 0 to 2^53-1. */
   readonly seed: number;
-  /** How long the faults go on, in seconds of the store's time. Default 10. */
+  /**
+   * Duration of fault injection, in seconds of store time.
+   *
+   * @default 10
+   */
   readonly seconds?: number;
-  /** Only the faults with these numbers happen. */
+  /** Injects only the faults with these numbers. */
   readonly only?: readonly number[];
   /** Receives a readable trace. */
   readonly trace?: (line: string) => void;
 }
 
-/** How a run ended. */
+/** The result of a store simulation. */
 export interface StoreRunResult {
   readonly seed: number;
-  /** What did not hold; undefined when all was well. */
+  /** The violated invariant, or undefined if the run passed. */
   readonly violation: InvariantViolation | undefined;
-  /** A hash over all that happened: the same on every runtime. */
+  /** Hash of all events in the run. Identical on every runtime. */
   readonly traceHash: string;
   readonly steps: number;
   readonly counts: StoreCounts;
@@ -72,7 +76,7 @@ const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "campaign": 3,
 };
 
-/** The same where members come and go: how many of a thousand worlds are so. */
+/** Runs per thousand that also include membership changes. */
 const CHANGING_PER_MILLE = 150;
 const CHANGING_WEIGHTS: typeof WEIGHTS = {
   ...WEIGHTS,
@@ -84,23 +88,25 @@ const CHANGING_WEIGHTS: typeof WEIGHTS = {
 };
 
 /**
- * How long after its time a lease may end, once nothing disturbs its leader: the store's seconds. A member
- * may hold a keep-alive for 7 of them, behind one that was lost, and renew the lease of a client that is gone.
+ * Maximum lease expiry delay under a stable leader, in seconds of store time. Includes 7 seconds
+ * for a keep-alive that is queued behind a lost one and renews the lease after the client left.
  */
 const LEASE_LATE_MAX = 4 + 7;
 
-/** Runs a simulation to its end. What goes wrong in it is returned. */
+/** Runs a simulation to completion. Violations are returned, not thrown. */
 export async function simulateStore(options: StoreRunOptions): Promise<StoreRunResult> {
-  const folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "flaredb-sim-"));
-  const run = new StoreRun(options, folder);
+  const directory = mkdtempSync(
+    join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "flaredb-sim-"),
+  );
+  const run = new StoreRun(options, directory);
   try {
     return await run.result();
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** What a seed decides besides chance. */
+/** Settings derived from the seed. */
 interface StoreEnvironment {
   readonly environment: Environment;
   readonly watchLimits: WatchLimits;
@@ -108,33 +114,33 @@ interface StoreEnvironment {
 }
 
 function drawWorld(seed: number): StoreEnvironment {
-  const chance = new RandomStream(seed, STREAMS.environment);
-  const weights = chance.hits(CHANGING_PER_MILLE) ? CHANGING_WEIGHTS : WEIGHTS;
-  const kinds = Object.entries(weights).filter(() => chance.hits(600));
-  const intervalUs = chance.between(60_000, 250_000);
+  const random = new RandomStream(seed, STREAMS.environment);
+  const weights = random.hits(CHANGING_PER_MILLE) ? CHANGING_WEIGHTS : WEIGHTS;
+  const kinds = Object.entries(weights).filter(() => random.hits(600));
+  const intervalUs = random.between(60_000, 250_000);
   const environment = {
-    ...drawEnvironment(chance, { weights: Object.fromEntries(kinds), intervalUs }),
+    ...drawEnvironment(random, { weights: Object.fromEntries(kinds), intervalUs }),
     usesSessions: false,
     encodesMessages: false,
     limits: {},
     inMemory: false,
-    checkpointPerMille: chance.between(10, 100),
+    checkpointPerMille: random.between(10, 100),
   };
   const watchLimits: WatchLimits = {
-    batchRevisionsMax: chance.skewed(1, 20),
-    batchBytes: chance.skewed(4, 100),
-    pageRows: chance.skewed(1, 30),
-    linksMax: chance.skewed(0, 10),
-    farRows: chance.skewed(0, 30),
+    batchRevisionsMax: random.skewed(1, 20),
+    batchBytes: random.skewed(4, 100),
+    pageRows: random.skewed(1, 30),
+    linksMax: random.skewed(0, 10),
+    farRows: random.skewed(0, 30),
   };
-  return { environment, watchLimits, autoCompaction: drawCompaction(chance) };
+  return { environment, watchLimits, autoCompaction: drawCompaction(random) };
 }
 
-function drawCompaction(chance: RandomStream): AutoCompactionOptions | undefined {
-  if (chance.hits(300)) return undefined;
-  return chance.hits(500)
-    ? { mode: "periodic", retentionMs: chance.between(500, 8_000) }
-    : { mode: "revision", retentionRevisions: chance.between(1, 40) };
+function drawCompaction(random: RandomStream): AutoCompactionOptions | undefined {
+  if (random.hits(300)) return undefined;
+  return random.hits(500)
+    ? { mode: "periodic", retentionMs: random.between(500, 8_000) }
+    : { mode: "revision", retentionRevisions: random.between(1, 40) };
 }
 
 class StoreRun {
@@ -144,7 +150,7 @@ class StoreRun {
   readonly #faults: Faults;
   readonly #watchers: StoreWatcher[];
 
-  constructor(options: StoreRunOptions, folder: string) {
+  constructor(options: StoreRunOptions, directory: string) {
     const { seed, only, trace } = options;
     this.#options = options;
     const { environment, watchLimits, autoCompaction } = drawWorld(seed);
@@ -164,7 +170,7 @@ class StoreRun {
         nodes: 3,
         regions: 1,
         clients: 0,
-        createMachine: () => new StoreMachine({ folder, store: this.#store }),
+        createMachine: () => new StoreMachine({ directory, store: this.#store }),
         createWorkload: () => NO_WORKLOAD,
       },
       () => this.#store,
@@ -173,11 +179,11 @@ class StoreRun {
     this.#faults = new Faults(this.#cluster, new Membership(this.#cluster), seed, only);
     this.#watchers = [1, 2, 3, 4].map((id) => new StoreWatcher(this.#store, id));
     world.watch(() => this.#noteLeaders(), Infinity, () => {});
-    for (const watcher of this.#watchers) this.#store.run(watcher.live());
-    for (const id of [1, 2, 3, 4]) this.#store.run(new StoreClient(this.#store, id).live());
+    for (const watcher of this.#watchers) this.#store.run(watcher.run());
+    for (const id of [1, 2, 3, 4]) this.#store.run(new StoreClient(this.#store, id).run());
   }
 
-  /** Notes who leads. */
+  /** Records which terms have a leader, for the lease expiry check. */
   #noteLeaders(): boolean {
     for (const { seenState, wasTerm } of this.#cluster.region(1).replicas.values()) {
       if (seenState === "leader") this.#store.oracle.times.leads(wasTerm);
@@ -189,7 +195,7 @@ class StoreRun {
     const { world, counts } = this.#store;
     let violation: InvariantViolation | undefined;
     try {
-      await this.#live();
+      await this.#run();
     } catch (error) {
       violation = asViolation(error);
       if (world.trace.verbose) world.line(violation.message);
@@ -201,7 +207,7 @@ class StoreRun {
     return { seed, violation, traceHash, steps: world.steps, counts, faults };
   }
 
-  async #live(): Promise<void> {
+  async #run(): Promise<void> {
     const { world } = this.#store;
     const endUs = (this.#options.seconds ?? 10) * 1_000_000 / PACE;
     await world.run(() => world.now >= endUs);
@@ -210,12 +216,12 @@ class StoreRun {
     await converge(this.#cluster, NO_WORKLOAD, { kind: "write", input: undefined });
     await this.#expectWithin(TTL_MAX + LEASE_LATE_MAX, () => {
       const [id] = this.#store.oracle.reference.leases.keys();
-      return id === undefined ? undefined : `lease ${id} has no client, and lives`;
+      return id === undefined ? undefined : `abandoned lease ${id} has not expired`;
     });
     await this.#expectWithin(10, () => {
       const { revision } = this.#store.oracle.reference;
       const behind = this.#watchers.findIndex((watcher) => !watcher.hasSeen(revision));
-      return behind < 0 ? undefined : `watcher ${behind + 1} was not told of all`;
+      return behind < 0 ? undefined : `watcher ${behind + 1} has not received all events`;
     });
     await this.#compareHashes();
   }
@@ -232,13 +238,15 @@ class StoreRun {
     });
   }
 
-  /** All members have the same history, leases and alarms. */
+  /** Checks that all members have the same history, leases and alarms. */
   async #compareHashes(): Promise<void> {
     const members = [...this.#store.members.values()].filter(({ isMember }) => isMember);
     for (const member of members) member.stop();
     await this.#expectWithin(10, () => {
       const [first, ...others] = members.map(({ store }) => store.lastApplied());
-      return others.every((index) => index === first) ? undefined : "members have not applied all";
+      return others.every((index) => index === first)
+        ? undefined
+        : "members have different applied indexes";
     });
     const hashes: number[] = [];
     for (const { store } of members) {
@@ -249,7 +257,7 @@ class StoreRun {
   }
 }
 
-/** The clients of these runs are their own. The last write is one of nobody. */
+/** Supplies only the final write of the convergence check; `StoreClient` generates the load. */
 const NO_WORKLOAD: Workload = {
   next: () => ({ kind: "write", input: undefined }),
   encode: () => encodeCommand("put", putRequest({ key: Uint8Array.of(0x7a) })),

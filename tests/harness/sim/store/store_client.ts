@@ -1,6 +1,6 @@
 /**
- * Clients of a simulated store: they write, read, compact, and take leases, which they keep alive for a
- * while and then revoke or abandon. Each answer is compared with what the log makes of it.
+ * Simulated store clients. They write, read, compact, and grant leases, which they keep alive and
+ * then revoke or abandon. Every response is compared with the reference model.
  *
  * @module
  */
@@ -29,30 +29,30 @@ import type { StoreWorld } from "./store_world.ts";
 const encoder = new TextEncoder();
 const NAMES = ["a", "b", "c", "d", "e", "f"];
 
-/** The longest time to live of a lease, in seconds. */
+/** Maximum lease TTL, in seconds. */
 export const TTL_MAX = 3;
 
-/** How far back reads and watches go, in revisions. */
+/** Maximum age of the revision that a read or watch requests, in revisions. */
 const AGE_MAX = 30;
 
-/** A key, or a range of keys. */
-export function someRange(chance: RandomStream): { key: Uint8Array; rangeEnd: Uint8Array } {
-  const key = encoder.encode(chance.pick(NAMES));
-  if (chance.hits(500)) return { key, rangeEnd: encoder.encode("") };
-  return { key, rangeEnd: encoder.encode(chance.pick(["\0", "c", "e", "g"])) };
+/** Picks a random key or key range. */
+export function randomRange(random: RandomStream): { key: Uint8Array; rangeEnd: Uint8Array } {
+  const key = encoder.encode(random.pick(NAMES));
+  if (random.hits(500)) return { key, rangeEnd: encoder.encode("") };
+  return { key, rangeEnd: encoder.encode(random.pick(["\0", "c", "e", "g"])) };
 }
 
-/** A revision that exists, has been compacted, or is yet to come. */
-export function someRevision({ chance, knownRevision }: StoreWorld): number {
-  return Math.max(1, knownRevision + 3 - chance.below(AGE_MAX));
+/** Picks a random revision, which may be compacted or in the future. */
+export function randomRevision({ random, knownRevision }: StoreWorld): number {
+  return Math.max(1, knownRevision + 3 - random.below(AGE_MAX));
 }
 
-/** Whether an error is one that clients of a cluster with faults must expect. */
+/** Whether a client error is expected under fault injection. */
 function isExpected(error: unknown): boolean {
   return error instanceof ConnectionLostError || error instanceof RequestError;
 }
 
-/** One client. */
+/** A client that issues random requests. */
 export class StoreClient {
   readonly #store: StoreWorld;
   readonly #id: number;
@@ -64,15 +64,15 @@ export class StoreClient {
     this.#id = id;
   }
 
-  /** Does one thing after the other until the clients end. */
-  async live(): Promise<void> {
-    const { chance } = this.#store;
+  /** Issues requests sequentially until the workload stops. */
+  async run(): Promise<void> {
+    const { random } = this.#store;
     for (;;) {
-      await this.#store.sleep(chance.skewed(200, 4_000) / 1_000);
+      await this.#store.sleep(random.skewed(200, 4_000) / 1_000);
       if (this.#store.isOver) return;
-      const member = await this.#store.someMember();
+      const member = await this.#store.randomMember();
       try {
-        await this.#act(member, chance.below(100));
+        await this.#act(member, random.below(100));
       } catch (error) {
         if (!isExpected(error)) throw error;
         this.#store.count("writes of unknown outcome");
@@ -81,12 +81,12 @@ export class StoreClient {
   }
 
   async #act(member: Member, drawn: number): Promise<void> {
-    const { chance } = this.#store;
+    const { random } = this.#store;
     if (drawn < 45) {
       return void await this.#write(member, encodeCommand("put", this.#put()));
     }
     if (drawn < 53) {
-      const request = deleteRangeRequest({ ...someRange(chance), prevKv: chance.hits(500) });
+      const request = deleteRangeRequest({ ...randomRange(random), prevKv: random.hits(500) });
       return void await this.#write(
         member,
         encodeCommand("delete-range", request),
@@ -99,96 +99,99 @@ export class StoreClient {
   }
 
   #put() {
-    const { chance } = this.#store;
-    const lease = this.#leases.length > 0 && chance.hits(500)
-      ? chance.pick(this.#leases)
+    const { random } = this.#store;
+    const lease = this.#leases.length > 0 && random.hits(500)
+      ? random.pick(this.#leases)
       : NO_LEASE;
-    const key = encoder.encode(chance.pick(NAMES));
+    const key = encoder.encode(random.pick(NAMES));
     const value = encoder.encode(`${this.#id}.${this.#count++}`);
-    return putRequest({ key, value, lease, prevKv: chance.hits(500) });
+    return putRequest({ key, value, lease, prevKv: random.hits(500) });
   }
 
   #transaction(): Uint8Array {
-    const { chance, knownRevision } = this.#store;
-    const target = chance.hits(500) ? CompareTarget.version : CompareTarget.mod;
-    const operand = target === CompareTarget.version ? chance.below(3) : knownRevision - 2;
+    const { random, knownRevision } = this.#store;
+    const target = random.hits(500) ? CompareTarget.version : CompareTarget.mod;
+    const operand = target === CompareTarget.version ? random.below(3) : knownRevision - 2;
     const compare = {
-      key: encoder.encode(chance.pick(NAMES)),
+      key: encoder.encode(random.pick(NAMES)),
       rangeEnd: encoder.encode(""),
       target,
       operand,
-      result: chance.pick(Object.values(CompareResult)),
+      result: random.pick(Object.values(CompareResult)),
     };
     const put: TxnOperation = { kind: "put", request: this.#put() };
-    const deletion = deleteRangeRequest({ ...someRange(chance), prevKv: true });
+    const deletion = deleteRangeRequest({ ...randomRange(random), prevKv: true });
     const success: TxnOperation[] = [{ kind: "delete-range", request: deletion }, put];
     const another = { ...this.#put(), key: encoder.encode("g") };
-    const range = rangeRequest(someRange(chance));
+    const range = rangeRequest(randomRange(random));
     return encodeCommand("txn", {
       compare: [compare],
-      success: chance.hits(500) ? success : [put, { kind: "put", request: another }],
+      success: random.hits(500) ? success : [put, { kind: "put", request: another }],
       failure: [{ kind: "range", request: range }],
     });
   }
 
-  /** Writes, and compares the answer with what the log makes of the command. */
+  /** Proposes a command and compares the response with the reference model. */
   async #write(member: Member, command: Uint8Array): Promise<KvResult> {
     const before = this.#store.knownRevision;
     const { index, result } = await member.connect(member.propose(command));
     const expected = this.#store.oracle.resultAt(index);
-    let answer: KvResult;
+    let response: KvResult;
     try {
-      answer = member.store.as(MEMBER).resultOf(result);
+      response = member.store.as(MEMBER).resultOf(result);
     } catch (error) {
       if (!(error instanceof KvReadError)) throw error;
       return expected;
     }
-    if (answer.kind === "failure") answer = { ...answer, message: "" };
-    if (!isDeepStrictEqual(answer, expected)) {
+    if (response.kind === "failure") response = { ...response, message: "" };
+    if (!isDeepStrictEqual(response, expected)) {
       violated(
         "store-semantics",
-        `index ${index}: expected ${show(expected)}, got ${show(answer)}`,
+        `index ${index}: expected ${show(expected)}, got ${show(response)}`,
       );
     }
-    if ("revision" in answer) this.#learn(before, answer.revision);
+    if ("revision" in response) this.#observeRevision(before, response.revision);
     this.#store.count("writes acknowledged");
-    return answer;
+    return response;
   }
 
-  /** What was known when something was asked for is seen by the answer. */
-  #learn(before: number, revision: number): void {
+  /** Checks that a response's revision is at least the highest seen before the request was sent. */
+  #observeRevision(before: number, revision: number): void {
     if (revision < before) {
-      violated("linearizability", `revision ${revision} is answered, and ${before} was known`);
+      violated(
+        "linearizability",
+        `response has revision ${revision}, but ${before} was already observed`,
+      );
     }
     this.#store.knownRevision = Math.max(this.#store.knownRevision, revision);
   }
 
   async #compact(member: Member): Promise<void> {
-    const { chance, knownRevision } = this.#store;
-    const revision = Math.max(1, knownRevision + 2 - chance.below(AGE_MAX));
-    const answer = await this.#write(
+    const { random, knownRevision } = this.#store;
+    const revision = Math.max(1, knownRevision + 2 - random.below(AGE_MAX));
+    const response = await this.#write(
       member,
       encodeCommand("compact", { revision }),
     );
-    if (answer.kind === "done") this.#store.count("compactions by clients");
+    if (response.kind === "done") this.#store.count("compactions by clients");
   }
 
   async #read(member: Member): Promise<void> {
-    const { chance, oracle, knownRevision } = this.#store;
-    const revision = chance.hits(500) ? someRevision(this.#store) : 0;
-    const request = rangeRequest({ ...someRange(chance), revision });
+    const { random, oracle, knownRevision } = this.#store;
+    const revision = random.hits(500) ? randomRevision(this.#store) : 0;
+    const request = rangeRequest({ ...randomRange(random), revision });
     await member.connect(member.read());
     const { store } = member;
-    this.#learn(knownRevision, store.revision);
+    this.#observeRevision(knownRevision, store.revision);
     if (revision > 0) this.#store.count("reads of old revisions");
     const [oldest, newest] = [store.compactedRevision, store.revision];
-    const refusal = revision > newest
+    const rejection = revision > newest
       ? "KV_FUTURE_REVISION"
       : revision > 0 && revision < oldest
       ? "KV_COMPACTED"
       : undefined;
-    if (refusal === "KV_COMPACTED") this.#store.count("reads refused as compacted");
-    const expected = refusal ?? oracle.reference.range(request, newest);
+    if (rejection === "KV_COMPACTED") this.#store.count("reads rejected as compacted");
+    const expected = rejection ?? oracle.reference.range(request, newest);
     const found = readOrCode(member, request);
     if (!isDeepStrictEqual(found, expected)) {
       const what = `a read at revision ${revision} of ${newest}, compacted at ${oldest}`;
@@ -198,43 +201,45 @@ export class StoreClient {
   }
 
   async #grant(member: Member): Promise<void> {
-    const ttl = this.#store.chance.between(1, TTL_MAX);
+    const ttl = this.#store.random.between(1, TTL_MAX);
     const id = BigInt(this.#id * 1_000 + ++this.#count);
-    const answer = await this.#write(
+    const response = await this.#write(
       member,
       encodeCommand("lease-grant", { id, ttl }),
     );
-    if (answer.kind !== "done") violated("store-semantics", `lease ${id} is not granted`);
+    if (response.kind !== "done") violated("store-semantics", `lease ${id} is not granted`);
     this.#leases = [...this.#leases, id];
     this.#store.run(this.#keepAlive(id, ttl));
   }
 
   /** Keeps a lease alive for a while, and then revokes or abandons it. */
   async #keepAlive(id: bigint, ttl: number): Promise<void> {
-    const { chance } = this.#store;
-    for (let left = chance.below(8); left > 0; left--) {
-      await this.#store.sleep(ttl * chance.between(100, 1_100) / 1_000);
+    const { random } = this.#store;
+    for (let left = random.below(8); left > 0; left--) {
+      await this.#store.sleep(ttl * random.between(100, 1_100) / 1_000);
       if (this.#store.isOver) return;
       if (!await this.#renew(id, ttl)) break;
     }
-    if (chance.hits(400)) await this.#revoke(id);
-    this.#leases = this.#leases.filter((one) => one !== id);
+    if (random.hits(400)) await this.#revoke(id);
+    this.#leases = this.#leases.filter((leaseId) => leaseId !== id);
   }
 
-  /** Returns whether the lease may live. */
+  /** Sends a keep-alive. Returns false only if the server reports that the lease has expired. */
   async #renew(id: bigint, ttl: number): Promise<boolean> {
     const { times, reference } = this.#store.oracle;
-    const askedAt = times.now();
-    const member = await this.#store.someMember();
+    const requestedAt = times.now();
+    const member = await this.#store.randomMember();
     try {
       const left = await member.connect(member.lessor.renew(id));
       if (left > 0) {
         this.#store.count("leases kept alive");
-        times.acknowledged(id, ttl, askedAt);
+        times.acknowledged(id, ttl, requestedAt);
         return true;
       }
       this.#store.count("keep-alives that came too late");
-      if (reference.leases.has(id)) violated("lease-life", `lease ${id} lives, and is said not to`);
+      if (reference.leases.has(id)) {
+        violated("lease-life", `lease ${id} is active but was reported as expired`);
+      }
       return false;
     } catch (error) {
       if (!isExpected(error)) throw error;
@@ -244,12 +249,12 @@ export class StoreClient {
 
   async #revoke(id: bigint): Promise<void> {
     try {
-      const member = await this.#store.someMember();
-      const answer = await this.#write(
+      const member = await this.#store.randomMember();
+      const response = await this.#write(
         member,
         encodeCommand("lease-revoke", { id }),
       );
-      if (answer.kind === "done") this.#store.count("leases revoked");
+      if (response.kind === "done") this.#store.count("leases revoked");
     } catch (error) {
       if (!isExpected(error)) throw error;
     }
@@ -265,7 +270,7 @@ function readOrCode({ store }: Member, request: RangeRequest): unknown {
   }
 }
 
-/** An answer for people. */
+/** Formats a response for an error message. */
 function show(value: unknown): string {
   const decoder = new TextDecoder();
   return JSON.stringify(value, (_, part) => {

@@ -1,5 +1,5 @@
 /**
- * A simulated cluster whose members keep the key-value store of production, and serve it.
+ * A simulated cluster whose members run the production key-value store.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import { MemberClock } from "./member_clock.ts";
 import type { StoreMachine } from "./store_machine.ts";
 import type { StoreWorld } from "./store_world.ts";
 
-/** The nodes of a run. */
+/** A cluster that opens a store whenever a node starts. */
 export class StoreCluster extends Cluster {
   readonly #store: () => StoreWorld;
   readonly #watchLimits: WatchLimits;
 
-  constructor(parts: ClusterOptions, store: () => StoreWorld, watchLimits: WatchLimits) {
-    super(parts);
+  constructor(options: ClusterOptions, store: () => StoreWorld, watchLimits: WatchLimits) {
+    super(options);
     this.#store = store;
     this.#watchLimits = watchLimits;
   }
@@ -29,11 +29,11 @@ export class StoreCluster extends Cluster {
     const store = this.#store();
     const replica = host.replicas.get(1)!;
     const machine = machineOf(replica);
-    const clock = new MemberClock(host, store.world, store.chance, (run) => {
+    const clock = new MemberClock(host, store.world, store.random, (run) => {
       store.world.requestFlush();
       run();
     });
-    if (machine.lastApplied() > 0) store.count("stores opened again");
+    if (machine.lastApplied() > 0) store.count("stores reopened");
     const member = new Member({
       host,
       replica,
@@ -56,7 +56,7 @@ export class StoreCluster extends Cluster {
   }
 }
 
-/** The store of a replica. */
+/** Returns a replica's state machine. */
 export function machineOf({ state }: Replica): StoreMachine {
   return state.machine as StoreMachine;
 }

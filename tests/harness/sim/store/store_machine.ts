@@ -1,6 +1,6 @@
 /**
- * The key-value store of production as the state machine of a simulated replica. It lives in files of
- * its own, which a crash takes back to what was last made durable.
+ * Adapts the production key-value store to the simulator's state machine interface. Each store uses
+ * real files, which a crash rolls back to the last durable state.
  *
  * @module
  */
@@ -21,48 +21,48 @@ import type { SimStateMachine } from "../../../../src/sim/workload/machine.ts";
 import { hashValue, mix } from "../../../../src/sim/world/trace.ts";
 import type { StoreWorld } from "./store_world.ts";
 
-/** All pairs are compared at each index that this divides: at all of them it would take too long. */
+/** Log indexes between full comparisons with the model. Comparing at every index is too slow. */
 const COMPARED_INDEXES = 32;
 
-/** How much later it is each time that the store looks, so that long work takes several turns: milliseconds. */
-const LOOK_MS = 0.4;
+/** Milliseconds that each clock read adds, so that long operations yield to the event loop. */
+const CLOCK_READ_MS = 0.4;
 
 const CACHE_BYTES = 256 * 1024;
 const ALL = rangeRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });
 
-/** Bytes before the database in a state that is saved: its digest. */
+/** Size of the digest that precedes the database in a saved image. */
 const DIGEST_BYTES = 4;
 
-/** What the stores of a run share. */
-export interface StoreMachineParts {
-  /** The folder for all their files. */
-  readonly folder: string;
+/** Dependencies shared by all stores in a run. */
+export interface StoreMachineDependencies {
+  /** Parent of the stores' data directories. */
+  readonly directory: string;
   readonly store: StoreWorld;
 }
 
-/** The store of one process. It is opened once the process takes part. */
+/** The state machine of one process. The store is opened when the process starts. */
 export class StoreMachine implements SimStateMachine<KvOutcome> {
   static #count = 0;
-  readonly #parts: StoreMachineParts;
+  readonly #deps: StoreMachineDependencies;
   readonly #directory: string;
   #store: KvStore | undefined;
-  /** What it begins with, and what it is being restored from. */
+  /** The database image that is waiting to be opened or being restored. */
   #image: Uint8Array | undefined;
   #lastApplied = 0;
-  /** How often the store has looked at its clock. */
-  #looks = 0;
+  /** Number of times the store has read its clock. */
+  #clockReads = 0;
 
-  constructor(parts: StoreMachineParts) {
-    this.#parts = parts;
-    this.#directory = join(parts.folder, String(StoreMachine.#count++));
+  constructor(deps: StoreMachineDependencies) {
+    this.#deps = deps;
+    this.#directory = join(deps.directory, String(StoreMachine.#count++));
   }
 
-  /** The store, while its process runs. */
+  /** The open store. Available only while the process is running. */
   get store(): KvStore {
     return this.#store!;
   }
 
-  /** The process takes part. */
+  /** Opens the store, from the loaded image if there is one. */
   open(clock: Clock, watchLimits: WatchLimits): KvStore {
     if (this.#image !== undefined) writeImage(this.#directory, this.#image);
     this.#image = undefined;
@@ -70,7 +70,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
       directory: this.#directory,
       cacheBytes: CACHE_BYTES,
       clock: {
-        now: () => this.#looks++ * LOOK_MS,
+        now: () => this.#clockReads++ * CLOCK_READ_MS,
         every: (intervalMs, run) => clock.every(intervalMs, run),
         after: (delayMs, run) => clock.after(delayMs, run),
       } satisfies Clock,
@@ -79,7 +79,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     return this.#store = KvStore.open(options);
   }
 
-  /** The process is gone. */
+  /** Closes the store and deletes its files. */
   close(): void {
     const store = this.#store;
     if (store === undefined) return;
@@ -89,12 +89,10 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
   }
 
   apply(batch: ApplyBatch): KvOutcome[] {
-    // The clients of these worlds never change so many keys that it would take pieces.
+    // Simulated commands change too few keys to be applied in chunks, so `apply` is synchronous.
     const outcomes = this.store.apply(batch) as KvOutcome[];
     this.#lastApplied = batch.lastApplied;
-    batch.commands.forEach((command, at) =>
-      this.#parts.store.oracle.applied(command, outcomes[at])
-    );
+    batch.commands.forEach((command, at) => this.#deps.store.oracle.applied(command, outcomes[at]));
     return outcomes;
   }
 
@@ -118,11 +116,11 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     this.#lastApplied = lastApplied;
     if (this.#store === undefined) return;
     const restored = this.#restore(this.#store, this.#image);
-    this.#parts.store.world.holdFor(restored);
+    this.#deps.store.world.holdFor(restored);
     return restored;
   }
 
-  /** Takes a snapshot of another member, by the way of production. */
+  /** Installs another member's snapshot through the production restore path. */
   async #restore(store: KvStore, image: Uint8Array): Promise<void> {
     const directory = `${this.#directory}-source`;
     writeImage(directory, image);
@@ -130,18 +128,21 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     try {
       await store.restore(source.snapshot(), this.#lastApplied);
     } catch (error) {
-      // The process ended meanwhile.
+      // Ignore the error if the process exited during the restore.
       if (this.#store === store) throw error;
       return;
     } finally {
       source.close();
       rmSync(directory, { recursive: true });
     }
-    this.#parts.store.count("snapshots installed under watchers");
+    this.#deps.store.count("snapshots installed under watchers");
     const expected = this.digest();
     this.#image = undefined;
     if (this.digest() === expected) return;
-    violated("equal-state", `a snapshot brings another state of index ${this.#lastApplied}`);
+    violated(
+      "equal-state",
+      `restored state differs from the snapshot at index ${this.#lastApplied}`,
+    );
   }
 
   digest(): number {
@@ -151,7 +152,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     const digest = mix(mix(revision, compactedRevision), leases.size);
     if (this.#lastApplied % COMPARED_INDEXES !== 0) return digest;
     const { pairs } = this.#store.as(MEMBER).range(ALL);
-    this.#parts.store.oracle.checkPairs(revision, pairs);
+    this.#deps.store.oracle.checkPairs(revision, pairs);
     return mix(digest, hashValue([...leases].map(([id, { ttl }]) => [id, ttl]).sort()));
   }
 }

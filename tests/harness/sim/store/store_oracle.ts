@@ -1,5 +1,5 @@
 /**
- * What is true of the replicated store, told by one who sees every command that is committed.
+ * Test oracle for the replicated store. Checks every committed command against the reference model.
  *
  * @module
  */
@@ -18,10 +18,10 @@ import type { LeaseTimes } from "./lease_times.ts";
 import type { Retention } from "./retention.ts";
 import { nameOf, Reference } from "./reference.ts";
 
-/** Counts what becomes of leases whose time was over. */
-type Count = (event: "leases ended by time" | "leases renewed in time") => void;
+/** Counts the outcome of a lease expiry command. */
+type Count = (event: "leases expired" | "leases renewed in time") => void;
 
-/** The store as it should be, with the result of every command. */
+/** Holds the expected store state and the expected result of every command. */
 export class StoreOracle {
   readonly reference = new Reference();
   readonly times: LeaseTimes;
@@ -35,12 +35,15 @@ export class StoreOracle {
     this.#count = count;
   }
 
-  /** What the command at an index comes to. */
+  /** Returns the expected result of the command at a log index. */
   resultAt(index: number): KvResult {
     return this.#results[index];
   }
 
-  /** A member has applied a command. What later ones make of it is compared with this by the simulator. */
+  /**
+   * Checks the outcome on the first member to apply a command. The simulator compares the other
+   * members with the first.
+   */
   applied(entry: LogCommand, outcome: KvOutcome): void {
     if (entry.index < this.#results.length) return;
     const command = decodeCommand(entry.bytes) as KvCommand;
@@ -55,14 +58,14 @@ export class StoreOracle {
     this.#noteLeases(command, before);
   }
 
-  /** A member has these pairs at a revision. */
+  /** Checks a member's key-value pairs at a revision against the reference model. */
   checkPairs(revision: number, pairs: readonly KeyValue[]): void {
     const state = this.reference.stateAt(revision) ?? new Map();
     const names = [...state.keys()].sort();
     if (isDeepStrictEqual(pairs, names.map((name) => state.get(name)))) return;
     violated(
       "store-semantics",
-      `at revision ${revision} there are ${names.join()}: found ${pairs.map(nameOf).join()}`,
+      `expected keys ${names.join()} at revision ${revision}: found ${pairs.map(nameOf).join()}`,
     );
   }
 
@@ -77,12 +80,12 @@ export class StoreOracle {
     const lease = before.get(id);
     if (lease === undefined) return;
     if (leases.has(id)) return this.#count("leases renewed in time");
-    this.#count("leases ended by time");
+    this.#count("leases expired");
     this.times.ended(id, lease.ttl, term, index);
   }
 }
 
-/** What a result and an outcome have in common. */
+/** Formats the fields shared by `KvResult` and `KvOutcome` for comparison. */
 function summaryOf(result: KvResult | KvOutcome): string {
   const { kind } = result;
   const revision = "revision" in result ? result.revision : 0;

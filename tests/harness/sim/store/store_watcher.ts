@@ -1,6 +1,6 @@
 /**
- * A client that watches some keys: it is told of each change from a revision on once and in order, whatever
- * member it is connected to, and goes on at another one when that ends.
+ * A simulated watch client. Checks that every event from the start revision arrives exactly once
+ * and in order, including across reconnects to other members.
  *
  * @module
  */
@@ -11,54 +11,57 @@ import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { Member } from "./member.ts";
 import { type Change, isInRange, nameOf } from "./reference.ts";
-import { someRange, someRevision } from "./store_client.ts";
+import { randomRange, randomRevision } from "./store_client.ts";
 import type { StoreWorld } from "./store_world.ts";
 import { MEMBER } from "../../../../src/kv/mod.ts";
 
-/** One watcher. */
+/** A client that watches a random key range. */
 export class StoreWatcher {
   readonly #store: StoreWorld;
-  readonly #chance: RandomStream;
+  readonly #random: RandomStream;
   readonly #name: string;
   #request: WatchRequest;
-  /** The next revision that it must be told of; 0 while that is for the member to say. */
+  /** The next expected revision, or 0 to start after the member's current revision. */
   #next = 0;
-  /** Of how many changes of that revision it was told. */
-  #told = 0;
+  /** Number of events already received for revision `#next`. */
+  #received = 0;
   #member: Member | undefined;
   #watch: Watch | undefined;
-  /** How much more it takes until it rests. */
-  #room = Infinity;
+  /** Number of events the watcher accepts before applying backpressure. */
+  #capacity = Infinity;
 
   constructor(store: StoreWorld, id: number) {
     this.#store = store;
-    this.#chance = store.chance;
+    this.#random = store.random;
     this.#name = `watcher ${id}`;
     this.#request = this.#draw();
   }
 
-  /** Whether it was told everything up to a revision. */
+  /** Whether the watcher has received all events up to `revision`. */
   hasSeen(revision: number): boolean {
     return this.#next > 0 && this.#missedUpTo(revision) === undefined;
   }
 
   /** Watches until the run ends. */
-  async live(): Promise<void> {
-    for (let isAgain = false;; isAgain = true) {
-      await this.#store.sleep(this.#chance.skewed(10, 2_000) / 1_000);
-      const member = await this.#store.someMember();
-      if (isAgain) this.#store.count("watches that went on at another member");
+  async run(): Promise<void> {
+    for (let isReconnect = false;; isReconnect = true) {
+      await this.#store.sleep(this.#random.skewed(10, 2_000) / 1_000);
+      const member = await this.#store.randomMember();
+      if (isReconnect) this.#store.count("watches resumed after reconnecting");
       await this.#connect(member);
       this.#watch = undefined;
     }
   }
 
-  /** Clients ask how far they are; some go away by themselves, and come back. */
-  async #patience(): Promise<void> {
+  /**
+   * Polls watch progress. Half of the watches are cancelled after a random time to force a
+   * reconnect.
+   */
+  async #pollProgress(): Promise<void> {
     const watch = this.#watch;
-    let seconds = this.#chance.hits(500) ? this.#chance.skewed(100, 5_000) / 1_000 : Infinity;
+    let seconds = this.#random.hits(500) ? this.#random.skewed(100, 5_000) / 1_000 : Infinity;
     while (seconds > 0) {
-      const pause = Math.min(seconds, this.#chance.skewed(20, 2_000) / 1_000);
+      const pause = Math.min(seconds, this.#random.skewed(20, 2_000) / 1_000);
       await this.#store.sleep(pause);
       if (this.#watch !== watch) return;
       this.#store.attempt(() => this.#takeProgress());
@@ -67,38 +70,38 @@ export class StoreWatcher {
     watch?.end();
   }
 
-  /** Where it is told that it has seen all up to a revision, it need not hear of that again. */
+  /** If the watch is synced, checks that no event was missed and advances the resume revision. */
   #takeProgress(): void {
     if (this.#watch?.isSynced() !== true) return;
     const { revision } = this.#member!.store;
     this.#expectNoneMissed(revision, `progress up to revision ${revision}`);
-    if (revision >= this.#next) [this.#next, this.#told] = [revision + 1, 0];
-    this.#store.count("progress told");
+    if (revision >= this.#next) [this.#next, this.#received] = [revision + 1, 0];
+    this.#store.count("progress notifications");
   }
 
   #draw(): WatchRequest {
-    const startRevision = this.#chance.hits(300) ? 0 : someRevision(this.#store);
+    const startRevision = this.#random.hits(300) ? 0 : randomRevision(this.#store);
     this.#next = startRevision;
-    const filter = this.#chance.below(10);
+    const filter = this.#random.below(10);
     return {
-      ...someRange(this.#chance),
+      ...randomRange(this.#random),
       startRevision,
-      prevKv: this.#chance.hits(500),
+      prevKv: this.#random.hits(500),
       noPut: filter === 0,
       noDelete: filter === 1,
     };
   }
 
-  /** Watches at a member, until its process ends or the watch does. */
+  /** Watches on `member` until the process exits or the watch ends. */
   #connect(member: Member): Promise<void> {
     const { revision } = member.store;
     if (this.#next === 0) this.#next = revision + 1;
-    if (this.#next <= revision) this.#store.count("watches begun in the past");
-    if (this.#next > revision + 1) this.#store.count("watches begun in the future");
+    if (this.#next <= revision) this.#store.count("watches started at a past revision");
+    if (this.#next > revision + 1) this.#store.count("watches started at a future revision");
     this.#member = member;
-    this.#room = this.#someRoom();
+    this.#capacity = this.#randomCapacity();
     const ended = new Promise<void>((resolve) => {
-      const isFull = (): boolean => this.#room <= 0;
+      const isFull = (): boolean => this.#capacity <= 0;
       this.#watch = member.store.as(MEMBER).watch({ ...this.#request, startRevision: this.#next }, {
         get isFull() {
           return isFull();
@@ -112,90 +115,97 @@ export class StoreWatcher {
           }),
       });
     });
-    return member.connect(Promise.race([ended, this.#patience()])).catch(() => {});
+    return member.connect(Promise.race([ended, this.#pollProgress()])).catch(() => {});
   }
 
-  #someRoom(): number {
-    return this.#chance.hits(600) ? Infinity : this.#chance.skewed(1, 20);
+  #randomCapacity(): number {
+    return this.#random.hits(600) ? Infinity : this.#random.skewed(1, 20);
   }
 
   #take(events: readonly KvEvent[], newest: number): void {
-    if (this.#room <= 0) violated("watch-order", `${this.#name} is told more than it has room for`);
+    if (this.#capacity <= 0) {
+      violated("watch-order", `${this.#name} received events despite backpressure`);
+    }
     for (const event of events) this.#check(event);
     const last = events.at(-1)!.pair.modRevision;
     this.#expectNoneMissed(last, `a part of revision ${last}`);
-    if (newest < last) violated("watch-order", `${this.#name} is told of ${last} at ${newest}`);
-    [this.#next, this.#told] = [last + 1, 0];
-    this.#store.count("events told", events.length);
-    this.#room -= events.length;
-    if (this.#room <= 0) this.#store.run(this.#rest());
+    if (newest < last) {
+      violated(
+        "watch-order",
+        `${this.#name} received revision ${last} while the store was at ${newest}`,
+      );
+    }
+    [this.#next, this.#received] = [last + 1, 0];
+    this.#store.count("watch events delivered", events.length);
+    this.#capacity -= events.length;
+    if (this.#capacity <= 0) this.#store.run(this.#stall());
   }
 
-  /** Compares an event with the next change that concerns this watcher. */
+  /** Compares an event with the next expected change. */
   #check({ pair, previous }: KvEvent): void {
     const { modRevision } = pair;
     const what = `${nameOf(pair)} at revision ${modRevision}`;
     this.#expectNoneMissed(modRevision - 1, what);
-    if (modRevision > this.#next) [this.#next, this.#told] = [modRevision, 0];
-    const change = this.#concerning(modRevision)[this.#told++];
+    if (modRevision > this.#next) [this.#next, this.#received] = [modRevision, 0];
+    const change = this.#matchingChanges(modRevision)[this.#received++];
     if (modRevision < this.#next || !isDeepStrictEqual(pair, change?.pair)) {
       const expected = change && `${nameOf(change.pair)} with version ${change.pair.version}`;
       const found = `${what} with version ${pair.version}: expected ${expected}`;
-      violated("watch-order", `${this.#name} is told of ${found}, from ${this.#next} on`);
+      violated("watch-order", `${this.#name} received ${found} (next revision ${this.#next})`);
     }
     const { compactedRevision } = this.#member!.store;
     if (!this.#request.prevKv || modRevision <= compactedRevision) return;
     if (isDeepStrictEqual(previous, change.previous)) return;
     const versions = `version ${previous?.version}: expected ${change.previous?.version}`;
-    violated("watch-order", `${this.#name} is told that before ${what} there was ${versions}`);
+    violated("watch-order", `${this.#name} received ${what} with previous ${versions}`);
   }
 
-  /** What concerns it of a revision. */
-  #concerning(revision: number): Change[] {
+  /** Returns the changes at `revision` that match the watch's range and filters. */
+  #matchingChanges(revision: number): Change[] {
     const { key, rangeEnd, noPut, noDelete } = this.#request;
     return this.#store.oracle.reference.changesAt(revision).filter(({ pair }) =>
       isInRange(nameOf(pair), key, rangeEnd) && !(pair.version > 0 ? noPut : noDelete)
     );
   }
 
-  /** The first change up to a revision that it was not told of. */
+  /** Returns the first change up to revision `last` that the watcher has not received. */
   #missedUpTo(last: number): Change | undefined {
     for (let revision = this.#next; revision <= last; revision++) {
-      const change = this.#concerning(revision)[revision === this.#next ? this.#told : 0];
+      const change = this.#matchingChanges(revision)[revision === this.#next ? this.#received : 0];
       if (change !== undefined) return change;
     }
     return undefined;
   }
 
-  #expectNoneMissed(last: number, told: string): void {
+  #expectNoneMissed(last: number, received: string): void {
     const missed = this.#missedUpTo(last);
     if (missed === undefined) return;
     const what = `${nameOf(missed.pair)} at revision ${missed.pair.modRevision}`;
-    violated("watch-order", `${this.#name} is told of ${told}, and was not told of ${what}`);
+    violated("watch-order", `${this.#name} received ${received} but missed ${what}`);
   }
 
-  async #rest(): Promise<void> {
+  async #stall(): Promise<void> {
     const [member, watch] = [this.#member!, this.#watch];
     this.#store.count("watchers that were slow");
-    await this.#store.sleep(this.#chance.skewed(10, 3_000) / 1_000);
+    await this.#store.sleep(this.#random.skewed(10, 3_000) / 1_000);
     if (this.#member !== member || this.#watch !== watch) return;
-    this.#room = this.#someRoom();
+    this.#capacity = this.#randomCapacity();
     watch?.resume();
   }
 
-  /** What it must be told next is gone: it begins anew. */
+  /** Checks that a compaction error is justified, then picks a new watch request. */
   #compacted(compactedRevision: number): void {
-    this.#store.count("watches answered as compacted");
+    this.#store.count("watches cancelled by compaction");
     const { reference } = this.#store.oracle;
     if (this.#next >= compactedRevision || compactedRevision > reference.compactedRevision) {
       violated(
         "watch-order",
-        `${this.#name} goes on at revision ${this.#next}, and is told that the store is compacted ` +
+        `${this.#name} resumed at revision ${this.#next}, but the store reported compaction ` +
           `at ${compactedRevision} of ${reference.compactedRevision}`,
       );
     }
     this.#request = this.#draw();
-    this.#told = 0;
-    if (this.#chance.hits(500)) this.#next = compactedRevision;
+    this.#received = 0;
+    if (this.#random.hits(500)) this.#next = compactedRevision;
   }
 }

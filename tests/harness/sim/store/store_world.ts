@@ -1,6 +1,6 @@
 /**
- * What clients and watchers of a simulated store share: the members that run, chance, waits, and what they
- * compare their answers with.
+ * State shared by the clients and watchers of a simulated store: running members, the random
+ * stream, timers and the oracle.
  *
  * @module
  */
@@ -11,56 +11,59 @@ import { PACE } from "./lease_times.ts";
 import type { Member } from "./member.ts";
 import type { StoreOracle } from "./store_oracle.ts";
 
-/** Things that must have happened somewhere in a large sweep. */
+/** Events that a large sweep must reach at least once. */
 export const STORE_EVENTS = [
   "writes acknowledged",
   "writes of unknown outcome",
   "reads served",
   "reads of old revisions",
-  "reads refused as compacted",
+  "reads rejected as compacted",
   "compactions by clients",
   "compactions by the leader",
   "leases kept alive",
   "leases renewed in time",
-  "leases ended by time",
+  "leases expired",
   "leases revoked",
   "keep-alives that came too late",
-  "events told",
-  "watches begun in the past",
-  "watches begun in the future",
-  "watches that went on at another member",
-  "watches answered as compacted",
-  "progress told",
+  "watch events delivered",
+  "watches started at a past revision",
+  "watches started at a future revision",
+  "watches resumed after reconnecting",
+  "watches cancelled by compaction",
+  "progress notifications",
   "watchers that were slow",
   "snapshots installed under watchers",
-  "stores opened again",
+  "stores reopened",
 ] as const;
 
-/** One of them. */
+/** The name of a coverage event. */
 export type StoreEvent = (typeof STORE_EVENTS)[number];
 
-/** Their counts. */
+/** Occurrences of each coverage event. */
 export type StoreCounts = Partial<Record<StoreEvent, number>>;
 
-/** The world of a store. */
+/** Shared state of one store simulation. */
 export class StoreWorld {
   readonly world: World;
-  readonly chance: RandomStream;
+  readonly random: RandomStream;
   readonly oracle: StoreOracle;
   readonly members = new Map<number, Member>();
   readonly counts: StoreCounts = {};
-  /** The newest revision that anybody was told of: whoever asks from now on must see it. */
+  /**
+   * The highest revision returned to any client. Later requests must observe at least this
+   * revision.
+   */
   knownRevision = 1;
-  /** Whether the clients have ended. */
+  /** Whether the client workload has stopped. */
   isOver = false;
 
   constructor(
     world: World,
-    chance: RandomStream,
-    createOracle: (parts: StoreWorld) => StoreOracle,
+    random: RandomStream,
+    createOracle: (store: StoreWorld) => StoreOracle,
   ) {
     this.world = world;
-    this.chance = chance;
+    this.random = random;
     this.oracle = createOracle(this);
   }
 
@@ -69,7 +72,7 @@ export class StoreWorld {
     this.counts[event] = (this.counts[event] ?? 0) + times;
   }
 
-  /** Waits, in seconds of the store's time. */
+  /** Sleeps for `seconds` of store time. */
   sleep(seconds: number): Promise<void> {
     return new Promise((resolve) =>
       this.world.schedule(Math.round(seconds * 1_000_000 / PACE), () => {
@@ -79,16 +82,18 @@ export class StoreWorld {
     );
   }
 
-  /** A member that answers, once there is one. */
-  async someMember(): Promise<Member> {
+  /** Picks a random serving member, waiting until one is available. */
+  async randomMember(): Promise<Member> {
     for (;;) {
       const serving = [...this.members.values()].filter(({ isServing }) => isServing);
-      if (serving.length > 0) return this.chance.pick(serving);
+      if (serving.length > 0) return this.random.pick(serving);
       await this.sleep(0.1);
     }
   }
 
-  /** Checks something where nobody would hear of an error. */
+  /**
+   * Runs a check and fails the simulation if it throws. For callbacks whose errors would be lost.
+   */
   attempt(action: () => void): void {
     try {
       action();
@@ -97,7 +102,7 @@ export class StoreWorld {
     }
   }
 
-  /** Lets something go on by itself. */
+  /** Runs a background task and fails the simulation if it rejects. */
   run(action: Promise<void>): void {
     action.catch((error) => this.world.fail(error));
   }
