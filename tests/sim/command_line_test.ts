@@ -157,7 +157,10 @@ test("a merge fails where a sweep of all the seeds would have failed", async () 
     const [sweeps, reason] of [
       [[[0, summaryOf(100, { failed })]], /FAILED: 1 seeds violated a property/],
       [[[0, summaryOf(99)], [100, summaryOf(100)]], /FAILED: 199 of 200 seeds ran/],
-      [[[0, summaryOf(100)], [99, summaryOf(100)]], /0\.json and .*1\.json have overlapping seed ranges/],
+      [
+        [[0, summaryOf(100)], [99, summaryOf(100)]],
+        /0\.json and .*1\.json have overlapping seed ranges/,
+      ],
     ] as const
   ) {
     const { code, errors } = await merge(...sweeps);
