@@ -57,5 +57,8 @@ test("a member waiting to bootstrap reports the missing members", () =>
     node.status = () => status;
     assert.match(await failedGet(address), /has no leader. Check that a majority of the nodes/);
     node.status = () => ({ ...status, waitsFor: "waiting for node 3" });
-    assert.match(await failedGet(address), /the cluster is not bootstrapped: waiting for node 3\n$/);
+    assert.match(
+      await failedGet(address),
+      /the cluster is not bootstrapped: waiting for node 3\n$/,
+    );
   }));

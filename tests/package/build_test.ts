@@ -112,7 +112,7 @@ fullTest(
       const map = JSON.parse(read(path));
       assert.equal(map.sourceRoot, undefined);
       assert.deepEqual(
-        map.sources.filter((item: string) => !/^[a-z0-9_]+\.ts$/.test(item)),
+        map.sources.filter((item: string) => !/^[a-z0-9_]+\.[jt]s$/.test(item)),
         [],
         path,
       );
