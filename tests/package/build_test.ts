@@ -69,6 +69,8 @@ fullTest(
       const graph = moduleGraph(directory, file!);
       assert.deepEqual(graph.external.filter((item) => !item.startsWith("node:")), [
         "@commander-js/extra-typings",
+        "@grpc/grpc-js",
+        "protobufjs/light.js",
       ], command);
       assert.ok(!graph.external.includes("node:sqlite"), command);
       const bytes = graph.files.reduce((sum, path) => sum + read(path).length, 0);
