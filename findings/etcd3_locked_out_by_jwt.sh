@@ -40,11 +40,11 @@ const etcd = spawn("./etcd", ["--data-dir", "data", "--log-level", "fatal"].conc
 ), { stdio: "inherit" });
 process.on("exit", () => etcd.kill("SIGKILL"));
 
-const nobody = new Etcd3({ hosts });
-while (!await nobody.put("ready").value("").exec().catch(() => false));
-const user = await nobody.user("root").create("secret");
+const anonymous = new Etcd3({ hosts });
+while (!await anonymous.put("ready").value("").exec().catch(() => false));
+const user = await anonymous.user("root").create("secret");
 await user.addRole("root");
-await nobody.auth.authEnable();
+await anonymous.auth.authEnable();
 
 const auth = { username: "root", password: "secret" };
 const [client, other] = [new Etcd3({ hosts, auth }), new Etcd3({ hosts, auth })];

@@ -51,14 +51,14 @@ fullTest("the documented commands start a three-node TLS cluster and write to it
   timeout: 180_000,
 }, () =>
   withSandbox(async (sandbox) => {
-    const [authority, certificate, client, start, put] = commands();
+    const [ca, certificate, client, start, put] = commands();
     const machine = new OneMachine(sandbox, await reservePorts(2 * NODES.length));
     const run = async (id: number, args: readonly string[]) => {
       const { code, stdout, stderr } = await sandbox.run(machine.argumentsFor(id, args));
       assert.equal(code, 0, `${args.join(" ")}: ${stderr}`);
       return stdout;
     };
-    await run(1, authority!);
+    await run(1, ca!);
     for (const id of NODES) await run(id, certificate!);
     await run(1, client!);
     const nodes = NODES.map((id): TestProcess => sandbox.flaredb(machine.argumentsFor(id, start!)));

@@ -83,7 +83,7 @@ class Trial {
     const end = await this.#ended;
     if (failure !== undefined) return verdictOn(failure);
     if (this.#timedOut) {
-      const message = `no answer within ${
+      const message = `no response within ${
         this.#limits.seedTimeoutMs / 1000
       } s after ${seeds} seeds`;
       return { kind: "unusable", message };

@@ -147,7 +147,7 @@ export class TortureCluster {
   }
 
   /** Data directories of the members. */
-  get folders(): string[] {
+  get directories(): string[] {
     return [...this.#members.values()].map(({ data }) => data);
   }
 
