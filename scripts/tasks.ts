@@ -6,6 +6,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { constants } from "node:os";
 import process from "node:process";
 
@@ -21,6 +22,9 @@ interface Task {
   readonly defaults?: readonly string[];
 }
 
+const DOC_PAGES = readdirSync(new URL("../docs", import.meta.url), { recursive: true })
+  .map((path) => `docs/${path}`).filter((path) => path.endsWith(".md"));
+
 const run = (...args: string[]): Step => ["run", "-A", ...args];
 
 /** The tasks of `deno.json` that have subcommands. */
@@ -33,7 +37,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       types: [["check", "--quiet", "."]],
       docs: [
         run("scripts/check/docs.ts"),
-        ["check", "--doc-only", "README.md", "docs/**/*.md"],
+        ["check", "--doc-only", "README.md", ...DOC_PAGES],
         ["test", "-A", "--doc", "--permit-no-files", "mod.ts", "src/"],
       ],
       exports: [run("scripts/check/exports.ts")],
