@@ -74,7 +74,8 @@ fullTest(
       ], command);
       assert.ok(!graph.external.includes("node:sqlite"), command);
       const bytes = graph.files.reduce((sum, path) => sum + read(path).length, 0);
-      assert.ok(bytes < 150_000, `${command} loads ${bytes} bytes`);
+      // The generated etcd descriptors account for about 45 KB.
+      assert.ok(bytes < 170_000, `${command} loads ${bytes} bytes`);
     }
   },
 );
