@@ -7,7 +7,12 @@
 import { Buffer } from "node:buffer";
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { type CallFailure, type CallLimits, Channel } from "../../grpc/client/mod.ts";
+import {
+  type CallFailure,
+  type CallLimits,
+  Channel,
+  malformedResponse,
+} from "../../grpc/client/mod.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import { certificateIsForHost, certificateNames } from "../../tls/mod.ts";
 import type { ApiMethod } from "../api/methods.ts";
@@ -39,7 +44,7 @@ export function attemptCall<Request, Response>(
       try {
         resolve(method.response.decode(message!));
       } catch (error) {
-        reject(error);
+        reject(toEtcdError(malformedResponse((error as Error).message), name, method.write));
       }
     });
   });

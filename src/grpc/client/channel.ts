@@ -58,7 +58,10 @@ export class Channel {
   readonly #address: string;
   readonly #tls: ConnectionOptions | undefined;
   #connection: ClientConnection | undefined;
+  /** The active connection, and replaced ones that may still have calls in flight. */
+  #connections: ClientConnection[] = [];
   #problem: ConnectionProblem | undefined;
+  #isClosed = false;
 
   /**
    * @param address `host:port`.
@@ -84,8 +87,10 @@ export class Channel {
    * the process alive meanwhile.
    */
   connect(): Promise<void> {
+    if (this.#isClosed) return Promise.reject(new Error("the channel is closed"));
     if (this.#connection === undefined || this.#connection.state === "closed") {
       this.#connection = new ClientConnection(this.#address, this.#tls);
+      this.#connections = [...this.#connections.filter((old) => !old.isDrained), this.#connection];
     }
     return this.#connection.settled.then((problem) => {
       this.#problem = problem;
@@ -93,9 +98,10 @@ export class Channel {
     });
   }
 
-  /** Closes the connection. Calls in flight fail. */
+  /** Closes the channel permanently. Calls in flight fail. */
   close(): void {
-    this.#connection?.destroy();
+    this.#isClosed = true;
+    for (const connection of this.#connections) connection.destroy();
   }
 
   /** Makes a unary call. `done` receives either a failure or the response. */
@@ -106,10 +112,10 @@ export class Channel {
     done: (failure: CallFailure | undefined, response?: Buffer) => void,
   ): void {
     if (!this.isReady) return done(NOT_SENT);
-    const { client } = this.#connection!;
+    const connection = this.#connection!;
     const metadata = requestMetadata(this.metadata, limits);
     let timeout: CallFailure | undefined;
-    const call = client.makeUnaryRequest(
+    const call = connection.client.makeUnaryRequest(
       path,
       asBuffer,
       asBuffer,
@@ -119,6 +125,7 @@ export class Channel {
         done(error ? timeout ?? callFailure(error) : undefined, response);
       },
     );
+    connection.track(call);
     this.#onDeadline(call, limits, () => {
       timeout = TIMED_OUT;
       call.cancel();
@@ -152,6 +159,7 @@ export class Channel {
       timeout = TIMED_OUT;
       call.cancel();
     };
+    connection.track(call);
     this.#onDeadline(call, limits, expire);
     limits.signal?.addEventListener("abort", cancel);
     try {

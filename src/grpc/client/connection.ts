@@ -36,6 +36,7 @@ export class ClientConnection {
   readonly #timer: ReturnType<typeof setTimeout>;
   #settle!: (problem: ConnectionProblem | undefined) => void;
   #isAccepted = false;
+  #callsInFlight = 0;
   #state: "connecting" | "ready" | "closed" = "connecting";
 
   constructor(address: string, tls: ConnectionOptions | undefined) {
@@ -67,6 +68,20 @@ export class ClientConnection {
     return this.#isAccepted;
   }
 
+  /** Whether the connection is closed and has no calls in flight. */
+  get isDrained(): boolean {
+    return this.#state === "closed" && this.#callsInFlight === 0;
+  }
+
+  /** Keeps a draining connection open until `call` has ended. */
+  track(call: ClientUnaryCall): void {
+    this.#callsInFlight++;
+    call.on("status", () => {
+      this.#callsInFlight--;
+      if (this.isDrained) this.#credentials.close();
+    });
+  }
+
   /** Sends a health check, which has no side effects. */
   probe(done: (error: ServiceError | null) => void): ClientUnaryCall {
     const path = "/grpc.health.v1.Health/Check";
@@ -79,6 +94,7 @@ export class ClientConnection {
     this.#state = "closed";
     clearTimeout(this.#timer);
     this.client.close();
+    if (this.isDrained) this.#credentials.close();
   }
 
   /** Closes the connection immediately. Calls in flight fail. */

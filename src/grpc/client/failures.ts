@@ -40,6 +40,11 @@ export const TIMED_OUT: CallFailure = localFailure(
   "timed out waiting for the response",
 );
 
+/** Returns the failure of a call whose response is invalid. Its outcome is unknown. */
+export function malformedResponse(reason: string): CallFailure {
+  return localFailure(GrpcStatus.UNKNOWN, `malformed response: ${reason}`);
+}
+
 const NEVER_STARTED = /^(Channel closed before call started|Failed to start HTTP\/2 stream)/;
 const INTERRUPTED = [
   /^(Connection dropped|Call cancelled|Cancelled on client)$/,
@@ -69,7 +74,7 @@ export function callFailure({ code, details }: StatusObject): CallFailure | unde
   }
   // grpc-js reports an unsupported compression without a code or details.
   if (!Number.isInteger(code) || MALFORMED.some((pattern) => pattern.test(details))) {
-    return localFailure(GrpcStatus.UNKNOWN, `malformed response: ${details || "cannot decode it"}`);
+    return malformedResponse(details || "cannot decode it");
   }
   return { status: code, details, notProcessed: false, isResponse: true };
 }

@@ -5,5 +5,10 @@
  */
 
 export { type CallLimits, Channel } from "./channel.ts";
-export type { CallFailure, ConnectionProblem, ConnectionProblemKind } from "./failures.ts";
+export {
+  type CallFailure,
+  type ConnectionProblem,
+  type ConnectionProblemKind,
+  malformedResponse,
+} from "./failures.ts";
 export { steadyNow } from "./steady_now.ts";

@@ -5,7 +5,7 @@ import { constants, createServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { EtcdClient } from "../../../src/etcd/client/mod.ts";
-import { type CallFailure, Channel } from "../../../src/grpc/client/mod.ts";
+import { type CallFailure, Channel, steadyNow } from "../../../src/grpc/client/mod.ts";
 import { frameOf } from "../../../src/grpc/server/frame.ts";
 import { GrpcStatus } from "../../../src/grpc/status.ts";
 
@@ -87,6 +87,7 @@ const { UNAVAILABLE, UNKNOWN } = GrpcStatus;
 const AMBIGUOUS: readonly (readonly [string, number, Handler])[] = [
   ["a lost connection", UNAVAILABLE, (_, socket) => socket.destroy()],
   ["an empty response", UNKNOWN, (stream) => respond(stream, [])],
+  ["a truncated response", UNKNOWN, (stream) => respond(stream, [frameOf(Uint8Array.of(10, 5))])],
   ["HTTP status 403", UNKNOWN, (stream) => stream.respond({ ":status": 403 }, { endStream: true })],
   ...(["CANCEL", "INTERNAL_ERROR", "ENHANCE_YOUR_CALM", "INADEQUATE_SECURITY"] as const).map(
     (code) => {
@@ -157,3 +158,44 @@ test("the receive window lets a distant server send 16 MiB per round trip", asyn
   });
   assert.deepEqual(texts, [String(16 * 2 ** 20)]);
 });
+
+function unary(channel: Channel, deadline: number): Promise<CallFailure | undefined> {
+  return new Promise((resolve) => channel.unary("/a/b", new Uint8Array(), { deadline }, resolve));
+}
+
+test("close() fails the calls on a connection that has been replaced", async () => {
+  const received = Promise.withResolvers<unknown>();
+  await withServer(received.resolve, async (address) => {
+    const channel = new Channel(address);
+    await channel.connect();
+    const pending = unary(channel, steadyNow() + 20_000);
+    await received.promise;
+    await unary(channel, steadyNow() + 50);
+    assert.equal(channel.isReady, false);
+    await channel.connect();
+    channel.close();
+    assert.equal((await pending)?.status, UNAVAILABLE);
+  });
+});
+
+test("a call completes on a connection that has been replaced", async () => {
+  const received = Promise.withResolvers<ServerHttp2Stream>();
+  await withServer(received.resolve, async (address) => {
+    const channel = new Channel(address);
+    await channel.connect();
+    const pending = unary(channel, Infinity);
+    const stream = await received.promise;
+    await unary(channel, steadyNow() + 50);
+    await channel.connect();
+    await respond(stream, [EMPTY]);
+    assert.equal(await pending, undefined);
+    channel.close();
+  });
+});
+
+test("a closed channel does not reconnect", () =>
+  withServer(() => {}, async (address) => {
+    const channel = new Channel(address);
+    channel.close();
+    await assert.rejects(channel.connect(), /the channel is closed/);
+  }));
