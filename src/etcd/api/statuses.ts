@@ -23,6 +23,7 @@ export const ETCD_STATUS_TEXTS = {
   },
   RESOURCE_EXHAUSTED: {
     responseTooLarge: "flaredb: the response is too large: use limit",
+    tooMuchKept: "flaredb: a transaction rewrites more than 32 MiB with ignore_value: split it",
     tooManyComparedKeys: "flaredb: a write transaction compares too many keys: narrow its ranges",
     noSpace: "etcdserver: mvcc: database space exceeded",
     tooManyRequests: "etcdserver: too many requests",

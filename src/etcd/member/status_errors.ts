@@ -28,6 +28,7 @@ const FAILURES: Readonly<Partial<Record<KvFailure["reason"], StatusError>>> = {
   "corrupt": EtcdStatus.corruptCluster,
   "compacted": EtcdStatus.compacted,
   "future-revision": EtcdStatus.futureRevision,
+  "too-much-kept": EtcdStatus.tooMuchKept,
   "too-many-compared": EtcdStatus.tooManyComparedKeys,
 };
 

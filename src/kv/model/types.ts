@@ -201,6 +201,7 @@ export type KvFailureReason =
   | "compacted"
   | "future-revision"
   | "too-many-compared"
+  | "too-much-kept"
   | AuthFailureReason;
 
 /** Result of a rejected command. It changes nothing and is identical on every member. */

@@ -41,6 +41,11 @@ export class ComparisonLimit {
   }
 }
 
+/** Whether a comparison loads the stored value, either to compare it or to verify the lease ID. */
+export function needsValue({ target }: Compare): boolean {
+  return target === CompareTarget.value || target === CompareTarget.lease;
+}
+
 /**
  * Evaluates a comparison as of `history` row `last`, stopping at the first key that fails.
  *
@@ -52,13 +57,12 @@ export function* evaluateCompare(
   last: number,
   limit: ComparisonLimit,
 ): IncrementalRead<boolean> {
-  const withValue = compare.target === CompareTarget.value;
   const range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
-    const version = versions.find(compare.key, last, withValue);
+    const version = versions.find(compare.key, last, needsValue(compare));
     return version === undefined ? absentHolds(compare) : pairHolds(compare, pairOf(version));
   }
-  const cursor = new RangeCursor(versions, range, last, withValue);
+  const cursor = new RangeCursor(versions, range, last, compare.target === CompareTarget.value);
   let isEmpty = true;
   while (!cursor.isDone) {
     for (const version of cursor.read()) {

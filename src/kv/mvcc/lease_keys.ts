@@ -17,11 +17,14 @@ export interface AttachedKey {
 
 const BEFORE_ALL: AttachedKey = { lease: -(2n ** 63n), key: NO_BYTES };
 
-/** Queries for the keys attached to leases. */
+/** Total key size at which a page ends. */
+const PAGE_BYTES = 256 * 1024;
+
+/** Queries for the keys attached to leases. Pages may be short; only an empty one marks the end. */
 export class AttachedKeys {
   readonly #path: string;
   readonly #ofLease: Query<readonly ["bytes", "integer"]>;
-  readonly #attached: Query<readonly ["long", "bytes", "integer"]>;
+  readonly #attached: Query<readonly ["bytes", "integer", "long"]>;
 
   constructor(database: Database) {
     this.#path = database.path;
@@ -31,24 +34,21 @@ export class AttachedKeys {
       ["bytes", "integer"],
     );
     this.#attached = database.query(
-      `SELECT CAST(c.lease AS TEXT), c.key, ${CURRENT_CORRUPTED} ` +
+      `SELECT c.key, ${CURRENT_CORRUPTED}, CAST(c.lease AS TEXT) ` +
         "FROM current c INDEXED BY current_lease " +
         "WHERE c.lease IS NOT NULL AND (c.lease, c.key) > (?, ?) ORDER BY c.lease, c.key LIMIT ?",
-      ["long", "bytes", "integer"],
+      ["bytes", "integer", "long"],
     );
   }
 
   /**
    * Returns the keys attached to a lease, in key order.
    *
-   * @param count Maximum number of keys, or -1 for all.
+   * @param count Maximum number of keys.
    * @param first Inclusive lower bound.
    */
   ofLease(lease: bigint, count: number, first: Uint8Array = NO_BYTES): Uint8Array[] {
-    return this.#ofLease.all(lease, first, count).map(([key, corrupt]) => {
-      if (corrupt !== 0) throw this.#corrupt();
-      return key;
-    });
+    return this.#page(this.#ofLease.iterate(lease, first, count)).map(([key]) => key);
   }
 
   /**
@@ -58,10 +58,22 @@ export class AttachedKeys {
    * @param after Last item of the previous page.
    */
   all(count: number, after: AttachedKey = BEFORE_ALL): AttachedKey[] {
-    return this.#attached.all(after.lease, after.key, count).map(([lease, key, corrupt]) => {
+    return this.#page(this.#attached.iterate(after.lease, after.key, count))
+      .map(([key, , lease]) => ({ lease: BigInt(lease), key }));
+  }
+
+  /** Verifies and collects rows until their keys fill a page. */
+  #page<Row extends readonly [Uint8Array, number, ...unknown[]]>(rows: Iterable<Row>): Row[] {
+    const page: Row[] = [];
+    let bytes = 0;
+    for (const row of rows) {
+      const [key, corrupt] = row;
       if (corrupt !== 0) throw this.#corrupt();
-      return { lease: BigInt(lease), key };
-    });
+      page.push(row);
+      bytes += key.length;
+      if (bytes >= PAGE_BYTES) break;
+    }
+    return page;
   }
 
   #corrupt(): KvCorruptError {

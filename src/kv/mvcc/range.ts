@@ -87,7 +87,9 @@ function findOne(
   size: ResponseSize,
 ): Found {
   const { key, keysOnly, countOnly } = request;
-  const version = versions.find(key, last, !keysOnly && !countOnly);
+  // Sorting by value returns the lease even with `keysOnly`.
+  const withValue = !countOnly && (!keysOnly || request.sortTarget === SortTarget.value);
+  const version = versions.find(key, last, withValue);
   if (version === undefined) return { pairs: [], more: false, count: 0 };
   size.add(responseBytes(version));
   const pairs = !countOnly && matchesFilters(version, request)
@@ -161,7 +163,7 @@ function* findSorted(
       size.add(version.value!.length);
     }
     pairs.push(toResponsePair(version, request));
-    if (pairs.length % (valuesLater ? LOADED_VALUES : CONVERTED_PAIRS) === 0) yield;
+    if (versions.meter.isSpent || pairs.length % CONVERTED_PAIRS === 0) yield;
   }
   return { pairs, more: passed > limit, count };
 }
@@ -174,9 +176,6 @@ function toResponsePair(version: Version, { keysOnly, sortTarget }: RangeRequest
   const pair = keyOnlyOf(version);
   return sortTarget === SortTarget.value ? { ...pair, lease: pairOf(version).lease } : pair;
 }
-
-/** Values loaded between yields. Kept small because each can be as large as a request. */
-const LOADED_VALUES = 16;
 
 /** Pairs converted between yields when no values need loading. */
 const CONVERTED_PAIRS = 4 * 1024;

@@ -6,7 +6,7 @@
  */
 
 import { KvReadError } from "../model/errors.ts";
-import { type KeyRange, successor } from "../model/key_range.ts";
+import type { KeyRange } from "../model/key_range.ts";
 import type { Version } from "./version_rows.ts";
 import type { VersionTable } from "./version_table.ts";
 
@@ -22,7 +22,7 @@ export function readAll<Result>(reading: IncrementalRead<Result>): Result {
 }
 
 /** Maximum rows per query. */
-const PAGE_ROWS = 256;
+export const PAGE_ROWS = 256;
 
 /** Total value size at which a chunk ends. */
 const CHUNK_BYTES = 256 * 1024;
@@ -32,7 +32,7 @@ export class RangeCursor {
   readonly #versions: VersionTable;
   readonly #last: number;
   readonly #withValues: boolean;
-  readonly #pageRows: number;
+  #pageRows: number;
   #rest: KeyRange | undefined;
   #rows: readonly Version[] = [];
   #next = 0;
@@ -62,7 +62,9 @@ export class RangeCursor {
     if (this.#next === this.#rows.length) this.#readPage();
     const found: Version[] = [];
     let bytes = 0;
+    const first = this.#next;
     while (this.#next < this.#rows.length && bytes < CHUNK_BYTES) {
+      if (this.#next > first && this.#versions.meter.isSpent) break;
       const version = this.#versions.versionAt(this.#rows[this.#next++], this.#last);
       if (version === undefined || version.version === 0) continue;
       // The lease ID and value share a checksum, so verifying the lease requires the value.
@@ -77,12 +79,12 @@ export class RangeCursor {
   #readPage(): void {
     const range = this.#rest;
     if (range === undefined) return;
-    const rows = this.#versions.newestOf(range, this.#last, this.#pageRows, this.#withValues);
-    this.#rows = rows;
+    const page = this.#versions.newestOf(range, this.#last, this.#pageRows, this.#withValues);
+    this.#rows = page.items;
     this.#next = 0;
-    this.#rest = rows.length < this.#pageRows
-      ? undefined
-      : { key: successor(rows[rows.length - 1].key), end: range.end };
+    this.#rest = page.rest;
+    // A caller that needs another page has met deleted keys, and more may follow.
+    this.#pageRows = Math.min(2 * this.#pageRows, PAGE_ROWS);
   }
 }
 
@@ -96,8 +98,8 @@ export function* countKeys(
   for (let rest = range;;) {
     const page = versions.countPage(rest, last);
     count += page.newer === 0 ? page.existing : yield* countOneByOne(versions, page.range, last);
-    if (page.next === undefined) return count;
-    rest = { key: page.next, end: range.end };
+    if (page.rest === undefined) return count;
+    rest = page.rest;
     yield;
   }
 }

@@ -126,7 +126,10 @@ class OutcomeReader {
       }
       case "txn": {
         const results: KvSuccess[] = [];
-        for (const nested of outcome.outcomes) results.push(yield* this.read(nested));
+        for (const nested of outcome.outcomes) {
+          if (this.#versions.meter.isSpent) yield;
+          results.push(yield* this.read(nested));
+        }
         const { revision, succeeded } = outcome;
         return { kind: "txn", revision, succeeded, results };
       }

@@ -12,7 +12,7 @@ import { AttachedKeys } from "./lease_keys.ts";
 import type { ColumnType, Row } from "../sqlite/columns.ts";
 import type { Database, Query, RowWriter } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
-import { compareBytes, type KeyRange } from "../model/key_range.ts";
+import { compareBytes, type KeyRange, successor } from "../model/key_range.ts";
 import { VersionCache } from "./version_cache.ts";
 import { currentSum, historyChecksum, historySum, keyChecksum } from "../sqlite/row_checksum.ts";
 import { NO_LEASE } from "../model/types.ts";
@@ -31,6 +31,14 @@ import {
   VERSION_TYPES,
   versionOf,
 } from "./version_rows.ts";
+import { ROW_BYTES, WorkMeter } from "./work_meter.ts";
+
+/** One page of a range scan. A page of deleted keys has no items, even before the end. */
+export interface Page<Item> {
+  readonly items: Item[];
+  /** Unvisited remainder of the range, or undefined after the last page. */
+  readonly rest: KeyRange | undefined;
+}
 
 /** Key counts for one page of a range. */
 export interface CountedPage {
@@ -40,14 +48,20 @@ export interface CountedPage {
   readonly existing: number;
   /** Number of keys modified after the revision being read, which need a history lookup. */
   readonly newer: number;
-  /** First key of the next page, or undefined for the last page. */
-  readonly next: Uint8Array | undefined;
+  /** Unvisited remainder of the range, or undefined after the last page. */
+  readonly rest: KeyRange | undefined;
 }
 
 /**
  * Largest value fetched with a page of rows. Larger values are loaded individually to bound memory.
  */
 const INLINE_VALUE_BYTES_MAX = 4 * 1024;
+
+/** Length above which a key ends its page, which bounds the bytes that one query visits. */
+const LONG_KEY_BYTES = 4 * 1024;
+
+/** Number of rows that SQLite passes over in the time it takes to return one. */
+const SCANNED_PER_ROW = 8;
 
 /** Number of `current` rows counted per query. */
 const COUNTED_ROWS = 8 * 1024;
@@ -64,8 +78,9 @@ const SINGLE_KEY_VALID =
   `c.version = h.version AND NOT ${CURRENT_CORRUPTED}))`;
 const FROM_SINGLE_KEY =
   "FROM history h WHERE h.sequence = (SELECT sequence FROM current WHERE key = ?)";
-/** Selects the value only for leased keys, where it is needed to verify the shared checksum. */
-const VALUE_OF_LEASE = "CASE WHEN h.lease IS NOT NULL THEN h.value END";
+const IS_INLINE = `length(h.value) <= ${INLINE_VALUE_BYTES_MAX}`;
+/** Selects the small value of a leased key, which is needed to verify the shared checksum. */
+const VALUE_OF_LEASE = `CASE WHEN h.lease IS NOT NULL AND ${IS_INLINE} THEN h.value END`;
 
 const WHOLE_ROW = `SELECT h.value, ${VERSION_SQL}, ${HISTORY_SUM_VALID}, NULL FROM history h`;
 const WHOLE_ROW_TYPES = ["bytes", ...VERSION_TYPES] as const;
@@ -76,6 +91,10 @@ export class VersionTable {
   onAppend: ((row: HistoryRow) => void) | undefined;
   /** Lookup of the keys attached to leases. */
   readonly attached: AttachedKeys;
+  /** Work done by the current step of a read or an apply. */
+  readonly meter: WorkMeter;
+  /** Total size of the keys and values appended since the table was opened. */
+  appendedBytes = 0;
   readonly #database: Database;
   readonly #cache: VersionCache;
   readonly #history: RowWriter;
@@ -86,12 +105,14 @@ export class VersionTable {
   readonly #isCurrent: Query<readonly ["integer"]>;
   readonly #bySequence: Query<typeof VERSION_TYPES>;
   readonly #value: Query<readonly ["bytes"]>;
+  readonly #valueBytes: Query<readonly ["integer"]>;
   readonly #revision: Query<readonly ["integer", "integer", "integer"]>;
   readonly #row: Query<typeof WHOLE_ROW_TYPES>;
   readonly #ranges = new Map<string, unknown>();
 
   /** @param cacheBytes Approximate size of the latest-version cache. 0 disables the cache. */
-  constructor(database: Database, cacheBytes = 0) {
+  constructor(database: Database, cacheBytes = 0, meter: WorkMeter = new WorkMeter()) {
+    this.meter = meter;
     this.#database = database;
     this.#cache = new VersionCache(cacheBytes);
     this.attached = new AttachedKeys(database);
@@ -115,6 +136,7 @@ export class VersionTable {
       VERSION_TYPES,
     );
     this.#value = database.query("SELECT value FROM history WHERE sequence = ?", ["bytes"]);
+    this.#valueBytes = database.query(`SELECT length(h.value) ${FROM_SINGLE_KEY}`, ["integer"]);
     this.#row = database.query(`${WHOLE_ROW} WHERE h.sequence = ?`, WHOLE_ROW_TYPES);
     this.#revision = database.query(
       `SELECT h.sequence, h.revision, ifnull(${HISTORY_SUM_VALID}, 0) FROM history h ` +
@@ -129,6 +151,11 @@ export class VersionTable {
    */
   head(key: Uint8Array): Version | undefined {
     return this.#cache.get(key) ?? this.#read(key, this.#newestWithoutValue);
+  }
+
+  /** Returns the size of a key's latest value, or 0. Unverified, so only suitable for estimates. */
+  valueBytes(key: Uint8Array): number {
+    return this.#valueBytes.first(key)?.[0] ?? 0;
   }
 
   #read(key: Uint8Array, query: Query<typeof VERSION_TYPES>): Version | undefined {
@@ -159,6 +186,8 @@ export class VersionTable {
       ordinal: head === undefined ? 1 : head.ordinal + 1,
     };
     const checksum = this.#add(row);
+    this.meter.add(1, key.length + value.length);
+    this.appendedBytes += key.length + value.length;
     if (number === 0) this.#cache.delete(key);
     else {
       this.#cache.set({
@@ -231,10 +260,14 @@ export class VersionTable {
     return checksum;
   }
 
-  /** Returns a key's version as of `history` row `last`, or undefined if the key did not exist. */
+  /**
+   * Returns a key's version as of `history` row `last`, or undefined if the key did not exist. The
+   * lease ID shares the value's checksum, so callers that use the lease must set `withValue`.
+   */
   find(key: Uint8Array, last: number, withValue: boolean): Version | undefined {
     const newest = this.#cache.get(key) ??
       this.#read(key, withValue ? this.#newest : this.#newestWithoutValue);
+    this.meter.add(1, key.length + (withValue ? newest?.value?.length ?? 0 : 0));
     if (newest === undefined) return undefined;
     const found = this.versionAt(newest, last);
     if (found === undefined || found.version === 0) return undefined;
@@ -253,46 +286,66 @@ export class VersionTable {
     return undefined;
   }
 
-  /** Returns the first `count` live keys of a range, in key order. */
-  newestKeys(range: KeyRange, count: number): Uint8Array[] {
+  /**
+   * Splits off the start of a range, so that a query on it visits a bounded number of rows and
+   * bytes. Tombstones count as rows.
+   */
+  #split(range: KeyRange, rowsMax: number): { page: KeyRange; rest: KeyRange | undefined } {
+    const rows = Math.min(rowsMax, Math.ceil(this.meter.stepBytes / ROW_BYTES * SCANNED_PER_ROW));
+    const keys = `SELECT c.key FROM current c ${WHERE}`;
+    const firstKey = (select: string, tail: string) =>
+      this.#rangeQuery(select, tail, range, ["bytes"]).first(...bounds(range), rows)?.[0];
+    // The unary plus keeps SQLite from preparing the statement again for each bound limit.
+    const long = firstKey(
+      `SELECT key FROM (${keys}`,
+      `ORDER BY c.key LIMIT +?) WHERE length(key) > ${LONG_KEY_BYTES} LIMIT 1`,
+    );
+    const next = long ? successor(long) : firstKey(keys, "ORDER BY c.key LIMIT 1 OFFSET +?");
+    this.meter.add(rows / SCANNED_PER_ROW, next?.length);
+    if (next === undefined) return { page: range, rest: undefined };
+    return { page: { key: range.key, end: next }, rest: { key: next, end: range.end } };
+  }
+
+  /** Returns the live keys among the first `rowsMax` rows of a range, in key order. */
+  liveKeys(range: KeyRange, rowsMax: number): Page<Uint8Array> {
+    const { page, rest } = this.#split(range, rowsMax);
     // Include corrupt rows, so that reading them reports the corruption.
-    const rest = `AND (c.version > 0 OR ${CURRENT_CORRUPTED}) ORDER BY c.key LIMIT ?`;
-    const query = this.#rangeQuery(`SELECT c.key FROM current c ${WHERE}`, rest, range, ["bytes"]);
-    return query.all(...bounds(range), count).map(([key]) => key);
+    const live = `AND (c.version > 0 OR ${CURRENT_CORRUPTED}) ORDER BY c.key`;
+    const query = this.#rangeQuery(`SELECT c.key FROM current c ${WHERE}`, live, page, ["bytes"]);
+    return { items: query.all(...bounds(page)).map(([key]) => key), rest };
   }
 
   /**
-   * Returns the latest versions of the first keys in a range, including tombstones. With
-   * `withValues`, small values of versions at or before row `last` are preloaded.
-   *
-   * @param rows Page size. A shorter result marks the end of the range.
+   * Returns the latest versions among the first `rowsMax` rows of a range, except for tombstones at
+   * or before row `last`. With `withValues`, small values at or before that row are preloaded.
    */
-  newestOf(range: KeyRange, last: number, rows: number, withValues: boolean): Version[] {
-    const inline = `length(h.value) <= ${INLINE_VALUE_BYTES_MAX}`;
+  newestOf(range: KeyRange, last: number, rowsMax: number, withValues: boolean): Page<Version> {
+    const { page, rest } = this.#split(range, rowsMax);
     const value = withValues
-      ? `CASE WHEN c.sequence <= ? AND ${inline} THEN h.value END`
-      : `CASE WHEN c.sequence <= ? AND h.lease IS NOT NULL AND ${inline} THEN h.value END`;
+      ? `CASE WHEN c.sequence <= ? AND ${IS_INLINE} THEN h.value END`
+      : `CASE WHEN c.sequence <= ? AND h.lease IS NOT NULL AND ${IS_INLINE} THEN h.value END`;
     // LEFT JOIN makes a missing `history` row show up as corruption instead of a missing key.
     const query = this.#rangeQuery(
       `SELECT ${VERSION_SQL}, ${NEWEST_VALID}, ${value} ` +
         `FROM current c LEFT JOIN history h ON h.sequence = c.sequence ${WHERE}`,
-      "ORDER BY c.key LIMIT ?",
-      range,
+      `AND (c.version > 0 OR c.sequence > ? OR ${CURRENT_CORRUPTED}) ORDER BY c.key`,
+      page,
       VERSION_TYPES,
     );
-    const { path } = this.#database;
-    return query.all(last, ...bounds(range), rows).map((row) =>
-      versionOf(row, path, CORRUPTED_NEWEST)
-    );
+    const rows = query.all(last, ...bounds(page), last);
+    return { items: rows.map((row) => this.#visit(row, CORRUPTED_NEWEST)), rest };
+  }
+
+  /** Decodes a row and charges it to the meter. */
+  #visit(row: Row<typeof VERSION_TYPES>, name?: string): Version {
+    const version = versionOf(row, this.#database.path, name);
+    this.meter.add(1, version.key.length + (version.value?.length ?? 0));
+    return version;
   }
 
   /** Counts the first page of keys in a range, as of `history` row `last`. */
   countPage(range: KeyRange, last: number): CountedPage {
-    const offset = `ORDER BY c.key LIMIT 1 OFFSET ${COUNTED_ROWS}`;
-    const [next] =
-      this.#rangeQuery(`SELECT c.key FROM current c ${WHERE}`, offset, range, ["bytes"])
-        .first(...bounds(range)) ?? [];
-    const page = { key: range.key, end: next ?? range.end };
+    const { page, rest } = this.#split(range, COUNTED_ROWS);
     const query = this.#rangeQuery(
       "SELECT total(c.version > 0 AND c.sequence <= ?), total(c.sequence > ?), " +
         `total(${CURRENT_CORRUPTED}) FROM current c ${WHERE}`,
@@ -302,7 +355,7 @@ export class VersionTable {
     );
     const [existing, newer, corruptRows] = query.first(last, last, ...bounds(page))!;
     if (corruptRows !== 0) this.#corrupt(`${corruptRows} rows of current fail their checksums`);
-    return { range: page, existing, newer, next };
+    return { range: page, existing, newer, rest };
   }
 
   /** Binary-searches rows up to `last` for the last `history` row at or before `revision`. */
@@ -335,7 +388,7 @@ export class VersionTable {
   /** Reads a version by sequence number, or returns undefined if the row does not exist. */
   version(sequence: number): Version | undefined {
     const row = this.#bySequence.first(sequence);
-    return row && versionOf(row, this.#database.path);
+    return row && this.#visit(row);
   }
 
   /** Reads a version by sequence number. A missing row is reported as corruption. */
@@ -348,6 +401,7 @@ export class VersionTable {
     if (version.value !== undefined) return;
     const [value] = this.#value.first(version.sequence) ?? [];
     if (value === undefined) return this.#missing(version.sequence);
+    this.meter.add(1, value.length);
     setValue(version, value, this.#database.path);
   }
 
@@ -364,7 +418,8 @@ export class VersionTable {
   }
 
   #wholeRow([value, ...columns]: Row<typeof WHOLE_ROW_TYPES>): HistoryRow {
-    const version = versionOf(columns, this.#database.path);
+    const version = this.#visit(columns);
+    this.meter.add(0, value.length);
     setValue(version, value, this.#database.path);
     return { ...version, value, lease: leaseFromColumn(version.lease) };
   }

@@ -10,6 +10,9 @@ import type { Database, Statement } from "../sqlite/database.ts";
 import { type Meta, metaRow, WRITE_META } from "../sqlite/schema.ts";
 import type { StoreLimits } from "./options.ts";
 
+/** Rows that an early commit counts as, since it adds pages to the WAL however little changed. */
+const EARLY_COMMIT_ROWS = 8;
+
 /** Cumulative write counters at a point in time. */
 interface WriteTotals {
   readonly rows: number;
@@ -61,8 +64,19 @@ export class CommitPolicy {
   add(bytes: number, changes = 0): void {
     this.#bytes += bytes;
     this.#changes += changes;
-    const { commitRows, commitBytes, checkpointRows, checkpointBytes } = this.#limits;
+    const { commitRows, commitBytes } = this.#limits;
     if (!this.#reachedThreshold(this.#committed, commitRows, commitBytes)) return;
+    this.#commitAndCheckpointIfDue();
+  }
+
+  /** Commits before the threshold is reached, so that other connections see all applied batches. */
+  commitEarly(): void {
+    this.#changes += EARLY_COMMIT_ROWS;
+    this.#commitAndCheckpointIfDue();
+  }
+
+  #commitAndCheckpointIfDue(): void {
+    const { checkpointRows, checkpointBytes } = this.#limits;
     this.commit();
     if (this.#reachedThreshold(this.#checkpointed, checkpointRows, checkpointBytes)) {
       this.checkpoint();

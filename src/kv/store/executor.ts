@@ -11,9 +11,9 @@ import { ANONYMOUS } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import { ComparisonLimit, evaluateCompare } from "../mvcc/comparison.ts";
-import { keyRangeOf, successor } from "../model/key_range.ts";
+import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
-import { readAll } from "../mvcc/range_cursor.ts";
+import { PAGE_ROWS } from "../mvcc/range_cursor.ts";
 import type { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import {
@@ -38,15 +38,19 @@ import {
 import { rangeRequest } from "../model/requests.ts";
 import { leaseFromColumn } from "../mvcc/version_rows.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
+import type { WorkMeter } from "../mvcc/work_meter.ts";
 
 /**
- * Maximum number of keys that one command may compare, since comparisons block the apply loop. Not
- * configurable, because all members must reach the same result.
+ * Maximum number of live keys that one command may compare, since later writes wait for it. Not
+ * configurable and blind to tombstones, because all members must reach the same result.
  */
 export const COMPARED_KEYS_MAX = 4_096;
 
-/** Number of keys or leases that a command modifies between yields. */
-const KEYS_PER_STEP = 64;
+/**
+ * Maximum total size of the values that one transaction may rewrite with `ignoreValue`, which the
+ * request size does not bound. Not configurable, because all members must reach the same result.
+ */
+export const KEPT_BYTES_MAX: number = 32 * 1024 * 1024;
 
 /** Failure messages for commands blocked by an alarm. */
 const ALARM_MESSAGES = {
@@ -60,6 +64,7 @@ export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undef
 /** Executes commands sequentially within the caller's database transaction. */
 export class Executor {
   readonly #versions: VersionTable;
+  readonly #meter: WorkMeter;
   readonly #meta: Meta;
   readonly #leases: LeaseTable;
   readonly #alarms: AlarmTable;
@@ -83,12 +88,13 @@ export class Executor {
     this.#access = access;
     this.#onHash = onHash;
     this.#versions = versions;
+    this.#meter = versions.meter;
     this.#meta = meta;
     this.#leases = leases;
     this.#alarms = alarms;
   }
 
-  /** Executes a command, yielding periodically if it modifies many keys. */
+  /** Executes a command, yielding whenever the work meter is spent. */
   *execute(
     command: CommandWithCaller | CommandRejection,
     entry: { term: number; index: number },
@@ -181,7 +187,8 @@ export class Executor {
     for (let at = 0; at < ids.length; at++) {
       const lease = this.#leases.all.get(ids[at]);
       if (lease !== undefined) this.#leases.write(ids[at], { ...lease, renewedIndex });
-      if (at % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
+      this.#meter.add(1);
+      if (this.#meter.isSpent) yield;
     }
     return this.#done();
   }
@@ -197,7 +204,7 @@ export class Executor {
 
   *#revokeLease(id: bigint): Execution {
     if (!this.#leases.all.has(id)) return this.#noLease(id);
-    yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_PER_STEP, after));
+    yield* this.#deleteAttached(id);
     this.#leases.delete(id);
     return this.#done();
   }
@@ -235,7 +242,7 @@ export class Executor {
     const revision = this.#meta.revision + 1;
     // The key may be missing if an earlier operation in this transaction deleted it.
     const kept = request.ignoreValue || request.ignoreLease
-      ? this.#versions.find(key, this.#meta.sequence, request.ignoreValue)
+      ? this.#versions.find(key, this.#meta.sequence, true)
       : undefined;
     const head = this.#versions.head(key);
     const exists = head !== undefined && head.version > 0;
@@ -258,33 +265,46 @@ export class Executor {
     const range = keyRangeOf(key, rangeEnd);
     const deleted = range === undefined
       ? Number(this.#delete(key))
-      : yield* this.#deleteAll((after = range.key) =>
-        this.#versions.newestKeys({ key: after, end: range.end }, KEYS_PER_STEP)
-      );
+      : yield* this.#deleteWithin(range);
     const previous = prevKv && deleted > 0
       ? { ...before, request: rangeRequest({ key, rangeEnd }) }
       : undefined;
     return { kind: "delete-range", revision: this.#revision(), deleted, previous };
   }
 
-  /**
-   * Deletes keys in order and returns the number deleted.
-   *
-   * @param next Returns the next page of keys, starting at `first` if given. An empty page ends the
-   * deletion.
-   */
-  *#deleteAll(next: (first?: Uint8Array) => Uint8Array[]): Execution<number> {
+  /** Deletes the keys of a range one page at a time, and returns the number deleted. */
+  *#deleteWithin(range: KeyRange | undefined): Execution<number> {
     let deleted = 0;
-    for (let keys = next(); keys.length > 0; keys = next(successor(keys[keys.length - 1]))) {
-      for (const key of keys) {
-        if (this.#delete(key)) deleted++;
-      }
-      yield;
+    while (range !== undefined) {
+      if (this.#meter.isSpent) yield;
+      const { items, rest } = this.#versions.liveKeys(range, PAGE_ROWS);
+      deleted += yield* this.#deleteAll(items);
+      range = rest;
+    }
+    return deleted;
+  }
+
+  /** Deletes the keys attached to a lease one page at a time. */
+  *#deleteAttached(id: bigint): Execution<void> {
+    for (let first: Uint8Array = NO_BYTES;;) {
+      const keys = this.#versions.attached.ofLease(id, PAGE_ROWS, first);
+      if (keys.length === 0) return;
+      yield* this.#deleteAll(keys);
+      first = successor(keys[keys.length - 1]);
+    }
+  }
+
+  *#deleteAll(keys: readonly Uint8Array[]): Execution<number> {
+    let deleted = 0;
+    for (const key of keys) {
+      if (this.#meter.isSpent) yield;
+      if (this.#delete(key)) deleted++;
     }
     return deleted;
   }
 
   #delete(key: Uint8Array): boolean {
+    this.#meter.add(1, key.length);
     const head = this.#versions.head(key);
     if (head === undefined || head.version === 0) return false;
     this.#versions.append(++this.#meta.sequence, {
@@ -317,35 +337,57 @@ export class Executor {
   *#transaction(request: TxnRequest): Execution {
     const path: boolean[] = [];
     try {
-      this.#compareAll(request, path, new ComparisonLimit(COMPARED_KEYS_MAX));
+      yield* this.#compareAll(request, path, new ComparisonLimit(COMPARED_KEYS_MAX));
     } catch (error) {
       if (!(error instanceof KvReadError)) throw error;
       return this.#failure("too-many-compared", error.message);
     }
-    const failure = this.#checkBranch(request, path.values());
+    const failure = yield* this.#checkBranch(request, path.values(), { bytes: 0 });
     return failure ?? (yield* this.#runBranch(request, path.values()));
   }
 
   /** Evaluates the comparisons depth-first and appends each branch decision to `path`. */
-  #compareAll(request: TxnRequest, path: boolean[], limit: ComparisonLimit): void {
-    const succeeded = request.compare.every((compare) =>
-      readAll(evaluateCompare(this.#versions, compare, this.#meta.sequence, limit))
-    );
+  *#compareAll(request: TxnRequest, path: boolean[], limit: ComparisonLimit): Execution<void> {
+    // Decoding and authorization have visited both branches.
+    this.#meter.add(request.compare.length + request.success.length + request.failure.length);
+    let succeeded = true;
+    for (const compare of request.compare) {
+      if (this.#meter.isSpent) yield;
+      succeeded = yield* evaluateCompare(this.#versions, compare, this.#meta.sequence, limit);
+      if (!succeeded) break;
+    }
     path.push(succeeded);
     for (const operation of succeeded ? request.success : request.failure) {
-      if (operation.kind === "txn") this.#compareAll(operation.request, path, limit);
+      if (operation.kind === "txn") yield* this.#compareAll(operation.request, path, limit);
     }
   }
 
-  #checkBranch(request: TxnRequest, path: Iterator<boolean>): KvFailure | undefined {
+  /** @param kept Running total for {@linkcode KEPT_BYTES_MAX}. */
+  *#checkBranch(
+    request: TxnRequest,
+    path: Iterator<boolean>,
+    kept: { bytes: number },
+  ): Execution<KvFailure | undefined> {
     const operations = path.next().value === true ? request.success : request.failure;
     for (const operation of operations) {
+      if (this.#meter.isSpent) yield;
       const failure = operation.kind === "txn"
-        ? this.#checkBranch(operation.request, path)
-        : this.#checkOperation(operation);
+        ? yield* this.#checkBranch(operation.request, path, kept)
+        : this.#checkOperation(operation) ?? this.#checkKept(operation, kept);
       if (failure !== undefined) return failure;
     }
     return undefined;
+  }
+
+  #checkKept(operation: TxnOperation, kept: { bytes: number }): KvFailure | undefined {
+    if (operation.kind !== "put" || !operation.request.ignoreValue) return undefined;
+    const { value } = this.#versions.find(operation.request.key, this.#meta.sequence, true)!;
+    kept.bytes += value!.length;
+    if (kept.bytes <= KEPT_BYTES_MAX) return undefined;
+    return this.#failure(
+      "too-much-kept",
+      `Cannot rewrite more than ${KEPT_BYTES_MAX} bytes with ignoreValue: split the transaction`,
+    );
   }
 
   #checkOperation(operation: TxnOperation): KvFailure | undefined {
@@ -368,6 +410,7 @@ export class Executor {
     const succeeded = path.next().value === true;
     const outcomes: OutcomeSuccess[] = [];
     for (const operation of succeeded ? request.success : request.failure) {
+      if (this.#meter.isSpent) yield;
       outcomes.push(yield* this.#runOperation(operation, path));
     }
     return { kind: "txn", revision: this.#revision(), succeeded, outcomes };

@@ -27,12 +27,11 @@ import type { RaftError } from "../../raft/mod.ts";
 import type { AuthState, Login } from "../model/auth_messages.ts";
 import type { Caller } from "../model/caller.ts";
 import { checkStored } from "../verify/consistency.ts";
-import { decodeCommand } from "../model/command_codec.ts";
 import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
 import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
 import type { Execution } from "./executor.ts";
-import { isLargeBatch } from "./write_estimate.ts";
+import { BatchEstimate } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
 import { readAll } from "../mvcc/range_cursor.ts";
 import { installRestoreFile, removeRestoreFile, writeRestoreFile } from "../snapshot/restore.ts";
@@ -47,9 +46,6 @@ import { WatchDispatcher } from "../watch/dispatcher.ts";
 
 /** File name of the key-value database in the data directory. */
 export const KV_FILE = "kv.db";
-
-/** Time spent applying a large batch per event loop turn, in milliseconds. */
-const SLICE_MS = 2;
 
 /** Time after a serializable read during which more are expected, in milliseconds. */
 const READS_EXPECTED_MS = 60_000;
@@ -233,12 +229,16 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#tables.database.size();
   }
 
+  /** Returns the size of a key's latest value in bytes, or 0 if the key does not exist. */
+  valueBytes(key: Uint8Array): number {
+    return this.#database.read(({ versions }) => versions.valueBytes(key));
+  }
+
   /**
    * Applies a batch and returns one outcome per command. A rejected command yields a `KvFailure`.
    *
-   * A batch that deletes or renews more than 1,000 keys or leases is applied in time slices and
-   * returns a promise. Until it resolves, reads see the previous state and no other batch may be
-   * applied.
+   * A long batch yields after each {@linkcode KvStoreOptions.stepBytes} of work and returns a
+   * promise. Until it resolves, reads see the previous keys and no other batch may be applied.
    *
    * @throws KvUsageError if the batch does not come after `lastApplied()`.
    * @throws KvStorageError or KvCorruptError on a database failure or corrupt row. The store is
@@ -248,10 +248,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.#expectIdle("apply");
     this.#checkOrder(batch);
     return this.#database.guard("apply", () => {
-      const commands = batch.commands.map(({ bytes }) => decodeCommand(bytes));
-      const execution = this.#tables.execute(batch, commands);
-      if (isLargeBatch(this.#tables.versions, commands)) return this.#applyIncrementally(execution);
-      this.#tables.commitPolicy.begin();
+      const { versions, commitPolicy } = this.#tables;
+      const { decoded, isSmall } = new BatchEstimate(versions, batch.commands);
+      const execution = this.#tables.execute(batch, decoded);
+      if (!isSmall) return this.#applyIncrementally(execution);
+      commitPolicy.begin();
       const results = readAll(execution);
       this.#maintenance.wake();
       return results;
@@ -259,31 +260,44 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   }
 
   /**
-   * Applies a large batch in time slices. Concurrent reads see the previous state: the revision
-   * counters advance only at the end, and other connections see only the last commit.
+   * Applies a batch one step per event loop turn. Concurrent reads see the previous keys: the
+   * revision counters advance only at the end, and other connections see only the last commit.
    */
-  async #applyIncrementally(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
-    this.#tables.commitPolicy.commit();
+  #applyIncrementally(execution: Execution<KvOutcome[]>): KvOutcome[] | Promise<KvOutcome[]> {
+    this.#tables.commitPolicy.commitEarly();
     this.#tables.commitPolicy.begin();
-    this.#database.isApplying = true;
     this.#watchers.hold();
+    const results = this.#step(execution);
+    if (results !== undefined) return results;
+    const applying = this.#remainingSteps(execution);
+    this.#database.applying = applying.catch(() => {});
+    return applying;
+  }
+
+  async #remainingSteps(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
     try {
       for (;;) {
-        const end = this.#clock.now() + SLICE_MS;
-        const step = this.#database.guard("apply", () => {
-          let done = execution.next();
-          while (done.done !== true && this.#clock.now() < end) done = execution.next();
-          return done;
-        });
-        if (step.done === true) return step.value;
         await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
         this.#database.expectOpen("apply");
+        const results = this.#database.guard("apply", () => this.#step(execution));
+        if (results !== undefined) return results;
       }
     } finally {
-      this.#database.isApplying = false;
-      this.#watchers.release();
-      this.#maintenance.wake();
+      this.#database.applying = undefined;
     }
+  }
+
+  /**
+   * Runs one step, and returns the outcomes if it completed the batch. After a failure the watchers
+   * stay paused, so that they never receive part of a revision.
+   */
+  #step(execution: Execution<KvOutcome[]>): KvOutcome[] | undefined {
+    let step = execution.next();
+    while (step.done !== true && !this.#tables.versions.meter.isSpent) step = execution.next();
+    if (step.done !== true) return undefined;
+    this.#watchers.release();
+    this.#maintenance.wake();
+    return step.value;
   }
 
   #readInBackground(read: () => void): boolean {

@@ -22,8 +22,8 @@ export class LiveDatabase {
   /** The database's tables. Replaced when a snapshot is restored. */
   tables!: StoreTables;
   status: "open" | "restoring" | "failed" | "closed" = "open";
-  /** Whether a large batch is being applied incrementally. That batch owns the open transaction. */
-  isApplying = false;
+  /** Resolves when the batch that has yielded ends. Undefined if there is none. Never rejects. */
+  applying: Promise<unknown> | undefined;
   readonly #readers = new Set<Database>();
   #reportFailure!: (error: RaftError) => void;
   /** Resolves with the cause when the database fails. Never rejects. */
@@ -31,6 +31,11 @@ export class LiveDatabase {
 
   constructor(path: string) {
     this.path = path;
+  }
+
+  /** Whether a batch is partly applied. That batch owns the open transaction. */
+  get isApplying(): boolean {
+    return this.applying !== undefined;
   }
 
   /** The tables, or undefined if the store is restoring, failed or closed. */
@@ -161,10 +166,11 @@ export class LiveDatabase {
   }
 
   /**
-   * Runs `action`. A SQLite error or corruption permanently fails the store; other errors
-   * propagate.
+   * Runs `action` as one step of work. A SQLite error or corruption permanently fails the store;
+   * other errors propagate.
    */
   guard<T>(operation: string, action: () => T): T {
+    this.tables.versions.meter.startStep();
     try {
       return action();
     } catch (cause) {

@@ -115,9 +115,10 @@ export class Maintenance {
     return result;
   }
 
-  /** Yields the event loop to other work. */
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(PAUSE_MS, resolve));
+  /** Yields the event loop. Resumes between batches, so that long ones cannot starve maintenance. */
+  async #pause(): Promise<void> {
+    await new Promise<void>((resolve) => void this.#clock.after(PAUSE_MS, resolve));
+    await this.#database.applying;
   }
 
   async #purge(): Promise<void> {

@@ -21,7 +21,7 @@ export interface KvStoreOptions {
    */
   readonly commitRows?: number;
   /**
-   * Applied command bytes that trigger a commit.
+   * Applied bytes that trigger a commit.
    *
    * @default 4 MiB
    */
@@ -33,7 +33,7 @@ export interface KvStoreOptions {
    */
   readonly checkpointRows?: number;
   /**
-   * Applied command bytes that trigger a checkpoint.
+   * Applied bytes that trigger a checkpoint.
    *
    * @default 16 MiB
    */
@@ -44,6 +44,13 @@ export interface KvStoreOptions {
    * @default 64 MiB
    */
   readonly cacheBytes?: number;
+  /**
+   * Work after which a long read or apply yields the event loop: the bytes of the keys and values
+   * that it visits, plus 1 KiB per row. Never affects results.
+   *
+   * @default 1 MiB
+   */
+  readonly stepBytes?: number;
   /**
    * Maximum size of `kv.db` in bytes, rounded down to 4096-byte pages. Exceeding it permanently
    * fails the store with `KV_STORAGE`.
@@ -74,6 +81,7 @@ const DEFAULTS: StoreLimits = {
   checkpointRows: 16_384,
   checkpointBytes: 16 * 1024 * 1024,
   cacheBytes: 64 * 1024 * 1024,
+  stepBytes: 1024 * 1024,
   databaseBytesMax: 0xfffffffe * 4096,
 };
 

@@ -15,7 +15,7 @@ import { keyOnlyOf, pairOf } from "../mvcc/version_rows.ts";
 /** Maximum number of keys per chunk. */
 const CHUNK_KEYS_MAX = 1_000;
 
-/** Total value size at which a chunk ends. */
+/** Total key and value size at which a chunk ends. */
 const CHUNK_BYTES = 512 * 1024;
 
 /** A cursor that reads a key range in chunks. */
@@ -78,13 +78,15 @@ export class RangeChunks {
     if (this.#rest === undefined) return [];
     const last = versions.rowAt(this.revision, meta.sequence);
     const keys = Math.min(count, this.#keys);
-    // Fetch one extra key to detect the end of the range.
-    const newest = versions.newestOf(this.#rest, last, keys + 1, withValues);
+    const { items: newest, rest } = versions.newestOf(this.#rest, last, keys, withValues);
     const found: KeyValue[] = [];
     let [read, bytes] = [0, 0];
-    for (; read < Math.min(keys, newest.length) && bytes < CHUNK_BYTES; read++) {
+    // The page is already loaded, so only further lookups count against the step.
+    versions.meter.startStep();
+    for (; read < newest.length && bytes < CHUNK_BYTES && !versions.meter.isSpent; read++) {
       const version = versions.versionAt(newest[read], last);
       if (version === undefined || version.version === 0) continue;
+      bytes += version.key.length;
       if (withValues) {
         versions.loadValue(version);
         bytes += version.value!.length;
@@ -92,8 +94,8 @@ export class RangeChunks {
       found.push(withValues ? pairOf(version) : keyOnlyOf(version));
     }
     const next = newest[read]?.key;
-    this.#rest = next && { key: next, end: this.#rest.end };
-    this.#keys = Math.min(2 * read, CHUNK_KEYS_MAX);
+    this.#rest = next ? { key: next, end: this.#rest.end } : rest;
+    this.#keys = Math.min(2 * (next ? read : keys), CHUNK_KEYS_MAX);
     return found;
   }
 }

@@ -8,7 +8,11 @@ import type { Histogram } from "../../base/histogram.ts";
 import type { ApplyBatch } from "../../node/contract/state_machine.ts";
 import { Access, type AccessListener } from "../auth/access.ts";
 import { AuthTable } from "../auth/table.ts";
-import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
+import {
+  type CommandRejection,
+  type CommandWithCaller,
+  decodeCommand,
+} from "../model/command_codec.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { type Execution, Executor } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
@@ -17,6 +21,7 @@ import { type Meta, readMeta, readRecords, recordRow, WRITE_RECORD } from "../sq
 import type { StoreLimits } from "./options.ts";
 import type { KvHash, KvOutcome } from "../model/types.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
+import { WorkMeter } from "../mvcc/work_meter.ts";
 import { CommitPolicy } from "./commit_policy.ts";
 
 /** Listener for applied changes. Its methods must not throw. */
@@ -56,7 +61,11 @@ export class StoreTables {
   ) {
     this.database = database;
     this.meta = readMeta(database);
-    this.versions = new VersionTable(database, limits.cacheBytes / 2);
+    this.versions = new VersionTable(
+      database,
+      limits.cacheBytes / 2,
+      new WorkMeter(limits.stepBytes),
+    );
     this.leases = new LeaseTable(database, listener.leaseChanged);
     this.alarms = new AlarmTable(database);
     this.auth = new AuthTable(database);
@@ -77,19 +86,27 @@ export class StoreTables {
     );
   }
 
-  /** Executes a batch incrementally. `meta` is updated only when the batch completes. */
+  /**
+   * Executes a batch incrementally. `meta` is updated only when the batch completes.
+   *
+   * @param decoded The leading commands of the batch that are already decoded.
+   */
   *execute(
     batch: ApplyBatch,
-    commands: readonly (CommandWithCaller | CommandRejection)[],
+    decoded: readonly (CommandWithCaller | CommandRejection)[],
   ): Execution<KvOutcome[]> {
     const meta = Object.assign(this.#nextMeta, this.meta);
     const results: KvOutcome[] = [];
     let bytes = 0;
-    for (const [at, command] of commands.entries()) {
-      const entry = batch.commands[at];
+    const { meter, appendedBytes } = this.versions;
+    for (const [at, entry] of batch.commands.entries()) {
+      if (meter.isSpent) yield;
+      meter.add(1, entry.bytes.length);
       bytes += entry.bytes.length;
-      results.push(yield* this.#executor.execute(command, entry));
+      results.push(yield* this.#executor.execute(decoded[at] ?? decodeCommand(entry.bytes), entry));
     }
+    // Deletions and `ignoreValue` puts can write far more than their commands contain.
+    bytes = Math.max(bytes, this.versions.appendedBytes - appendedBytes);
     for (const [key, value] of batch.sessionChanges?.(results) ?? []) {
       this.#writeNodeState(key, value);
       bytes += value?.length ?? 0;

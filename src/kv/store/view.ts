@@ -210,7 +210,7 @@ export class StoreView {
       this.#requireLease("read", id);
       const page = this.#readAttached((keys) => keys.ofLease(id, KEYS_PER_STEP, first));
       for (const key of page) keys.push(key);
-      if (page.length < KEYS_PER_STEP) return keys;
+      if (page.length === 0) return keys;
       yield;
     }
   }
@@ -246,7 +246,7 @@ export class StoreView {
         this.#access.requireKeys(this.#caller, "read", { key, rangeEnd: NO_BYTES });
       }
       yield;
-    } while (page.length === KEYS_PER_STEP);
+    } while (page.length > 0);
   }
 
   /** Whether the caller may renew a lease, which requires write permission on all its keys. */

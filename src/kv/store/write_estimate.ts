@@ -1,62 +1,91 @@
 /**
- * Estimates how many keys a batch modifies, so that large batches can be applied incrementally
- * without blocking the event loop.
+ * Estimates the cost of commands before they run. No estimate scans a range or affects an outcome.
  *
  * @module
  */
 
-import type { CommandRejection } from "../model/command_codec.ts";
-import { keyRangeOf } from "../model/key_range.ts";
-import type { KvCommand, TxnOperation } from "../model/types.ts";
+import type { LogCommand } from "../../node/contract/state_machine.ts";
+import {
+  type CommandRejection,
+  type CommandWithCaller,
+  decodeCommand,
+} from "../model/command_codec.ts";
+import type { Compare, KvCommand, TxnOperation } from "../model/types.ts";
+import { needsValue } from "../mvcc/comparison.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
+import { ROW_BYTES } from "../mvcc/work_meter.ts";
+
+/** Maximum work of a batch that is applied without yielding, in steps. */
+const SMALL_BATCH_STEPS = 4;
 
 /**
- * Maximum key deletions and lease renewals applied synchronously, which take a few milliseconds.
+ * Decides whether a batch is certain to be short. Such a batch never yields, so it can share a
+ * database transaction with earlier batches.
  */
-export const SYNC_CHANGES_MAX = 1_000;
+export class BatchEstimate {
+  /** The leading commands of the batch. Decoding stops once the batch is known not to be small. */
+  readonly decoded: (CommandWithCaller | CommandRejection)[] = [];
+  readonly #versions: VersionTable;
+  #bytesLeft: number;
+  /** Upper bound on the size of any value that the batch has supplied so far. */
+  #commandBytesMax = 0;
 
-/** Whether a batch deletes too many keys or renews too many leases to apply synchronously. */
-export function isLargeBatch(
-  versions: VersionTable,
-  commands: readonly (KvCommand | CommandRejection)[],
-): boolean {
-  return sumUpTo(versions, commands, SYNC_CHANGES_MAX + 1) > SYNC_CHANGES_MAX;
-}
-
-function sumUpTo(
-  versions: VersionTable,
-  commands: readonly (KvCommand | CommandRejection | TxnOperation)[],
-  max: number,
-): number {
-  let sum = 0;
-  for (const command of commands) {
-    sum += changedBy(versions, command, max - sum);
-    if (sum >= max) return sum;
+  constructor(versions: VersionTable, entries: readonly LogCommand[]) {
+    this.#versions = versions;
+    this.#bytesLeft = SMALL_BATCH_STEPS * versions.meter.stepBytes;
+    for (const { bytes } of entries) {
+      const command = decodeCommand(bytes);
+      this.decoded.push(command);
+      this.#commandBytesMax = Math.max(this.#commandBytesMax, bytes.length);
+      this.#bytesLeft -= bytes.length;
+      this.#add(command);
+      if (!this.isSmall) break;
+    }
   }
-  return sum;
-}
 
-/** Estimates a command's changes. Counts both branches of a transaction, since either may run. */
-function changedBy(
-  versions: VersionTable,
-  command: KvCommand | CommandRejection | TxnOperation,
-  max: number,
-): number {
-  switch (command.kind) {
-    case "delete-range": {
-      const range = keyRangeOf(command.request.key, command.request.rangeEnd);
-      return range === undefined ? 1 : versions.newestKeys(range, max).length;
+  /** Whether the batch may be applied without yielding. */
+  get isSmall(): boolean {
+    return this.#bytesLeft >= 0;
+  }
+
+  #add(command: KvCommand | CommandRejection | TxnOperation): void {
+    this.#bytesLeft -= ROW_BYTES;
+    switch (command.kind) {
+      case "put": {
+        const { key, ignoreValue, ignoreLease } = command.request;
+        if (ignoreValue || ignoreLease) this.#addValue(key);
+        return;
+      }
+      case "delete-range":
+        if (command.request.rangeEnd.length > 0) this.#addScan();
+        return;
+      case "txn":
+        for (const compare of command.request.compare) this.#addCompare(compare);
+        for (const operation of command.request.success) this.#add(operation);
+        for (const operation of command.request.failure) this.#add(operation);
+        return;
+      case "lease-revoke":
+      case "lease-expire":
+        return this.#addScan();
+      case "lease-renew":
+        this.#bytesLeft -= command.request.ids.length * ROW_BYTES;
     }
-    case "txn": {
-      const { success, failure } = command.request;
-      return sumUpTo(versions, success, max) + sumUpTo(versions, failure, max);
-    }
-    case "lease-revoke":
-    case "lease-expire":
-      return versions.attached.ofLease(command.request.id, max).length;
-    case "lease-renew":
-      return command.request.ids.length;
-    default:
-      return 0;
+  }
+
+  #addCompare(compare: Compare): void {
+    this.#bytesLeft -= ROW_BYTES;
+    if (compare.rangeEnd.length > 0) this.#addScan();
+    else if (needsValue(compare)) this.#addValue(compare.key);
+  }
+
+  /** Adds the read of a value, which an earlier command of the batch may have replaced. */
+  #addValue(key: Uint8Array): void {
+    if (!this.isSmall) return;
+    this.#bytesLeft -= Math.max(this.#versions.valueBytes(key), this.#commandBytesMax);
+  }
+
+  /** Adds a scan, whose length is unknown until it runs. */
+  #addScan(): void {
+    this.#bytesLeft = -Infinity;
   }
 }

@@ -1,0 +1,199 @@
+/** Applies and reads yield by the rows and bytes they visit, without any effect on their results. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  deleteRangeRequest,
+  encodeCommand,
+  type IncrementalRead,
+  KEPT_BYTES_MAX,
+  type KvOutcome,
+  type KvStore,
+  MEMBER,
+  NO_BYTES,
+  type PutRequest,
+  putRequest,
+  rangeRequest,
+  SortTarget,
+  type TxnOperation,
+} from "../../../src/kv/mod.ts";
+import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
+import { type Clock, SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { bytes, withStore } from "../support.ts";
+
+const STEP_BYTES = 32 * 1024;
+/** Steps of work in each workload. Their number of live rows alone would fit in one or two. */
+const STEPS = 8;
+const LEASE = 7n;
+const LARGE = new Uint8Array(STEP_BYTES);
+const ALL = { key: bytes("k"), rangeEnd: bytes("l") };
+
+const keysOf = (count: number, length = 0) =>
+  Array.from({ length: count }, (_, at) => bytes(`k${at}`.padEnd(length)));
+const KEYS = keysOf(STEPS);
+const putsOf = (keys: Uint8Array[], fields: Partial<PutRequest> = {}) =>
+  keys.map((key) => ({ kind: "put", request: putRequest({ key, ...fields }) } as const));
+const encode = (
+  { kind, request }: Extract<TxnOperation, { kind: "put" | "delete-range" | "txn" }>,
+) => encodeCommand(kind, request);
+const txn = (
+  success: TxnOperation[],
+  compare: Compare[] = [],
+) => ({ kind: "txn", request: { compare, success, failure: [] } } as const);
+const differs = (target: number, operand: Compare["operand"]) => (key: Uint8Array): Compare => ({
+  key,
+  rangeEnd: NO_BYTES,
+  target,
+  result: CompareResult.notEqual,
+  operand,
+});
+
+const deletion = { kind: "delete-range", request: deleteRangeRequest(ALL) } as const;
+const comparison = txn([], [{ ...differs(CompareTarget.version, 9)(ALL.key), ...ALL }]);
+const grant = encodeCommand("lease-grant", { id: LEASE, ttl: 60 });
+const keeping = putsOf(KEYS, { ignoreValue: true });
+
+const TOMBSTONES = [...putsOf(keysOf(256 * STEPS)), deletion, ...putsOf([bytes("z")])].map(encode);
+const LARGE_VALUES = [grant, ...putsOf(KEYS, { value: LARGE, lease: LEASE }).map(encode)];
+const LONG_KEYS = [grant, ...putsOf(keysOf(STEPS + 2, STEP_BYTES), { lease: LEASE }).map(encode)];
+
+async function apply(store: KvStore, encoded: Uint8Array[]): Promise<KvOutcome[]> {
+  const first = store.lastApplied() + 1;
+  const commands = encoded.map((bytes, at) => ({ index: first + at, term: 1, bytes }));
+  return await store.apply({ commands, lastApplied: first + commands.length - 1 });
+}
+
+const APPLIES: Record<string, [setup: Uint8Array[], batch: Uint8Array[]]> = {
+  "a comparison over tombstones": [TOMBSTONES, [encode(comparison)]],
+  "a nested comparison over tombstones": [TOMBSTONES, [encode(txn([txn([comparison])]))]],
+  "a deletion over tombstones": [TOMBSTONES, [encode(deletion)]],
+  "a deletion over long deleted keys": [[...LONG_KEYS, encode(deletion)], [encode(deletion)]],
+  "a revocation of long keys": [LONG_KEYS, [encodeCommand("lease-revoke", { id: LEASE })]],
+  "a range comparison of large leased values": [LARGE_VALUES, [encode(comparison)]],
+  "a list of value comparisons": [LARGE_VALUES, [
+    encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
+  ]],
+  "a list of lease comparisons": [LARGE_VALUES, [
+    encode(txn([], KEYS.map(differs(CompareTarget.lease, 1n)))),
+  ]],
+  "a transaction of ignoreValue puts": [LARGE_VALUES, [encode(txn([txn(keeping)]))]],
+  "a batch of ignoreValue puts": [LARGE_VALUES, keeping.map(encode)],
+  "a batch that keeps a value it has just written": [[grant], [
+    LARGE_VALUES[1],
+    ...KEYS.map(() => encode(keeping[0])),
+  ]],
+  "a batch of medium transactions": [[grant], KEYS.map(() => encode(txn(putsOf(keysOf(32)))))],
+};
+
+for (const [name, [setup, batch]] of Object.entries(APPLIES)) {
+  test(`${name} yields, with the same outcome as on a purged store that never yields`, async () => {
+    let steps = 0;
+    const clock: Clock = {
+      ...SYSTEM_CLOCK,
+      after(delayMs, run) {
+        // Drop the delayed timers, so that this store never purges.
+        if (delayMs > 0) return () => {};
+        steps++;
+        return SYSTEM_CLOCK.after(0, run);
+      },
+    };
+    const prepare = async (store: KvStore) => {
+      await apply(store, setup);
+      await apply(store, [encodeCommand("compact", { revision: store.revision })]);
+    };
+    const actual = await withStore(async (store) => {
+      await prepare(store);
+      steps = 1;
+      return [await apply(store, batch), store.as(MEMBER).range(rangeRequest(ALL))];
+    }, { clock, stepBytes: STEP_BYTES });
+    assert.ok(steps >= STEPS, `${steps} steps`);
+    await withStore(async (store) => {
+      await prepare(store);
+      await store.compacted();
+      const outcomes: KvOutcome[] = [];
+      for (const command of batch) outcomes.push(...await apply(store, [command]));
+      assert.ok(outcomes.every(({ kind }) => kind !== "failure"));
+      assert.deepEqual(actual, [outcomes, store.as(MEMBER).range(rangeRequest(ALL))]);
+    }, { stepBytes: 2 ** 40 });
+  });
+}
+
+function assertYields(reading: IncrementalRead<unknown>): void {
+  const steps = [...reading].length + 1;
+  assert.ok(steps >= STEPS, `${steps} steps`);
+}
+
+for (
+  const [name, setup, request] of [
+    ["the first key after tombstones", TOMBSTONES, { limit: 1 }],
+    ["the count of long keys", LONG_KEYS, { countOnly: true }],
+    ["long keys", LONG_KEYS, {}],
+    ["the keys of large leased values", LARGE_VALUES, { keysOnly: true }],
+    ["sorted large values", putsOf(KEYS, { value: LARGE }).map(encode), {
+      limit: STEPS,
+      sortTarget: SortTarget.mod,
+    }],
+  ] as const
+) {
+  test(`reading ${name} yields`, () =>
+    withStore(async (store) => {
+      await apply(store, setup);
+      assertYields(store.as(MEMBER).readRange(rangeRequest({ ...ALL, ...request })));
+    }, { stepBytes: STEP_BYTES }));
+}
+
+test("reading the previous values of a transaction yields", () =>
+  withStore(async (store) => {
+    await apply(store, LARGE_VALUES);
+    const [outcome] = await apply(store, [encode(txn(putsOf(KEYS, { prevKv: true })))]);
+    assertYields(store.as(MEMBER).readResult(outcome));
+  }, { stepBytes: STEP_BYTES }));
+
+test("pages that end early at long keys lose no key and leave no query open", () =>
+  withStore(async (store) => {
+    await apply(store, LONG_KEYS);
+    const view = store.as(MEMBER);
+    const keys = keysOf(STEPS + 2, STEP_BYTES);
+    assert.deepEqual(view.range(rangeRequest(ALL)).pairs.map(({ key }) => key), keys);
+    assert.equal(view.range(rangeRequest({ ...ALL, countOnly: true })).count, keys.length);
+    assert.deepEqual(readAll(view.keysOfLease(LEASE)), keys);
+    view.keysOfLease(LEASE).next();
+    store.flush();
+    assert.equal(store.durableIndex(), store.lastApplied());
+    await apply(store, [encodeCommand("lease-revoke", { id: LEASE })]);
+    assert.equal(view.range(rangeRequest(ALL)).count, 0);
+  }));
+
+test("kept values and early commits count towards the next checkpoint", async () => {
+  for (const command of [keeping[0], deletion].map(encode)) {
+    await withStore(async (store) => {
+      await apply(store, LARGE_VALUES);
+      store.flush();
+      const before = store.durableIndex();
+      for (let count = 0; count < 8; count++) await apply(store, [command]);
+      assert.ok(store.durableIndex() > before);
+    }, { commitBytes: STEP_BYTES, checkpointBytes: 4 * STEP_BYTES, checkpointRows: 32 });
+  }
+});
+
+fullTest(
+  "a transaction may keep at most KEPT_BYTES_MAX, and changes nothing if it keeps more",
+  () =>
+    withStore(async (store) => {
+      const extra = [bytes("z")];
+      await apply(
+        store,
+        putsOf(KEYS, { value: new Uint8Array(KEPT_BYTES_MAX / STEPS) }).map(encode),
+      );
+      await apply(store, putsOf(extra, { value: bytes("1") }).map(encode));
+      const { revision } = store;
+      const excessive = txn([...keeping, txn(putsOf(extra, { ignoreValue: true }))]);
+      const [rejected, accepted] = await apply(store, [excessive, txn(keeping)].map(encode));
+      assert.equal(rejected.kind === "failure" && rejected.reason, "too-much-kept");
+      assert.deepEqual([accepted.kind, store.revision], ["txn", revision + 1]);
+    }),
+);
