@@ -25,6 +25,8 @@ export class SingleNode implements ReplicatedNode {
   lastCall: ReplicatedNodeCall | undefined;
   leaderNodeId = 2;
   readonly #store: KvStore;
+  /** The batch that has yielded, if any. Later proposals wait for it. */
+  #applying: Promise<unknown> | undefined;
 
   constructor(store: KvStore) {
     this.#store = store;
@@ -36,10 +38,18 @@ export class SingleNode implements ReplicatedNode {
   ): Promise<{ term: number; result: KvOutcome }> {
     this.lastCall = options;
     if (this.failure !== undefined) return Promise.reject(this.failure);
+    return this.#apply(command);
+  }
+
+  async #apply(command: Uint8Array): Promise<{ term: number; result: KvOutcome }> {
+    while (this.#applying !== undefined) await this.#applying;
     const index = this.#store.lastApplied() + 1;
     const commands = [{ index, term: 3, bytes: command }];
     const results = this.#store.apply({ commands, lastApplied: index });
-    return Promise.resolve(results).then(([result]) => ({ term: 3, result: result! }));
+    if (!Array.isArray(results)) {
+      this.#applying = results.catch(() => {}).then(() => this.#applying = undefined);
+    }
+    return { term: 3, result: (await results)[0]! };
   }
 
   read(options?: ReplicatedNodeCall): Promise<void> {

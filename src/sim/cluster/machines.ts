@@ -111,7 +111,11 @@ class InMemory extends MemoryMachine {
     const { state } = options.replica;
     const restored = { bytes: new Uint8Array() };
     super({
-      apply: (_, command) => state.apply({ commands: [command], lastApplied: command.index })[0],
+      apply: (_, command) => {
+        const results = state.apply({ commands: [command], lastApplied: command.index });
+        if (Array.isArray(results)) return results[0];
+        throw new TypeError("apply() returned a promise: set inMemory to false in the environment");
+      },
       snapshot: () => state.machine.save(),
       restore: (bytes) => void (restored.bytes = bytes.slice()),
     });

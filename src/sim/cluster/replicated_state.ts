@@ -52,7 +52,7 @@ export class ReplicatedState {
   }
 
   /** Applies a batch and returns one result per command. */
-  apply(batch: ApplyBatch): unknown[] {
+  apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     const { lastApplied, sessionChanges } = batch;
     const commands = batch.commands.map(({ index, term, bytes }) => ({
       index,
@@ -60,8 +60,11 @@ export class ReplicatedState {
       bytes: bytes.slice(MARK_BYTES),
     }));
     const results = this.machine.apply({ commands, lastApplied, sessionChanges });
-    this.updateRows(batch.sessionChanges?.(results) ?? []);
-    return results;
+    const finish = (results: unknown[]): unknown[] => {
+      this.updateRows(sessionChanges?.(results) ?? []);
+      return results;
+    };
+    return Array.isArray(results) ? finish(results) : results.then(finish);
   }
 
   /** Applies changes to the session table. */

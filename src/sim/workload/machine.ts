@@ -13,8 +13,11 @@ import type { RandomStream } from "../world/random.ts";
  * @typeParam Result The result of applying one command. Must be plain data.
  */
 export interface SimStateMachine<Result = unknown> {
-  /** Applies a batch atomically and returns one result per command, in order. */
-  apply(batch: ApplyBatch): Result[];
+  /**
+   * Applies a batch atomically and returns one result per command, in order. A promise requires an
+   * on-disk environment and may wait only for simulated time.
+   */
+  apply(batch: ApplyBatch): Result[] | Promise<Result[]>;
   /** The index of the last applied entry; 0 at first. */
   lastApplied(): number;
   /** Serializes the whole state. */

@@ -114,7 +114,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "keeps the keys of a lease that has ended",
-      "yield* this.#deleteAll((after) => this.#versions.attached.ofLease(id, KEYS_PER_STEP, after));",
+      "yield* this.#deleteAttached(id);",
       "",
     ],
     [
@@ -123,12 +123,19 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "if (request.lease < NO_LEASE) {",
     ],
     [
+      "ends a deletion at a page of tombstones",
+      "range = rest;",
+      "range = items.length > 0 ? rest : undefined;",
+    ],
+    [
       "compacts a future revision",
       "if (revision > newest) {",
       "if (revision > newest + 2) {",
     ],
   ]),
   ...mutantsOf("kv/store/kv_store.ts", [
+    ["yields without committing earlier batches", "this.#tables.commitPolicy.commitEarly();", ""],
+    ["delivers events of a partly applied batch", "this.#watchers.hold();", ""],
     [
       "does not report leases restored from a snapshot",
       "    this.onLeaseChange?.(undefined);\n",

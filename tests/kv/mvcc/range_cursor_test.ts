@@ -33,13 +33,10 @@ function nameOf(number: number): string {
 
 /** Puts `count` keys with values of `valueBytes` bytes. */
 function fill(store: KvStore, count: number, valueBytes = 8): void {
-  applyAll(
-    store,
-    ...Array.from({ length: count }, (_, number) => {
-      const value = new Uint8Array(valueBytes).fill(number % 251);
-      return encodeCommand("put", putRequest({ key: bytes(nameOf(number)), value }));
-    }),
-  );
+  for (let number = 0; number < count; number++) {
+    const value = new Uint8Array(valueBytes).fill(number % 251);
+    applyAll(store, encodeCommand("put", putRequest({ key: bytes(nameOf(number)), value })));
+  }
 }
 
 /** Runs an incremental read to completion, calling `between` between chunks. */
@@ -234,7 +231,7 @@ test("a comparison stops at the first failing key and is limited to COMPARED_KEY
     // Read-only transactions have no comparison limit, because they yield between chunks.
     const read = store.as(MEMBER).readTransaction(compareAll("version", 0), 1_000);
     assert.equal(readWith(read, () => {}).succeeded, true);
-  }));
+  }, { stepBytes: 2 ** 30 }));
 
 test("a comparison loads values only when its target is the value", () =>
   withDirectory((directory) => {

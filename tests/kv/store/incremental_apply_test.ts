@@ -28,6 +28,7 @@ import {
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 
 const KEYS = 2_000;
+const STEP_BYTES = 256 * 1024;
 const LEASE = 7n;
 const ALL = { key: bytes("key"), rangeEnd: bytes("kez") };
 
@@ -72,7 +73,8 @@ function fill(store: KvStore): void {
     const key = bytes(`key-${String(number).padStart(4, "0")}`);
     return encodeCommand("put", putRequest({ key, value: bytes("1"), lease: LEASE }));
   });
-  applyAll(store, encodeCommand("lease-grant", { id: LEASE, ttl: 60 }), ...puts);
+  applyAll(store, encodeCommand("lease-grant", { id: LEASE, ttl: 60 }));
+  for (const command of puts) applyAll(store, command);
 }
 
 /** Applies commands as one batch, calling `meanwhile` between time slices. */
@@ -129,7 +131,7 @@ for (const [description, command] of Object.entries(LARGE_COMMANDS)) {
       assert.deepEqual([store.revision, store.lastApplied()], [revision + 1, index + 1]);
       assert.equal(store.as(MEMBER).range(request).count, 0);
       assert.deepEqual(readAll(store.as(MEMBER).keysOfLease(LEASE)), []);
-    }, { clock });
+    }, { clock, stepBytes: STEP_BYTES });
   });
 }
 
@@ -162,7 +164,7 @@ test("watchers receive an incrementally applied revision whole, even if they sta
     for (const batches of received) {
       assert.deepEqual(batches.map((keys) => [keys.length, keys[0]]), [[KEYS, "key-00001"]]);
     }
-  }, { clock });
+  }, { clock, stepBytes: STEP_BYTES });
 });
 
 test("a watcher reads a large revision from history one page at a time", () => {
@@ -200,7 +202,7 @@ test("a snapshot started mid-batch captures the previous state, even after a flu
       assert.equal(other.as(MEMBER).range(rangeRequest(ALL)).count, KEYS);
     });
     assert.equal(store.as(MEMBER).range(rangeRequest(ALL)).count, 0);
-  }, { clock });
+  }, { clock, stepBytes: STEP_BYTES });
 });
 
 test("a hash requested mid-batch waits for the batch and its compaction", () => {
@@ -228,13 +230,13 @@ test("a hash requested mid-batch waits for the batch and its compaction", () => 
       });
       assert.deepEqual(hash, await other.as(MEMBER).hashKv());
     });
-  }, { clock });
+  }, { clock, stepBytes: STEP_BYTES });
 });
 
 test("closing the store mid-batch rolls the batch back, and it can be reapplied", () =>
   withDirectory(async (directory) => {
     const clock = new ManualClock();
-    const store = KvStore.open({ directory, clock });
+    const store = KvStore.open({ directory, clock, stepBytes: STEP_BYTES });
     fill(store);
     const { revision } = store;
     const index = store.lastApplied();

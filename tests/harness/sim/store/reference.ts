@@ -150,8 +150,11 @@ export class Reference {
   #rejectionOf(operations: readonly TxnOperation[]): KvResult | undefined {
     for (const operation of operations) {
       if (operation.kind !== "put") continue;
-      const { lease } = operation.request;
+      const { lease, ignoreValue } = operation.request;
       if (lease !== NO_LEASE && !this.leases.has(lease)) return this.#failure("lease-not-found");
+      if (ignoreValue && !this.#draft.has(nameOf(operation.request))) {
+        return this.#failure("key-not-found");
+      }
     }
     return undefined;
   }
@@ -185,7 +188,7 @@ export class Reference {
     }
   }
 
-  #put({ key, value, lease, prevKv }: PutRequest): KvSuccess {
+  #put({ key, value, lease, prevKv, ignoreValue }: PutRequest): KvSuccess {
     const name = decoder.decode(key);
     const revision = this.revision + 1;
     const before = this.#draft.get(name);
@@ -195,7 +198,7 @@ export class Reference {
       createRevision,
       modRevision: revision,
       version: version + 1,
-      value,
+      value: ignoreValue ? before?.value ?? NO_BYTES : value,
       lease,
     });
     return { kind: "put", revision, previous: prevKv ? before : undefined };
@@ -220,9 +223,16 @@ function pairsIn(state: State, key: Uint8Array, rangeEnd: Uint8Array): KeyValue[
   return names.map((name) => state.get(name)!);
 }
 
-/** Evaluates a txn comparison. Simulated clients compare only one key's version or mod revision. */
-function holds(state: State, { key, target, result, operand }: Compare): boolean {
-  const { version = 0, modRevision = 0 } = state.get(decoder.decode(key)) ?? {};
+/** Evaluates a txn comparison. Simulated clients compare only versions and mod revisions. */
+function holds(state: State, compare: Compare): boolean {
+  const pairs = pairsIn(state, compare.key, compare.rangeEnd);
+  return (pairs.length > 0 ? pairs : [{}]).every((pair) => pairHolds(pair, compare));
+}
+
+function pairHolds(
+  { version = 0, modRevision = 0 }: Partial<KeyValue>,
+  { target, result, operand }: Compare,
+): boolean {
   const difference = (target === CompareTarget.version ? version : modRevision) - Number(operand);
   if (result === CompareResult.equal) return difference === 0;
   if (result === CompareResult.notEqual) return difference !== 0;

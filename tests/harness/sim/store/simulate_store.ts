@@ -243,7 +243,9 @@ class StoreRun {
     const members = [...this.#store.members.values()].filter(({ isMember }) => isMember);
     for (const member of members) member.stop();
     await this.#expectWithin(10, () => {
-      const [first, ...others] = members.map(({ store }) => store.lastApplied());
+      const [first, ...others] = members.flatMap((
+        member,
+      ) => [member.store.lastApplied(), member.status().commitIndex]);
       return others.every((index) => index === first)
         ? undefined
         : "members have different applied indexes";

@@ -104,6 +104,7 @@ export class StoreClient {
       ? random.pick(this.#leases)
       : NO_LEASE;
     const key = encoder.encode(random.pick(NAMES));
+    if (random.hits(100)) return putRequest({ key, lease, ignoreValue: true });
     const value = encoder.encode(`${this.#id}.${this.#count++}`);
     return putRequest({ key, value, lease, prevKv: random.hits(500) });
   }
@@ -113,8 +114,7 @@ export class StoreClient {
     const target = random.hits(500) ? CompareTarget.version : CompareTarget.mod;
     const operand = target === CompareTarget.version ? random.below(3) : knownRevision - 2;
     const compare = {
-      key: encoder.encode(random.pick(NAMES)),
-      rangeEnd: encoder.encode(""),
+      ...randomRange(random),
       target,
       operand,
       result: random.pick(Object.values(CompareResult)),

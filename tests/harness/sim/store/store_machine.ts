@@ -5,7 +5,7 @@
  * @module
  */
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   KV_FILE,
@@ -26,6 +26,10 @@ const COMPARED_INDEXES = 32;
 
 /** Milliseconds that each clock read adds, so that long operations yield to the event loop. */
 const CLOCK_READ_MS = 0.4;
+
+/** Step sizes, from one row per page to never yielding. Each process draws its own. */
+const STEP_BYTES = [128, 512, 2048, 1024 * 1024];
+const STEP_MS_MAX = 40;
 
 const CACHE_BYTES = 256 * 1024;
 const ALL = rangeRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });
@@ -49,6 +53,8 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
   /** The database image that is waiting to be opened or being restored. */
   #image: Uint8Array | undefined;
   #lastApplied = 0;
+  /** Digest of the state before the batch that has yielded, if there is one. */
+  #digestBeforeBatch: number | undefined;
   /** Number of times the store has read its clock. */
   #clockReads = 0;
 
@@ -72,11 +78,17 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
       clock: {
         now: () => this.#clockReads++ * CLOCK_READ_MS,
         every: (intervalMs, run) => clock.every(intervalMs, run),
-        after: (delayMs, run) => clock.after(delayMs, run),
+        after: (delayMs, run) => clock.after(delayMs + this.#stepMs(), run),
       } satisfies Clock,
       watchLimits,
+      stepBytes: this.#deps.store.random.pick(STEP_BYTES),
     };
     return this.#store = KvStore.open(options);
+  }
+
+  /** Draws the duration of an apply step, so that faults and requests also occur mid-batch. */
+  #stepMs(): number {
+    return this.#digestBeforeBatch === undefined ? 0 : this.#deps.store.random.below(STEP_MS_MAX);
   }
 
   /** Closes the store and deletes its files. */
@@ -88,12 +100,22 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     rmSync(this.#directory, { recursive: true });
   }
 
-  apply(batch: ApplyBatch): KvOutcome[] {
-    // Simulated commands change too few keys to be applied in chunks, so `apply` is synchronous.
-    const outcomes = this.store.apply(batch) as KvOutcome[];
-    this.#lastApplied = batch.lastApplied;
-    batch.commands.forEach((command, at) => this.#deps.store.oracle.applied(command, outcomes[at]));
-    return outcomes;
+  apply(batch: ApplyBatch): KvOutcome[] | Promise<KvOutcome[]> {
+    const { oracle } = this.#deps.store;
+    const finish = (outcomes: KvOutcome[]): KvOutcome[] => {
+      this.#digestBeforeBatch = undefined;
+      this.#lastApplied = batch.lastApplied;
+      batch.commands.forEach(({ index }, at) => oracle.checkOutcome(index, outcomes[at]));
+      return outcomes;
+    };
+    const digest = this.digest();
+    for (const command of batch.commands) oracle.applying(command);
+    const outcomes = this.store.apply(batch);
+    if (Array.isArray(outcomes)) return finish(outcomes);
+    this.#digestBeforeBatch = digest;
+    this.#deps.store.count("batches that yielded");
+    oracle.checkPairs(this.store.revision, this.store.as(MEMBER).range(ALL).pairs);
+    return outcomes.then(finish);
   }
 
   lastApplied(): number {
@@ -104,11 +126,30 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
     if (this.#image !== undefined) return this.#image;
     if (this.#store === undefined) return new Uint8Array(DIGEST_BYTES);
     this.store.flush();
-    const database = readFileSync(this.store.path);
+    const database = this.#digestBeforeBatch === undefined
+      ? readFileSync(this.store.path)
+      : this.#recoverCopy();
     const image = new Uint8Array(DIGEST_BYTES + database.length);
     new DataView(image.buffer).setInt32(0, this.digest());
     image.set(database, DIGEST_BYTES);
     return image;
+  }
+
+  /** Recovers a copy of the files as after a crash. It must hold exactly the completed batches. */
+  #recoverCopy(): Uint8Array {
+    const directory = `${this.#directory}-copy`;
+    mkdirSync(directory);
+    for (const name of [KV_FILE, `${KV_FILE}-wal`]) {
+      copyFileSync(join(this.#directory, name), join(directory, name));
+    }
+    const copy = KvStore.open({ directory, cacheBytes: CACHE_BYTES });
+    copy.close();
+    const database = readFileSync(copy.path);
+    rmSync(directory, { recursive: true });
+    const [expected, found] = [this.store.lastApplied(), copy.lastApplied()];
+    if (found !== expected) violated("equal-state", `recovered index ${found} of ${expected}`);
+    this.#deps.store.count("stores recovered from a partly applied batch");
+    return database;
   }
 
   load(bytes: Uint8Array, lastApplied: number): void | Promise<void> {
@@ -148,6 +189,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
   digest(): number {
     if (this.#image !== undefined) return new DataView(this.#image.buffer).getInt32(0);
     if (this.#store === undefined) return 0;
+    if (this.#digestBeforeBatch !== undefined) return this.#digestBeforeBatch;
     const { revision, compactedRevision, leases } = this.#store;
     const digest = mix(mix(revision, compactedRevision), leases.size);
     if (this.#lastApplied % COMPARED_INDEXES !== 0) return digest;

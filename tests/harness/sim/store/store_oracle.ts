@@ -40,22 +40,22 @@ export class StoreOracle {
     return this.#results[index];
   }
 
-  /**
-   * Checks the outcome on the first member to apply a command. The simulator compares the other
-   * members with the first.
-   */
-  applied(entry: LogCommand, outcome: KvOutcome): void {
+  /** Executes a command on the reference model when the first member starts to apply it. */
+  applying(entry: LogCommand): void {
     if (entry.index < this.#results.length) return;
     const command = decodeCommand(entry.bytes) as KvCommand;
     const before = new Map(this.reference.leases);
     const result = this.reference.execute(command, entry);
     this.#results[entry.index] = result;
     this.retention.made(this.reference.revision);
-    if (summaryOf(result) !== summaryOf(outcome)) {
-      const found = `expected ${summaryOf(result)}, found ${summaryOf(outcome)}`;
-      violated("store-semantics", `${command.kind} at index ${entry.index}: ${found}`);
-    }
     this.#noteLeases(command, before);
+  }
+
+  /** Checks a member's outcome of the command at `index`. */
+  checkOutcome(index: number, outcome: KvOutcome): void {
+    const [expected, found] = [this.#results[index], outcome].map(summaryOf);
+    if (expected === found) return;
+    violated("store-semantics", `index ${index}: expected ${expected}, found ${found}`);
   }
 
   /** Checks a member's key-value pairs at a revision against the reference model. */

@@ -34,6 +34,8 @@ export const STORE_EVENTS = [
   "watchers that were slow",
   "snapshots installed under watchers",
   "stores reopened",
+  "batches that yielded",
+  "stores recovered from a partly applied batch",
 ] as const;
 
 /** The name of a coverage event. */
