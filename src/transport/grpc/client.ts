@@ -39,6 +39,9 @@ export class PeerClient extends Client {
       "grpc.keepalive_time_ms": options.keepaliveMs,
       "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
       "grpc.max_receive_message_length": ASK_BYTES_MAX + FRAME_OVERHEAD_BYTES,
+      // Even without retries, grpc-js completes a write as soon as it is in the retry buffer. That
+      // hides backpressure, so messages would wait there as separate frames instead of batching.
+      "grpc.per_rpc_retry_buffer_size": 0,
     });
     this.#credentials = credentials;
     this.#watchConnectivity();

@@ -13,7 +13,8 @@ export type RaftMethod = MethodDefinition<Uint8Array, Uint8Array>;
 
 function method(name: keyof typeof RaftService): RaftMethod {
   const { path, requestStream, responseStream } = RaftService[name];
-  const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const toBuffer = (bytes: Uint8Array) =>
+    Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return {
     path,
     requestStream,

@@ -4,7 +4,10 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { createMessage } from "../../../src/raft/mod.ts";
 import { decodeFrame, messageWireSize } from "../../../src/wire/mod.ts";
+import { PeerClient } from "../../../src/transport/grpc/client.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
+import { checkOptions } from "../../../src/transport/grpc/options.ts";
+import { RAFT_SERVICE } from "../../../src/transport/grpc/service.ts";
 import { RawServer, welcome, withTransports } from "./support.ts";
 import { heartbeat, heartbeats, Lines, proposal } from "../support.ts";
 import { until } from "../../harness/wait.ts";
@@ -23,6 +26,27 @@ test("messages sent during a pending write are batched into the next frame", () 
     assert.ok(framesSent <= 4, `${framesSent} frames`);
     assert.equal(b.transport.counters().framesReceived, framesSent);
   }));
+
+test("a write stays pending until it reaches the connection", async () => {
+  const server = new RawServer();
+  const options = checkOptions({
+    clusterId: "test",
+    nodeId: 1,
+    listen: "127.0.0.1:0",
+    insecure: true,
+  });
+  const client = new PeerClient(options, 2, await server.start());
+  try {
+    const call = client.openStream(RAFT_SERVICE.deliver, { message() {}, ended() {} });
+    const hadConnected = await new Promise((resolve) => {
+      call.write(new Uint8Array(1), () => resolve(client.hasConnected));
+    });
+    assert.equal(hadConnected, true);
+  } finally {
+    client.close();
+    server.close();
+  }
+});
 
 test("messages queued while connecting are batched", () =>
   withTransports(async (start) => {
