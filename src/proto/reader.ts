@@ -73,6 +73,8 @@ export class CheckedReader extends Reader {
   #fields: FieldTable = [];
   #message: Fields = {};
   #field: FieldInfo | undefined;
+  /** Cached `buf.buffer`, whose getter is a runtime call on V8. */
+  #buffer: ArrayBufferLike | undefined;
   #depth = 0;
   #elements = 0;
 
@@ -142,7 +144,8 @@ export class CheckedReader extends Reader {
   /** Returns a plain `Uint8Array` even for a `Buffer`, whose `slice` would not copy. */
   override raw(start: number, end: number): Uint8Array {
     if (start === end) return NO_BYTES;
-    const view = new Uint8Array(this.buf.buffer, this.buf.byteOffset + start, end - start);
+    this.#buffer ??= this.buf.buffer;
+    const view = new Uint8Array(this.#buffer, this.buf.byteOffset + start, end - start);
     return this.#options.copyBytes ? view.slice() : view;
   }
 

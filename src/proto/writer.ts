@@ -65,6 +65,9 @@ export class MessageWriter {
 class FieldWriter {
   tag = 0;
   readonly #field: FieldInfo;
+  /** The last `bigint` and its conversion, which is slow. Cluster and member IDs always repeat. */
+  #lastBigint = 0n;
+  #lastLong: protobuf.Long = { low: 0, high: 0, unsigned: false };
 
   constructor(field: FieldInfo) {
     this.#field = field;
@@ -143,10 +146,14 @@ class FieldWriter {
       if (Number.isSafeInteger(value) && (signed || value >= 0)) return value as number;
       throw this.#outOfRange(signed ? "-(2^53-1) to 2^53-1" : "0 to 2^53-1", value);
     }
+    if (value === this.#lastBigint) return this.#lastLong;
     if (value !== (signed ? BigInt.asIntN(64, value) : BigInt.asUintN(64, value))) {
       throw this.#outOfRange(signed ? "-2^63 to 2^63-1" : "0 to 2^64-1", value);
     }
-    return { low: Number(value & 0xffffffffn), high: Number(value >> 32n), unsigned: !signed };
+    const low = Number(value & 0xffffffffn) | 0;
+    const high = Number(value >> 32n) | 0;
+    this.#lastBigint = value;
+    return this.#lastLong = { low, high, unsigned: !signed };
   }
 
   #outOfRange(range: string, value: Integer): WireError {

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { slabAllocator } from "../../base/slab_allocator.ts";
 import type { IncrementalRead, KeyValue } from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { ResponseOperation, TxnResponse } from "./messages.ts";
@@ -17,6 +18,8 @@ const CHUNK_BYTES = 128 * 1024;
 
 /** Estimated size of a pair without its key and value. */
 const PAIR_OVERHEAD_BYTES = 32;
+
+const allocate = slabAllocator();
 
 const OPERATION_FIELDS = {
   "range": "responseRange",
@@ -57,7 +60,7 @@ export function* encodeResponse(operation: ResponseOperation): IncrementalRead<E
     case "put":
       return [pb.PutResponse.encode(operation.response)];
     case "range": {
-      if (isSmall) return [pb.RangeResponse.encode(operation.response)];
+      if (isSmall) return [pb.RangeResponse.encode(operation.response, allocate)];
       const { header, kvs, more, count } = operation.response;
       return [
         pb.RangeResponse.encode({ header }),
@@ -66,7 +69,7 @@ export function* encodeResponse(operation: ResponseOperation): IncrementalRead<E
       ];
     }
     case "delete-range": {
-      if (isSmall) return [pb.DeleteRangeResponse.encode(operation.response)];
+      if (isSmall) return [pb.DeleteRangeResponse.encode(operation.response, allocate)];
       const { header, deleted, prevKvs } = operation.response;
       return [
         pb.DeleteRangeResponse.encode({ header, deleted }),
@@ -74,7 +77,7 @@ export function* encodeResponse(operation: ResponseOperation): IncrementalRead<E
       ];
     }
     case "txn":
-      if (isSmall) return [pb.TxnResponse.encode(txnResponseToProto(operation.response))];
+      if (isSmall) return [pb.TxnResponse.encode(txnResponseToProto(operation.response), allocate)];
       return yield* encodeLargeTxn(operation.response);
     case "none":
       return [pb.ResponseOp.encode({})];

@@ -8,7 +8,7 @@
  */
 
 import { joinBytes } from "../../base/join_bytes.ts";
-import { smallCopies } from "../../base/small_copies.ts";
+import { slabAllocator } from "../../base/slab_allocator.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../proto/mod.ts";
 import type { AuthMethod } from "./auth_messages.ts";
@@ -57,7 +57,7 @@ const AUTH_METHODS = new Map(Object.entries(AUTH_FIELDS).map(([method, field]) =
 /** Element limits are per-member settings, so they apply before proposing and not here. */
 const ENVELOPE = pb.Command.with({ depthMax: TXN_MESSAGE_DEPTH, elementsMax: Infinity });
 
-const copyCommand = smallCopies();
+const allocateCommand = slabAllocator();
 
 /**
  * Encodes a request as a command. The result may share its `ArrayBuffer` with other commands, so do
@@ -69,13 +69,13 @@ export function encodeCommand<Kind extends keyof KvRequests>(
   kind: Kind,
   request: KvRequests[Kind],
 ): Uint8Array {
-  const bytes = ENVELOPE.encode(toEnvelope({ kind, request } as KvCommand));
-  // A log entry must not retain the encoder's pool, which is mostly short-lived messages.
-  return bytes.length === bytes.buffer.byteLength ? bytes : copyCommand(bytes);
+  return ENVELOPE.encode(toEnvelope({ kind, request } as KvCommand), allocateCommand);
 }
 
 function toEnvelope({ kind, request }: KvCommand): pb.Command {
   const version = COMMAND_VERSION;
+  // A computed key is several times slower, so the most frequent command avoids it.
+  if (kind === "put") return { version, put: request };
   if (kind === "txn") return { version, txn: txnToProto(request) };
   if (kind === "auth") return { version, [AUTH_FIELDS[request.method]]: request.request };
   return { version, [FIELDS[kind]]: request };
