@@ -11,7 +11,7 @@ export * from "./store/kv_store.ts";
 export * from "./model/mod.ts";
 export { KEPT_BYTES_MAX } from "./store/executor.ts";
 export type { KvStoreOptions } from "./store/options.ts";
-export { containsPut, isReadOnly } from "./mvcc/transaction_reads.ts";
+export { isReadOnly } from "./mvcc/transaction_reads.ts";
 export type { ReportCorruption } from "./verify/consistency.ts";
 export type { WatchLimits } from "./watch/dispatcher.ts";
 export type { Watch, WatchRequest, WatchSink } from "./watch/watcher.ts";

@@ -79,6 +79,7 @@ export type ReadableStore = Pick<
   | "authState"
   | "revision"
   | "size"
+  | "valueBytes"
   | "logBytes"
   | "lastApplied"
   | "compactedRevision"

@@ -7,14 +7,17 @@
  */
 
 import { AlarmAction, AlarmType, encodeCommand, MEMBER, withCaller } from "../../kv/mod.ts";
+import { CallRejection } from "../../grpc/mod.ts";
+import { RequestError } from "../../node/mod.ts";
+import { EtcdStatus } from "../api/statuses.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { CheckedServerOptions } from "./options.ts";
 
 /** Quota in bytes when `quotaBackendBytes` is 0. */
 export const QUOTA_BYTES_DEFAULT: number = 2 * 1024 * 1024 * 1024;
 
-/** Estimated storage overhead of each key-value pair. */
-const KEY_OVERHEAD_BYTES = 256;
+/** Estimated storage overhead of each key-value pair or lease. */
+export const ROW_OVERHEAD_BYTES = 256;
 
 /** Maximum age of the cached database size. Between reads, writes are added as estimates. */
 const SIZE_AGE_MS_MAX = 100;
@@ -27,7 +30,10 @@ export class Quota {
   /** Maximum database size in bytes, or `Infinity` if the quota is disabled. */
   readonly bytesMax: number;
   readonly #options: CheckedServerOptions;
-  #bytes = 0;
+  /** Database size at `#readAt`, plus the estimates of the writes completed since. */
+  #storedBytes = 0;
+  /** Estimated size of the writes that are proposed but not yet applied. */
+  #pendingBytes = 0;
   #readAt = Number.NEGATIVE_INFINITY;
   #isWarned = false;
   #isRaising = false;
@@ -38,29 +44,51 @@ export class Quota {
     this.bytesMax = quotaBackendBytes < 0 ? Infinity : quotaBackendBytes || QUOTA_BYTES_DEFAULT;
   }
 
-  /** Returns whether a write fits in the quota, and raises the NOSPACE alarm if it does not. */
-  hasCapacity(commandBytes: number): boolean {
-    if (this.bytesMax === Infinity) return true;
-    const needed = commandBytes + KEY_OVERHEAD_BYTES;
+  /**
+   * Proposes a write if it fits in the quota, and counts its size until it has been applied.
+   *
+   * @param bytes Estimated growth of the store. A write of 0 bytes is always proposed.
+   * @throws CallRejection (as a rejection) if the write does not fit. This raises the NOSPACE alarm.
+   */
+  charge<Result>(bytes: number, propose: () => Promise<Result>): Promise<Result> {
+    if (bytes === 0 || this.bytesMax === Infinity) return propose();
+    if (!this.#fits(bytes)) {
+      this.#raiseAlarm();
+      return Promise.reject(new CallRejection(EtcdStatus.noSpace));
+    }
+    const proposal = propose();
+    this.#pendingBytes += bytes;
+    const release = (): void => {
+      this.#pendingBytes -= bytes;
+      this.#storedBytes += bytes;
+    };
+    proposal.then(release, (error) => {
+      if (!(error instanceof RequestError && error.mayHaveTakenEffect)) return release();
+      // The entry may outlive the client's deadline, so wait for the apply backlog.
+      const { node, requestTimeoutMs } = this.#options;
+      node.read({ deadlineMs: requestTimeoutMs }).then(release, release);
+    });
+    return proposal;
+  }
+
+  #fits(bytes: number): boolean {
+    const needed = this.#pendingBytes + bytes;
     const now = Date.now();
     const isOld = Math.abs(now - this.#readAt) > SIZE_AGE_MS_MAX;
     // Never reject a write based on the cached size: space may just have been freed.
-    if (isOld || this.#bytes + needed >= this.bytesMax) {
-      this.#bytes = this.#options.store.size().bytes;
+    if (isOld || this.#storedBytes + needed >= this.bytesMax) {
+      this.#storedBytes = this.#options.store.size().bytes;
       this.#readAt = now;
     }
-    this.#bytes += needed;
-    this.#warn();
-    if (this.#bytes < this.bytesMax) return true;
-    this.#raiseAlarm();
-    return false;
+    this.#warn(this.#storedBytes + bytes);
+    return this.#storedBytes + needed < this.bytesMax;
   }
 
-  #warn(): void {
-    const isNear = this.#bytes >= WARNING_FRACTION * this.bytesMax;
+  #warn(bytes: number): void {
+    const isNear = bytes >= WARNING_FRACTION * this.bytesMax;
     if (isNear && !this.#isWarned) {
       this.#options.logger.warn(
-        `the database is near its quota: ${this.#bytes} of ${this.bytesMax} bytes used`,
+        `the database is near its quota: ${bytes} of ${this.bytesMax} bytes used`,
       );
     }
     this.#isWarned = isNear;

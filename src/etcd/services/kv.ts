@@ -5,11 +5,10 @@
  * @module
  */
 
-import pLimit, { type LimitFunction } from "p-limit";
+import pLimit from "p-limit";
 import { createHash } from "node:crypto";
 import {
   AlarmType,
-  containsPut,
   type DeleteRangeRequest,
   encodeCommand,
   type IncrementalRead,
@@ -21,6 +20,7 @@ import {
   type PutRequest,
   type RangeRequest,
   type StoreView,
+  type TxnOperation,
   type TxnRequest,
   withCaller,
 } from "../../kv/mod.ts";
@@ -44,11 +44,14 @@ import {
 } from "../member/options.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { InternalErrors, statusOfError, statusOfFailure } from "../member/status_errors.ts";
-import { comparesRange, RANGE_COMPARISONS_MAX } from "./range_comparisons.ts";
+import { COSTLY_WRITES_MAX, isCostly, storedBytes } from "./write_cost.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validation.ts";
 
 /** Maximum age of the cached Raft term in the headers of read responses. */
 const TERM_AGE_MS_MAX = 100;
+
+/** A KV request that goes through the log. */
+type Write = Extract<TxnOperation, { kind: "put" | "delete-range" | "txn" }>;
 
 /** Handlers for the KV methods and `Maintenance.Status`, with helpers for the other services. */
 export class EtcdHandlers {
@@ -58,7 +61,7 @@ export class EtcdHandlers {
   readonly #internalErrors: InternalErrors;
   /** Scheduler that interleaves long reads. */
   readonly reads: ReadScheduler = new ReadScheduler();
-  readonly #comparisons = pLimit(RANGE_COMPARISONS_MAX);
+  readonly #costlyWrites = pLimit(COSTLY_WRITES_MAX);
   /** Storage quota that is checked before writes. */
   readonly quota: Quota;
   /** Identifies the user of each call. */
@@ -134,9 +137,7 @@ export class EtcdHandlers {
   ): void {
     const rejection = checkPut(request);
     if (rejection !== undefined) return respond(rejection);
-    const command = encodeCommand("put", request);
-    if (!this.quota.hasCapacity(command.length)) return respond(EtcdStatus.noSpace);
-    this.#propose(command, call, respond, session);
+    this.#write({ kind: "put", request }, call, respond, session);
   }
 
   /** `KV.DeleteRange`. Deletions are exempt from the quota. */
@@ -148,12 +149,7 @@ export class EtcdHandlers {
   ): void {
     const rejection = checkDeleteRange(request);
     if (rejection !== undefined) return respond(rejection);
-    this.#propose(
-      encodeCommand("delete-range", request),
-      call,
-      respond,
-      session,
-    );
+    this.#write({ kind: "delete-range", request }, call, respond, session);
   }
 
   /** `KV.Txn`. Read-only transactions bypass the Raft log. */
@@ -166,12 +162,7 @@ export class EtcdHandlers {
     const rejection = checkTxn(request, this.#options.txnOperationsMax);
     if (rejection !== undefined) return respond(rejection);
     if (isReadOnly(request)) return this.#readTransaction(request, call, respond);
-    const command = encodeCommand("txn", request);
-    if (containsPut(request) && !this.quota.hasCapacity(command.length)) {
-      return respond(EtcdStatus.noSpace);
-    }
-    const limit = comparesRange(request) ? this.#comparisons : undefined;
-    this.#propose(command, call, respond, session, limit);
+    this.#write({ kind: "txn", request }, call, respond, session);
   }
 
   #readTransaction(request: TxnRequest, call: Call, respond: Respond<Encoded>): void {
@@ -267,37 +258,49 @@ export class EtcdHandlers {
     );
   }
 
+  /** Admits a write in order: size, authorization, quota, proposal. */
+  #write(write: Write, call: Call, respond: Respond<Encoded>, session?: SessionPosition): void {
+    const command = encodeCommand(write.kind, write.request);
+    this.#propose(write, command, call, respond, session);
+  }
+
   #propose(
+    write: Write,
     command: Uint8Array,
     call: Call,
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
-    limit?: LimitFunction,
   ): void {
     const { node, store, responseBytesMax, requestBytesMax } = this.#options;
     if (command.length > requestBytesMax) return respond(EtcdStatus.requestTooLarge);
     const caller = this.authenticator.of(call);
     const called = withCaller(command, caller);
-    const until = Date.now() + this.remaining(call);
-    const propose = () => {
-      return node.propose(called, { deadlineMs: Math.max(0, until - Date.now()), session });
-    };
-    const proposeWithin = (limit: LimitFunction) =>
-      limit(() => {
-        if (call.isOver || Date.now() >= until) throw new CallRejection(EtcdStatus.timedOut);
-        return propose();
-      });
-    (limit === undefined ? propose() : proposeWithin(limit)).then(
+    const propose = (deadlineMs: number) =>
+      this.quota.charge(
+        storedBytes(write, store),
+        () => node.propose(called, { deadlineMs, session }),
+      );
+    (isCostly(write) ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
       ({ term, result }) => {
         const isSingle = result.kind !== "txn" && result.kind !== "delete-range";
         const reading = store.as(caller).readResult(result, responseBytesMax);
         this.#read(reading, isSingle, call, respond, term);
       },
       (error) => {
-        this.proposalsFailed++;
+        if (!(error instanceof CallRejection)) this.proposalsFailed++;
         respond(this.statusOf(error));
       },
     );
+  }
+
+  /** Proposes a costly write once a slot is free, unless its call has ended by then. */
+  #enqueue<Result>(call: Call, propose: (deadlineMs: number) => Promise<Result>): Promise<Result> {
+    const until = Date.now() + this.remaining(call);
+    return this.#costlyWrites(() => {
+      if (call.isOver || Date.now() >= until) throw new CallRejection(EtcdStatus.timedOut);
+      // A short client deadline must not free the slot while the entry is still to be applied.
+      return propose(this.#options.requestTimeoutMs);
+    });
   }
 
   /** Returns the status for a write that was applied but whose result can no longer be read. */

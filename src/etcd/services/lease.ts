@@ -16,6 +16,7 @@ import type { Lessor } from "../member/lease_expiry.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
+import { ROW_OVERHEAD_BYTES } from "../member/quota.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
 /** Maximum lease TTL in seconds, as in etcd. */
@@ -77,14 +78,11 @@ export async function grantLease(
   call: Call,
 ): Promise<LeaseGrantResponse> {
   if (ttl > TTL_MAX) throw new CallRejection(EtcdStatus.leaseTtlTooLarge);
-  if (!methods.handlers.quota.hasCapacity(0)) throw new CallRejection(EtcdStatus.noSpace);
   for (;;) {
     const id = requestedId === 0n ? randomId() : requestedId;
     try {
-      const header = await methods.propose(
-        encodeCommand("lease-grant", { id, ttl }),
-        call,
-      );
+      const propose = () => methods.propose(encodeCommand("lease-grant", { id, ttl }), call);
+      const header = await methods.handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
       return { header, id, ttl, error: "" };
     } catch (error) {
       const isTaken = error instanceof CallRejection && error.status === EtcdStatus.leaseExists;

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DiskSpaceMonitor } from "../../../src/server/disk_space.ts";
+import { TimedOutError } from "../../../src/node/mod.ts";
 import type { Logger } from "../../../src/raft/mod.ts";
 import { withReference } from "../oracle.ts";
 import { until } from "../../harness/wait.ts";
@@ -41,6 +42,47 @@ test("writes beyond the quota raise NOSPACE, and operations that free space stil
     assert.equal((await client.call("Maintenance/Status")).dbSizeQuota, "500000");
   }, { quotaBackendBytes: 500_000, logger });
 });
+
+const QUOTA = { quotaBackendBytes: 1024 * 1024 };
+const LARGE_PUT = { key: "a", value: "x".repeat(600_000) };
+
+test("puts that keep their value are charged its size", () =>
+  withReference(async (client, { store }) => {
+    await client.call("KV/Put", { key: "a", value: "x".repeat(300_000) });
+    const puts = Array.from(
+      { length: 20 },
+      () => client.call("KV/Put", { key: "a", ignoreValue: true }),
+    );
+    await Promise.allSettled(puts);
+    await assert.rejects(Promise.all(puts), NO_SPACE);
+    assert.ok(store.size().bytes < QUOTA.quotaBackendBytes);
+  }, QUOTA));
+
+test("a write counts against the quota until it is applied", () =>
+  withReference(async (client, { node }) => {
+    const propose = node.propose.bind(node);
+    let resume: (() => void) | undefined;
+    node.propose = async (command) => {
+      if (resume === undefined) await new Promise<void>((resolve) => resume = resolve);
+      return await propose(command);
+    };
+    const first = Promise.allSettled([client.call("KV/Put", LARGE_PUT)]);
+    await until("the first proposal", () => resume !== undefined);
+    await assert.rejects(client.call("KV/Put", LARGE_PUT), NO_SPACE).finally(resume);
+    await first;
+  }, QUOTA));
+
+test("a write with an unknown outcome counts against the quota until a read barrier passes", () =>
+  withReference(async (client, { node }) => {
+    let passBarrier = (): void => {};
+    node.read = () => new Promise((resolve) => passBarrier = resolve);
+    node.failure = new TimedOutError("proposal", true);
+    await assert.rejects(client.call("KV/Put", LARGE_PUT), { text: /timed out/ });
+    await assert.rejects(client.call("KV/Put", LARGE_PUT), NO_SPACE);
+    node.failure = undefined;
+    passBarrier();
+    await client.call("KV/Put", LARGE_PUT);
+  }, QUOTA));
 
 test("a warning is logged once each time the disk becomes nearly full", async () => {
   const { logger, warnings } = warningsOf();

@@ -75,7 +75,7 @@ export async function writeSnapshots(
       const term = termOf(index);
       if (hasCommand(index)) commands.push({ index, term, bytes: commandOf(index, term, large) });
     }
-    store.apply({ commands, lastApplied });
+    await store.apply({ commands, lastApplied });
     const chunks: Uint8Array[] = [];
     for await (const chunk of store.snapshot()) chunks.push(chunk.slice());
     writeFileSync(snapshotPath(directory, lastApplied), Buffer.concat(chunks));

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RANGE_COMPARISONS_MAX } from "../../../src/etcd/services/range_comparisons.ts";
-import { CompareResult, CompareTarget, putRequest } from "../../../src/kv/mod.ts";
+import { COSTLY_WRITES_MAX, isCostly, storedBytes } from "../../../src/etcd/services/write_cost.ts";
+import {
+  CompareResult,
+  CompareTarget,
+  deleteRangeRequest,
+  putRequest,
+  type TxnOperation,
+} from "../../../src/kv/mod.ts";
 import { withServer } from "../support.ts";
 import { until } from "../../harness/wait.ts";
 
@@ -24,13 +30,13 @@ test("range-comparing transactions have limited concurrency, and other writes by
       await new Promise<void>((resolve) => held.push(resolve));
       return await propose(command, options);
     };
-    const count = RANGE_COMPARISONS_MAX + 3;
+    const count = COSTLY_WRITES_MAX + 3;
     const ranges = Array.from({ length: count }, () => client.txn(comparing("b")));
     // A transaction that times out in the queue is never proposed.
     const late = assert.rejects(client.txn(comparing("b"), { deadlineMs: 200 }));
-    await until("the first range comparisons", () => held.length === RANGE_COMPARISONS_MAX);
+    await until("the first range comparisons", () => held.length === COSTLY_WRITES_MAX);
     const single = client.txn(comparing(""));
-    await until("the single-key comparison", () => held.length === RANGE_COMPARISONS_MAX + 1);
+    await until("the single-key comparison", () => held.length === COSTLY_WRITES_MAX + 1);
     await late;
     let proposed = 0;
     await until("all proposals", () => {
@@ -44,3 +50,26 @@ test("range-comparing transactions have limited concurrency, and other writes by
       Array(count).fill(true),
     );
   }));
+
+test("range deletions and kept values are costly at any depth, and only puts use quota", () => {
+  const key = bytes("a");
+  const nested = (operation: TxnOperation): TxnOperation => ({
+    kind: "txn",
+    request: { compare: [], success: [], failure: [operation] },
+  });
+  const writes: TxnOperation[] = [
+    { kind: "put", request: putRequest({ key }) },
+    { kind: "put", request: putRequest({ key, ignoreValue: true }) },
+    { kind: "delete-range", request: deleteRangeRequest({ key }) },
+    { kind: "delete-range", request: deleteRangeRequest({ key, rangeEnd: bytes("b") }) },
+  ];
+  for (const all of [writes, writes.map(nested).map(nested)]) {
+    assert.deepEqual(all.map(isCostly), [false, true, false, true]);
+    assert.deepEqual(all.map((write) => storedBytes(write, { valueBytes: () => 1000 })), [
+      258,
+      1258,
+      0,
+      0,
+    ]);
+  }
+});

@@ -1,0 +1,50 @@
+/**
+ * The cost of a write, as far as it is known before the proposal.
+ *
+ * @module
+ */
+
+import { KEPT_BYTES_MAX, type PutRequest, type TxnOperation } from "../../kv/mod.ts";
+import type { ReadableStore } from "../member/options.ts";
+import { ROW_OVERHEAD_BYTES } from "../member/quota.ts";
+
+/**
+ * Maximum number of costly writes in flight per member. The rest are queued outside the log, so
+ * that other writes wait behind only a few.
+ */
+export const COSTLY_WRITES_MAX = 2;
+
+/** Whether a write may cost far more than its size: it scans a range or rewrites stored values. */
+export function isCostly(write: TxnOperation): boolean {
+  if (write.kind === "put") return write.request.ignoreValue;
+  if (write.kind === "delete-range") return write.request.rangeEnd.length > 0;
+  if (write.kind !== "txn") return false;
+  const { compare, success, failure } = write.request;
+  return compare.some(({ rangeEnd }) => rangeEnd.length > 0) || success.some(isCostly) ||
+    failure.some(isCostly);
+}
+
+/**
+ * Estimates the bytes that a write adds to the store, including values that it keeps. A transaction
+ * counts its larger branch. Returns 0 if there is no put, since deletions are exempt from the quota.
+ */
+export function storedBytes(write: TxnOperation, store: Pick<ReadableStore, "valueBytes">): number {
+  // The store rejects a transaction that keeps more, so the excess must not raise an alarm.
+  const kept = sumOverPuts(
+    write,
+    ({ key, ignoreValue }) => ignoreValue ? store.valueBytes(key) : 0,
+  );
+  return Math.min(kept, KEPT_BYTES_MAX) + sumOverPuts(write, suppliedBytes);
+}
+
+/** Returns the size of a put's rows. The key is stored in both the history and the key index. */
+function suppliedBytes({ key, value }: PutRequest): number {
+  return ROW_OVERHEAD_BYTES + 2 * key.length + value.length;
+}
+
+function sumOverPuts(write: TxnOperation, bytesOf: (put: PutRequest) => number): number {
+  if (write.kind === "put") return bytesOf(write.request);
+  if (write.kind !== "txn") return 0;
+  const add = (sum: number, operation: TxnOperation) => sum + sumOverPuts(operation, bytesOf);
+  return Math.max(write.request.success.reduce(add, 0), write.request.failure.reduce(add, 0));
+}
