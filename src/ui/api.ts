@@ -49,7 +49,10 @@ export async function send(path: string, body?: object, signal?: AbortSignal): P
   const token = sessionStorage.getItem(TOKEN);
   const response = await fetch(route.prefix + path, {
     ...(body && { method: "POST", body: JSON.stringify(body) }),
-    ...(token !== null && { headers: { authorization: token } }),
+    headers: {
+      ...(body && { "content-type": "application/json" }),
+      ...(token !== null && { authorization: token }),
+    },
     signal,
   });
   if (response.ok) return response;

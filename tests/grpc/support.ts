@@ -74,6 +74,7 @@ export class BareClient {
     const [host, port] = address.split(":");
     this.session = connect(`http://${address}`, {
       settings,
+      maxSessionMemory: 1024,
       createConnection: () => connectSocket({ host, port: Number(port), localAddress }),
     });
     this.session.on("error", () => {});

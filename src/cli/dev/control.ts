@@ -37,7 +37,7 @@ export async function startControl(nodes: readonly DevNode[]): Promise<DevContro
       return void response.writeHead(403).end();
     }
     response.setHeader("access-control-allow-origin", origin);
-    response.setHeader("access-control-allow-headers", "authorization");
+    response.setHeader("access-control-allow-headers", "authorization, content-type");
     response.setHeader("cache-control", "no-store");
     if (incoming.method === "OPTIONS") return void response.writeHead(204).end();
     void respond(nodes, path, incoming, response);

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
+import type { StatusError } from "../../grpc/status.ts";
 import type { AuthFailureReason } from "../../kv/model/mod.ts";
 import { statusesOf } from "./statuses.ts";
 
@@ -32,9 +32,3 @@ export const AUTH_STATUS: Readonly<Record<AuthFailureReason, StatusError>> = sta
   UNAUTHENTICATED: { "invalid-token": "etcdserver: invalid auth token" },
   PERMISSION_DENIED: { "permission-denied": "etcdserver: permission denied" },
 });
-
-/** Status for a password login by a user that was created without a password. */
-export const NO_PASSWORD_USER: StatusError = {
-  code: GrpcStatus.UNKNOWN,
-  details: "auth: authentication failed, password was given for no password user",
-};

@@ -95,19 +95,26 @@ export async function enterQueue(
   lease: bigint,
   value: Uint8Array,
 ): Promise<Entry> {
-  const key = Buffer.concat([prefixOf(name), Buffer.from(lease.toString(16))]);
-  const first: TxnOperation = { kind: "range", request: firstOf(name) };
-  const { header, responses } = await store.txn({
-    compare: [createdAt({ key, revision: 0 })],
-    success: [{ kind: "put", request: putRequest({ key, value, lease }) }, first],
-    failure: [{ kind: "range", request: rangeRequest({ key }) }, first],
-  });
+  const request = entryTxn(name, lease, value);
+  const [{ key }] = request.compare;
+  const { header, responses } = await store.txn(request);
   const [own, holder] = responses.map((operation) =>
     operation.kind === "range" ? operation.response.kvs[0] : undefined
   );
   const revision = own?.createRevision ?? header.revision;
   const isFirst = holder?.createRevision === revision;
   return { key, revision, header, value: own?.value ?? value, isFirst };
+}
+
+/** Builds the transaction that creates or reads a lease's slot, and reads the queue's head. */
+export function entryTxn(name: Uint8Array, lease: bigint, value: Uint8Array): TxnRequest {
+  const key = Buffer.concat([prefixOf(name), Buffer.from(lease.toString(16))]);
+  const first: TxnOperation = { kind: "range", request: firstOf(name) };
+  return {
+    compare: [createdAt({ key, revision: 0 })],
+    success: [{ kind: "put", request: putRequest({ key, value, lease }) }, first],
+    failure: [{ kind: "range", request: rangeRequest({ key }) }, first],
+  };
 }
 
 /** Builds the range request that returns a queue slot and its predecessor. */

@@ -1,12 +1,18 @@
 /**
- * Authenticates each call once, for all methods. The store checks key permissions; this module
- * authorizes the methods that do not access keys.
+ * Authenticates each call from its metadata, before its request is read, and checks the method's
+ * access level. The store checks key permissions.
  *
  * @module
  */
 
-import { type Call, CallRejection, type Method, type StreamCall } from "../../grpc/mod.ts";
-import { ANONYMOUS, type Caller } from "../../kv/mod.ts";
+import {
+  type Call,
+  CallRejection,
+  GrpcStatus,
+  type Method,
+  SMALL_REQUEST_BYTES,
+} from "../../grpc/mod.ts";
+import { ANONYMOUS, type Caller, KvAccessError, type Privilege } from "../../kv/mod.ts";
 import { certificateCommonName } from "../../tls/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { JwtTokens } from "./jwt.ts";
@@ -20,7 +26,6 @@ type CallCredentials = Pick<Call, "metadata" | "certificate">;
 /** Authenticates the calls of one server. */
 export class Authenticator {
   readonly #options: CheckedServerOptions;
-  readonly #statusOf: (error: unknown) => { code: number; details: string };
   /** Cache of the user that each client certificate names. */
   readonly #byCertificate = new WeakMap<Uint8Array, Caller>();
   /** Callers by call metadata. A token is looked up once and stays valid until the call ends. */
@@ -28,18 +33,13 @@ export class Authenticator {
   /** Issues and verifies auth tokens. */
   readonly tokens: Tokens;
 
-  /** @param statusOf maps an error to the gRPC status that the client receives. */
-  constructor(
-    options: CheckedServerOptions,
-    statusOf: (error: unknown) => { code: number; details: string },
-  ) {
+  constructor(options: CheckedServerOptions) {
     this.#options = options;
-    this.#statusOf = statusOf;
     if (options.authToken === "simple") {
       const tokens = new SimpleTokens(options.authTokenTtlMs);
       options.store.onLogin = (login) => tokens.learn(login);
       this.tokens = tokens;
-    } else this.tokens = new JwtTokens(options.authToken);
+    } else this.tokens = new JwtTokens(options.authToken, options.clusterId);
   }
 
   /**
@@ -66,57 +66,70 @@ export class Authenticator {
     }
   }
 
-  /** Wraps a method so that each call is authorized before the handler runs. */
+  /** Wraps a method so that each call is authenticated before its request is read. */
   guard(path: string, method: Method): Method {
     const access = accessLevelOf(path);
     if (access === undefined) {
       throw new Error(`${path} has no access policy: add it to method_policy.ts`);
     }
-    if (access === "nothing") return method;
-    const { store } = this.#options;
-    const check = (call: Call): void => {
-      if (!store.authState.isEnabled) return;
-      const caller = this.of(call);
-      if (access !== "keys") store.as(caller).requirePrivilege(access);
-    };
-    const isAuthorized = (call: Call): boolean => {
+    if (access === "nothing") return { ...method, admit: () => SMALL_REQUEST_BYTES };
+    const privilege = access === "root" ? access : "user";
+    const admitSlowly = async (call: Call): Promise<number> => {
       try {
-        check(call);
-        return true;
-      } catch {
-        return false;
+        await this.require(call, privilege);
+        return Infinity;
+      } catch (error) {
+        if (!(error instanceof KvAccessError)) throw error;
+        if (access === "optional") return SMALL_REQUEST_BYTES;
+        // As in etcd, the Lock and Election services report errors with code UNKNOWN.
+        if (!/^\/v3(lock|election)pb\./.test(path)) throw error;
+        throw new CallRejection({ ...AUTH_STATUS[error.reason], code: GrpcStatus.UNKNOWN });
       }
     };
-    // This member's auth state may be stale, so catch up with the leader before rejecting a call.
-    const checkAfterCatchUp = async (call: Call): Promise<void> => {
-      if (this.tokens.verify !== undefined) await this.#verify(call);
-      const mustCatchUp = this.#mayBeStale(call);
-      if (!mustCatchUp && isAuthorized(call)) return;
-      await this.#catchUp(call).catch((error) => {
-        if (mustCatchUp) throw error;
-      });
-      check(call);
-    };
-    if (method.kind === "unary") {
-      const { handle } = method;
-      return {
-        ...method,
-        handle: (request, call, respond) => {
-          if (!this.#mayBeStale(call) && isAuthorized(call)) return handle(request, call, respond);
-          checkAfterCatchUp(call)
-            .then(() => handle(request, call, respond))
-            .catch((error) => respond(this.#statusOf(error)));
-        },
-      };
-    }
-    const { handle } = method;
+    const admit = (call: Call) => this.#has(call, privilege) ? Infinity : admitSlowly(call);
+    if (method.kind === "stream" || access === "optional") return { ...method, admit };
     return {
       ...method,
-      handle: async (call: StreamCall<unknown, unknown>) => {
-        if (this.#mayBeStale(call) || !isAuthorized(call)) await checkAfterCatchUp(call);
-        await handle(call);
+      admit,
+      handle: (request, call, respond) => {
+        // The caller may have lost the privilege while the request was in transit.
+        this.#check(call, privilege);
+        method.handle(request, call, respond);
       },
     };
+  }
+
+  /**
+   * Requires a privilege. This member's auth state may be stale, so it catches up with the leader
+   * before rejecting a call.
+   *
+   * @throws CallRejection if the token is unknown.
+   * @throws KvAccessError if the caller lacks the privilege.
+   */
+  async require(call: Call, privilege: Privilege): Promise<void> {
+    if (this.tokens.verify !== undefined) await this.#verify(call);
+    if (this.#has(call, privilege)) return;
+    const mustCatchUp = this.#mayBeStale(call);
+    await this.#catchUp(call).catch((error) => {
+      if (mustCatchUp) throw error;
+    });
+    this.#check(call, privilege);
+  }
+
+  /** Whether the local auth state suffices to grant a privilege. */
+  #has(call: Call, privilege: Privilege): boolean {
+    try {
+      if (this.#mayBeStale(call)) return false;
+      this.#check(call, privilege);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #check(call: Call, privilege: Privilege): void {
+    const { store } = this.#options;
+    if (store.authState.isEnabled) store.as(this.#identify(call)).requirePrivilege(privilege);
   }
 
   #identify(call: CallCredentials): Caller {

@@ -2,6 +2,9 @@
  * JSON Web Tokens (RFC 7519) with etcd's claims: `username`, `revision` and `exp`. Any member that
  * has the key verifies them without the log. `jose` is loaded on first use.
  *
+ * An additional `cluster` claim keeps a token from working in another cluster with the same key,
+ * such as one restored from a backup. External issuers written for etcd may omit it.
+ *
  * @module
  */
 
@@ -71,6 +74,7 @@ interface Keys {
 export class JwtTokens implements Tokens {
   readonly mayBeStale = false;
   readonly #algorithm: string;
+  readonly #clusterId: string;
   readonly #keys: Keys;
   readonly #ttlMs: number;
   readonly #now: () => number;
@@ -82,8 +86,9 @@ export class JwtTokens implements Tokens {
    * @param now returns the time, like `Date.now`.
    * @throws ConfigError if the algorithm is unknown or a key does not suit it.
    */
-  constructor(options: JwtOptions, now: () => number = () => Date.now()) {
+  constructor(options: JwtOptions, clusterId: string, now: () => number = () => Date.now()) {
     this.#algorithm = options.signMethod;
+    this.#clusterId = clusterId;
     this.#keys = parseKeys(options);
     this.#ttlMs = options.ttlMs ?? TTL_MS_DEFAULT;
     this.#now = now;
@@ -97,7 +102,7 @@ export class JwtTokens implements Tokens {
     }
     const { SignJWT } = await import("jose/jwt/sign");
     const exp = Math.floor((this.#now() + this.#ttlMs) / 1000);
-    const token = await new SignJWT({ username: user, revision, exp })
+    const token = await new SignJWT({ username: user, revision, exp, cluster: this.#clusterId })
       .setProtectedHeader({ alg: this.#algorithm, typ: "JWT" })
       .sign(this.#keys.signing);
     if (token.length > TOKEN_LENGTH_MAX) {
@@ -116,7 +121,8 @@ export class JwtTokens implements Tokens {
 
   async verify(token: string): Promise<Caller | undefined> {
     if (token.length > TOKEN_LENGTH_MAX || !isCanonical(token)) return undefined;
-    const { username, revision, exp } = await this.#verifiedClaims(token) ?? {};
+    const { username, revision, exp, cluster } = await this.#verifiedClaims(token) ?? {};
+    if (cluster !== undefined && cluster !== this.#clusterId) return undefined;
     if (typeof username !== "string" || username === "") return undefined;
     if (!Number.isSafeInteger(revision) || typeof exp !== "number") return undefined;
     const caller = { user: username, revision: revision as number };

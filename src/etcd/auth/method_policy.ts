@@ -6,31 +6,34 @@
 
 /**
  * Access level of a method. `user` requires any authenticated user, and `root` requires the root
- * role. With `keys`, the store checks permissions on the requested keys.
+ * role. `optional` also admits anonymous callers, and `nothing` ignores credentials. The store
+ * checks permissions on keys in addition.
  */
-type AccessLevel = "nothing" | "keys" | "user" | "root";
+type AccessLevel = "nothing" | "optional" | "user" | "root";
 
 /** Default access level of each service, with overrides for individual methods. */
 const ACCESS_LEVELS: Readonly<Record<string, AccessLevel>> = {
   "KV": "root",
-  "KV/Range": "keys",
-  "KV/RangeStream": "keys",
-  "KV/Put": "keys",
-  "KV/DeleteRange": "keys",
-  "KV/Txn": "keys",
-  "Watch": "keys",
+  "KV/Range": "user",
+  "KV/RangeStream": "user",
+  "KV/Put": "user",
+  "KV/DeleteRange": "user",
+  "KV/Txn": "user",
+  // As in etcd, each watch of an anonymous stream is rejected individually.
+  "Watch": "optional",
   "Lease": "user",
   "Cluster": "root",
   "Cluster/MemberList": "user",
   "Maintenance": "root",
   "Maintenance/Alarm": "user",
   "Maintenance/Status": "user",
-  // Changes to users and roles are authorized when they are applied.
-  "Auth": "user",
-  "Auth/AuthStatus": "keys",
+  "Auth": "root",
+  "Auth/UserGet": "user",
+  "Auth/RoleGet": "user",
+  "Auth/AuthStatus": "optional",
   "Auth/Authenticate": "nothing",
-  "Lock": "keys",
-  "Election": "keys",
+  "Lock": "user",
+  "Election": "user",
   "Health": "nothing",
   "Sessions": "user",
   "Diagnostics": "root",

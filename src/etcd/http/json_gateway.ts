@@ -15,6 +15,7 @@ import {
   type StatusError,
   type StreamCall,
   type StreamMethod,
+  tooLargeStatus,
   type UnaryMethod,
 } from "../../grpc/mod.ts";
 import { type Codec, WireError } from "../../proto/mod.ts";
@@ -75,6 +76,9 @@ export const ROUTES: Readonly<Record<string, string>> = {
   "election/observe": "v3electionpb.Election/Observe",
   "election/resign": "v3electionpb.Election/Resign",
 };
+
+/** Allowance for base64 and escapes when a message size limit is applied to JSON. */
+const JSON_BYTES_PER_MESSAGE_BYTE = 2;
 
 /** Maximum delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -146,14 +150,22 @@ export class JsonGateway {
   }
 
   async #serve(request: HttpRequest): Promise<HttpResponse> {
-    const name = ROUTES[request.url.pathname.replace(/^\/v3(beta)?\//, "")];
-    if (name === undefined) throw rejection(GrpcStatus.NOT_FOUND, "Not Found");
+    const route = request.url.pathname.replace(/^\/v3(beta)?\//, "");
+    if (!Object.hasOwn(ROUTES, route)) throw rejection(GrpcStatus.NOT_FOUND, "Not Found");
     if (request.method !== "POST") throw rejection(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
-    const api = API_METHODS.get(`/${name}`)!;
+    const api = API_METHODS.get(`/${ROUTES[route]}`)!;
+    const method = this.#methods.get(api.path)!;
     const { buffer, byteOffset, length } = request.body;
+    try {
+      const bytesMax = JSON_BYTES_PER_MESSAGE_BYTE * (await method.admit?.(request) ?? Infinity);
+      if (length > bytesMax) throw new CallRejection(tooLargeStatus(length, bytesMax));
+      if (request.isOver) throw rejection(GrpcStatus.CANCELLED, "context canceled");
+    } catch (error) {
+      if (api.responseStream) return this.#failedStream(error);
+      throw error;
+    }
     const body = Buffer.from(buffer, byteOffset, length).toString();
     const messages = fromJson(api.request, body, api.requestStream);
-    const method = this.#methods.get(api.path)!;
     if (method.kind === "unary") {
       return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
     }
@@ -165,10 +177,14 @@ export class JsonGateway {
       const first = await responses.next();
       return jsonResponse(first.done === true ? "" : this.#lines(first.value, responses));
     } catch (error) {
-      // A stream that fails before its first response can still set the HTTP status.
-      const failure = this.#failure(error);
-      return jsonResponse(errorLine(failure), HTTP_STATUS[failure.code]);
+      return this.#failedStream(error);
     }
+  }
+
+  /** Responds to a stream that failed before its first response, and can still set the status. */
+  #failedStream(error: unknown): HttpResponse {
+    const failure = this.#failure(error);
+    return jsonResponse(errorLine(failure), HTTP_STATUS[failure.code]);
   }
 
   /** Formats a response stream as newline-delimited JSON. */

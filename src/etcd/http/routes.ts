@@ -6,6 +6,7 @@
  */
 
 import {
+  GrpcStatus,
   type HttpHandler,
   type HttpResponse,
   type Methods,
@@ -40,9 +41,17 @@ export function httpHandler(
   return async (request) => {
     const { method, url } = request;
     if (isJsonPath(url.pathname)) return await gateway.respond(request);
-    if (Object.hasOwn(options.paths, url.pathname)) return options.paths[url.pathname]!(request);
+    if (Object.hasOwn(options.paths, url.pathname)) {
+      try {
+        if (url.pathname !== "/") await handlers.authenticator.require(request, "user");
+      } catch (error) {
+        const { code, details } = handlers.statusOf(error);
+        return textResponse(code === GrpcStatus.UNAVAILABLE ? 503 : 401, `${details}\n`);
+      }
+      return options.paths[url.pathname]!(request);
+    }
     const [, endpoint, check, more] = url.pathname.split("/");
-    const group = more === undefined ? CHECKS_BY_ENDPOINT[endpoint!] : undefined;
+    const group = more === undefined ? CHECKS_BY_ENDPOINT.get(endpoint!) : undefined;
     const names = group?.filter((name) => check === undefined || name === check) ?? [];
     const isLeaf = check === undefined && LEAF_ENDPOINTS.includes(endpoint!);
     if (names.length === 0 && !isLeaf) return textResponse(404, "404 page not found\n");
@@ -64,10 +73,10 @@ export function httpHandler(
 const LEAF_ENDPOINTS: readonly string[] = ["health", "metrics", "version"];
 
 /** Health checks of each probe. Each check is also served at `/<probe>/<check>`. */
-const CHECKS_BY_ENDPOINT: Readonly<Record<string, readonly string[] | undefined>> = {
+const CHECKS_BY_ENDPOINT: ReadonlyMap<string, readonly string[]> = new Map(Object.entries({
   livez: ["serializable_read"],
   readyz: ["serializable_read", "linearizable_read", "non_learner", "data_corruption"],
-};
+}));
 
 function checksOf({ node, store, requestTimeoutMs }: CheckedServerOptions): Record<string, Check> {
   return {

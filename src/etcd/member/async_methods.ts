@@ -45,7 +45,7 @@ export class AsyncMethods {
   }
 
   /**
-   * Replicates a command and returns the response header.
+   * Authorizes and replicates a command, and returns the response header.
    *
    * @param caller the user to authorize the command as; by default, the call's user.
    * @throws CallRejection if the store rejects the command. Node errors propagate.
@@ -55,6 +55,7 @@ export class AsyncMethods {
     call: Call,
     caller: Caller = this.handlers.authenticator.of(call),
   ): Promise<ResponseHeader> {
+    await this.handlers.authorize(command, call, caller);
     const deadlineMs = this.handlers.remaining(call);
     const called = withCaller(command, caller);
     const { term, result } = await this.#options.node.propose(called, { deadlineMs });

@@ -296,7 +296,7 @@ export interface EtcdServerOptions {
    */
   readonly tracing?: Tracing;
   /**
-   * Handlers for additional HTTP paths, such as `/`.
+   * Handlers for additional HTTP paths. If authentication is enabled, all but `/` require a user.
    *
    * @default {}
    */

@@ -5,17 +5,28 @@
  * @module
  */
 
-import { type Call, CallRejection } from "../../grpc/mod.ts";
+import { Buffer } from "node:buffer";
+import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
 import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
-import { AUTH_STATUS, NO_PASSWORD_USER } from "../api/auth_statuses.ts";
+import type { Logger } from "../../raft/mod.ts";
+import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
 import { hashPassword, type LoginCredentials, verifyPassword } from "../auth/passwords.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
-import type { ReadableStore } from "../member/options.ts";
-import type { Tokens } from "../auth/tokens.ts";
+import type { CheckedServerOptions, ReadableStore } from "../member/options.ts";
+
+/** Maximum size of a user name or password. Both must fit in an unauthenticated request. */
+export const CREDENTIAL_BYTES_MAX = 1024;
+
+/** Minimum interval between log lines about failed logins, in milliseconds. */
+const FAILURE_LOG_INTERVAL_MS = 10_000;
 
 /** Registers the methods of the Auth service. */
-export function addAuthMethods(methods: AsyncMethods, store: ReadableStore, tokens: Tokens): void {
+export function addAuthMethods(
+  methods: AsyncMethods,
+  { store, logger }: CheckedServerOptions,
+): void {
+  const logFailure = failureLog(logger);
   for (const [name, method] of Object.entries(METHODS.auth)) {
     methods.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
@@ -34,7 +45,11 @@ export function addAuthMethods(methods: AsyncMethods, store: ReadableStore, toke
     return { header: methods.handlers.header(), enabled: isEnabled, authRevision: revision };
   });
   add(METHODS.authenticate, async (request, call) => {
-    const token = await logIn(request, call, methods, store, tokens);
+    const token = await logIn(request, call, methods, store);
+    if (token === undefined) {
+      logFailure(request.name, call.peer);
+      throw new CallRejection(AUTH_STATUS["login-failed"]);
+    }
     return { header: methods.handlers.header(), token };
   });
   add(METHODS.userGet, ({ name }, call) => {
@@ -55,35 +70,64 @@ export function addAuthMethods(methods: AsyncMethods, store: ReadableStore, toke
   });
 }
 
-/** Replaces the password in an auth change with its hash. A client-supplied hash is ignored. */
+/** Returns a function that logs failed logins at a bounded rate. */
+function failureLog(logger: Logger): (name: string, peer: string) => void {
+  let [failures, loggedAt] = [0, -Infinity];
+  return (name, peer) => {
+    failures++;
+    if (performance.now() - loggedAt < FAILURE_LOG_INTERVAL_MS) return;
+    loggedAt = performance.now();
+    const user = JSON.stringify(name.slice(0, 64));
+    logger.warn(`authentication failed for user ${user} from ${peer} (${failures} since startup)`);
+  };
+}
+
+function invalid(problem: string): CallRejection {
+  return new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: `flaredb: ${problem}` });
+}
+
+/**
+ * Replaces the password in an auth change with its hash.
+ *
+ * @throws CallRejection if the password is missing, or it or the user name is too long.
+ */
 async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChange> {
   if (change.method !== "UserAdd" && change.method !== "UserChangePassword") return change;
-  const { password } = change.request;
+  const { name, password } = change.request;
+  if (password === "" && change.request.hashedPassword !== "") {
+    throw invalid("hashedPassword is not supported: send the password instead");
+  }
+  if (password === "" && change.method === "UserChangePassword") {
+    throw invalid("the new password is empty: send a password");
+  }
+  const bytes = Math.max(Buffer.byteLength(name), Buffer.byteLength(password));
+  if (bytes > CREDENTIAL_BYTES_MAX) {
+    throw invalid(`the name or password has ${bytes} bytes: use at most ${CREDENTIAL_BYTES_MAX}`);
+  }
   const hashedPassword = await hashPassword(password, call);
   return { ...change, request: { ...change.request, password: "", hashedPassword } } as AuthChange;
 }
 
 /**
- * Verifies a password and returns a token that is already valid on this member.
+ * Verifies a password and returns a token that is already valid on this member, or undefined if the
+ * credentials are wrong.
  *
- * @throws CallRejection if the login fails.
+ * @throws CallRejection if authentication is disabled or the member is overloaded.
  */
 async function logIn(
   credentials: LoginCredentials,
   call: Call,
   methods: AsyncMethods,
   store: ReadableStore,
-  tokens: Tokens,
-): Promise<string> {
+): Promise<string | undefined> {
+  const { tokens } = methods.handlers.authenticator;
   const { name } = credentials;
   for (;;) {
     const { isEnabled, revision } = store.authState;
     if (!isEnabled) throw new CallRejection(AUTH_STATUS["auth-not-enabled"]);
-    const storedHash = store.as(MEMBER).passwordOf(name);
-    if (storedHash === "") throw new CallRejection(NO_PASSWORD_USER);
-    if (!await verifyPassword(credentials, storedHash, call)) {
-      throw new CallRejection(AUTH_STATUS["login-failed"]);
-    }
+    // A user without a password is treated as unknown, so that the response reveals no names.
+    const storedHash = store.as(MEMBER).passwordOf(name) || undefined;
+    if (!await verifyPassword(credentials, storedHash, call)) return undefined;
     try {
       return await tokens.issue(
         name,

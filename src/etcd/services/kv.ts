@@ -9,6 +9,7 @@ import pLimit from "p-limit";
 import { createHash } from "node:crypto";
 import {
   AlarmType,
+  type Caller,
   type DeleteRangeRequest,
   encodeCommand,
   type IncrementalRead,
@@ -75,7 +76,7 @@ export class EtcdHandlers {
     this.#options = options;
     this.#internalErrors = new InternalErrors(options.logger);
     this.quota = new Quota(options);
-    this.authenticator = new Authenticator(options, (error) => this.statusOf(error));
+    this.authenticator = new Authenticator(options);
     this.#clusterId = clusterIdNumber(options.clusterId);
     this.#memberId = memberIdOf(options.clusterId, options.node.status().nodeId);
   }
@@ -261,7 +262,34 @@ export class EtcdHandlers {
   /** Admits a write in order: size, authorization, quota, proposal. */
   #write(write: Write, call: Call, respond: Respond<Encoded>, session?: SessionPosition): void {
     const command = encodeCommand(write.kind, write.request);
-    this.#propose(write, command, call, respond, session);
+    const pending = this.authorize(command, call);
+    if (pending === undefined) return this.#propose(write, command, call, respond, session);
+    pending.then(() => this.#propose(write, command, call, respond, session))
+      .catch((error) => respond(this.statusOf(error)));
+  }
+
+  /**
+   * Checks a write's size and permissions, before the quota and the proposal. Permissions are
+   * checked again at apply time. Returns undefined if the write may proceed at once. A denial may
+   * stem from stale local state, so it is final only after a read barrier.
+   */
+  authorize(
+    command: Uint8Array,
+    call: Call,
+    caller: Caller = this.authenticator.of(call),
+  ): Promise<void> | undefined {
+    const { node, store, requestBytesMax } = this.#options;
+    if (command.length > requestBytesMax) {
+      return Promise.reject(new CallRejection(EtcdStatus.requestTooLarge));
+    }
+    if (!store.authState.isEnabled) return undefined;
+    const view = store.as(caller);
+    try {
+      return void view.requireCommand(command);
+    } catch {
+      const barrier = node.read({ deadlineMs: this.remaining(call) });
+      return barrier.then(() => view.requireCommand(command));
+    }
   }
 
   #propose(
@@ -271,8 +299,7 @@ export class EtcdHandlers {
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
   ): void {
-    const { node, store, responseBytesMax, requestBytesMax } = this.#options;
-    if (command.length > requestBytesMax) return respond(EtcdStatus.requestTooLarge);
+    const { node, store, responseBytesMax } = this.#options;
     const caller = this.authenticator.of(call);
     const called = withCaller(command, caller);
     const propose = (deadlineMs: number) =>

@@ -20,6 +20,7 @@ import {
   awaitTurn,
   enterQueue,
   type Entry,
+  entryTxn,
   leaveQueue,
   observeFirst,
   proclaim,
@@ -148,7 +149,7 @@ export class LockHandlers {
     call: AnyCall,
     lostMessage: string,
   ): Promise<Turn> {
-    const lease = given || await this.#grantLease(call);
+    const lease = given || await this.#grantLease(name, value ?? NO_BYTES, call);
     const queue = new ServerQueueStore(this.#methods.handlers, this.#store, call);
     const id = `${Buffer.from(name).toString("latin1")}/${lease}`;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
@@ -181,7 +182,9 @@ export class LockHandlers {
     }
   }
 
-  async #grantLease(call: AnyCall): Promise<bigint> {
+  /** Grants a lease for a queue slot, unless the caller may not join the queue. */
+  async #grantLease(name: Uint8Array, value: Uint8Array, call: AnyCall): Promise<bigint> {
+    await this.#methods.handlers.authorize(encodeCommand("txn", entryTxn(name, 0n, value)), call);
     return (await grantLease(this.#methods, { id: 0n, ttl: LEASE_TTL }, detached(call))).id;
   }
 

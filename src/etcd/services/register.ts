@@ -29,7 +29,7 @@ export function registerServices(
   const { handlers } = methods;
   const { node, store, requestBytesMax, watchProgressMs, watchesMax, leaseTtlMin } = options;
   addMaintenanceMethods(methods, options);
-  addAuthMethods(methods, store, handlers.authenticator.tokens);
+  addAuthMethods(methods, options);
   addLeaseMethods(methods, store, lessor, leaseTtlMin);
   served.set("/etcdserverpb.KV/RangeStream", rangeStreamMethod(methods, options));
   new LockHandlers(methods, store).addTo(served);

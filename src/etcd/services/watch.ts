@@ -32,6 +32,15 @@ const NO_WATCH = -1n;
 /** The smallest possible key. As in etcd, it replaces an empty key in a watch request. */
 const SMALLEST_KEY = Uint8Array.of(0);
 
+/**
+ * Ends an anonymous stream when authentication is enabled. Clients treat a cancelled watch as
+ * final, but after `UNAVAILABLE` they reconnect, log in and resume their watches.
+ */
+const AUTH_ENABLED = {
+  code: GrpcStatus.UNAVAILABLE,
+  details: "flaredb: authentication was enabled: log in and resume the watches",
+};
+
 /** Dependencies and limits of the Watch service. */
 export interface WatchOptions {
   readonly store: ReadableStore;
@@ -259,6 +268,7 @@ class WatchStream implements DuplexHandler {
         // Remove a denied watch, so that it does not block progress responses on the stream.
         this.#watches.delete(watchId);
         this.#shared.watches--;
+        if (error.reason === "user-name-empty") return call.end(AUTH_ENABLED);
         const cancelReason = denialOf(error);
         this.#send({ watchId, canceled: true, cancelReason, header: this.#options.header() });
         this.#flushProgress();

@@ -12,7 +12,7 @@ import type { CallCounts } from "./call_counts.ts";
 import type { Connection, TimedCall } from "./connection.ts";
 import { wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "../metadata.ts";
-import type { Call } from "./methods.ts";
+import type { Admission, Call } from "./methods.ts";
 import { MessageReader, type MessageSink } from "./request_reader.ts";
 import { GrpcStatus, type StatusError } from "../status.ts";
 
@@ -62,7 +62,9 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   protected readonly connection: Connection;
   /** Created lazily, because most messages arrive in a single chunk. */
   #reader: MessageReader | undefined;
+  #isAdmitted = false;
   #isFinished = false;
+  messageBytesMax = 0;
   /** Time that the call has spent waiting for the client. */
   protected waitedMs = 0;
   /** Request and response bytes that this call has charged to the server's budgets. */
@@ -111,18 +113,51 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     this.connection.whenResponsesFit(read, () => this.isOver);
   }
 
-  /** Processes a chunk of request data. */
-  protected receive(chunk: Buffer): void {
-    if (this.#reader === undefined) {
-      const message = wholeMessage(chunk, this.connection.limits.messageBytesMax);
-      if (message !== undefined) {
+  get isReady(): boolean {
+    return this.#isAdmitted;
+  }
+
+  /** Starts receiving. Request data stays in the backlog until the method has admitted the call. */
+  protected start({ admit }: Admission): void {
+    this.stream.on("data", (chunk: Buffer) => this.#receive(chunk));
+    this.stream.on("end", () => {
+      if (this.#reader === undefined && this.#isAdmitted) this.halfClosed();
+      else this.#openReader().end();
+    });
+    const admission = admit?.(this) ?? Infinity;
+    if (typeof admission === "number") return this.#admit(admission);
+    admission.then((bytesMax) => this.#admit(bytesMax))
+      .catch((error) => this.reject(this.connection.statusOf(error)));
+  }
+
+  #admit(messageBytesMax: number): void {
+    if (this.isOver) return;
+    this.messageBytesMax = Math.min(messageBytesMax, this.connection.limits.messageBytesMax);
+    this.#isAdmitted = true;
+    this.admitted();
+    this.readBacklog();
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.isOver) return;
+    if (this.#reader === undefined && this.isReady) {
+      const message = wholeMessage(chunk, this.messageBytesMax);
+      if (message !== undefined && this.connection.requestFits(message.length)) {
         this.connection.takeRequest(message.length);
-        return this.message(message, message.length);
+        return this.message(message);
       }
-      const encoding = this.metadata["grpc-encoding"] as string | undefined;
-      this.#reader = new MessageReader(this.stream, this.connection, encoding, this);
     }
-    this.#reader.push(chunk);
+    this.#openReader().push(chunk);
+  }
+
+  #openReader(): MessageReader {
+    const encoding = this.metadata["grpc-encoding"] as string | undefined;
+    return this.#reader ??= new MessageReader(this.stream, this.connection, encoding, this);
+  }
+
+  /** Continues reading after `isReady` has become true. */
+  protected readBacklog(): void {
+    this.#reader?.read();
   }
 
   /** Whether a request message is partially received. */
@@ -130,13 +165,17 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     return this.#reader !== undefined && !this.#reader.isAtBoundary;
   }
 
-  /** Whether reading is paused because the request memory budget is exhausted. */
+  /** Whether request data is waiting for admission, the request budget or the handler. */
   protected get isStalled(): boolean {
     return this.#reader !== undefined && this.#reader.isStalled;
   }
 
-  abstract message(bytes: Uint8Array, heldBytes: number): void;
+  abstract message(bytes: Uint8Array): void;
+  abstract halfClosed(): void;
   abstract tick(tickMs: number): void;
+
+  /** Called once when the call is admitted, before its first message. */
+  protected admitted(): void {}
 
   /** Called once when either side closes the stream. */
   protected closed(): void {}

@@ -14,6 +14,7 @@ import type { ClientCheck } from "../../tls/mod.ts";
 import { type Budget, Share } from "./budget.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
+import { ReceiveWindow } from "./receive_window.ts";
 import { WriteThrottle } from "./write_throttle.ts";
 import type { StatusError } from "../status.ts";
 
@@ -22,6 +23,8 @@ export interface Budgets {
   readonly connections: Budget;
   readonly streams: Budget;
   readonly requests: Budget;
+  /** Request data that is waiting for admission, for `requests` or for its handler. */
+  readonly backlog: Budget;
   readonly responses: Budget;
 }
 
@@ -31,7 +34,7 @@ export interface ServerContext {
   readonly budgets: Budgets;
   /** Counters of bytes received and sent. */
   readonly traffic: Traffic;
-  /** Called with the reason when a connection is closed for exceeding a limit. */
+  /** Called with the reason when a connection exceeds a limit. */
   readonly onLimitExceeded: (reason: string) => void;
   /** Maps a handler's error to a gRPC status. */
   readonly statusOf: (error: unknown) => StatusError;
@@ -46,6 +49,7 @@ export function newShares(address?: Shares): Shares {
     connections: new Share(address?.connections),
     streams: new Share(address?.streams),
     requests: new Share(address?.requests),
+    backlog: new Share(address?.backlog),
     responses: new Share(address?.responses),
   };
 }
@@ -72,6 +76,8 @@ export class Connection {
   readonly shares: Shares;
   /** DER-encoded client certificate. */
   certificate: Uint8Array | undefined;
+  /** Flow control of request streams. Undefined for HTTP/1. */
+  window: ReceiveWindow | undefined;
   /** Reason why the client certificate was rejected, if it was. */
   rejection: string | undefined;
   /** Maps a handler's error to a gRPC status. */
@@ -130,6 +136,7 @@ export class Connection {
   /** Attaches the connection's HTTP/2 session. */
   startHttp2(session: ServerHttp2Session): void {
     this.#session = session;
+    this.window = new ReceiveWindow(session);
     this.#writes = WriteThrottle.of(this.#socket);
   }
 
@@ -174,7 +181,24 @@ export class Connection {
   /** Charges received bytes to the request budget. */
   takeRequest(bytes: number): void {
     this.#traffic.receivedBytes += bytes;
+    this.holdRequest(bytes);
+  }
+
+  /** Charges decompressed bytes to the request budget without counting them as traffic. */
+  holdRequest(bytes: number): void {
     this.#budgets.requests.take(this.shares.requests, bytes);
+  }
+
+  /** Grows or shrinks the connection's backlog by `bytes`. Returns false if they do not fit. */
+  resizeBacklog(bytes: number): boolean {
+    const { backlog } = this.#budgets;
+    if (bytes > 0 && !backlog.hasCapacity(this.shares.backlog, bytes)) {
+      const text = `rejected a call from ${this.peer}: ${backlog.used} request bytes are waiting`;
+      this.#onLimitExceeded(text);
+      return false;
+    }
+    backlog.take(this.shares.backlog, bytes);
+    return true;
   }
 
   /** Returns bytes to the request budget. */
@@ -245,6 +269,7 @@ export class Connection {
   }
 
   #tickSession(tickMs: number): void {
+    this.window!.tick();
     const { bytesRead } = this.#socket;
     this.#silentMs = bytesRead === this.#bytesRead ? this.#silentMs + tickMs : 0;
     this.#bytesRead = bytesRead;

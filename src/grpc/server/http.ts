@@ -77,6 +77,8 @@ export class HttpAdapter {
     sink.on("error", () => {});
     sink.once("close", () => ended.abort());
     const { status, headers, body } = await this.#respond(exchange, connection, ended.signal);
+    // Discard an unread body, which would otherwise be buffered outside the request budget.
+    exchange.source.resume();
     if (ended.signal.aborted) return;
     if (typeof body === "string" || body instanceof Uint8Array) {
       begin(status, { ...headers, "content-length": Buffer.byteLength(body) });
@@ -93,7 +95,7 @@ export class HttpAdapter {
     connection: Connection,
     signal: AbortSignal,
   ): Promise<HttpResponse> {
-    const rejection = rejectCrossSite(headers, this.#isSecure, this.#isKnown);
+    const rejection = rejectCrossSite(method, headers, this.#isSecure, this.#isKnown);
     if (rejection !== undefined) return rejection;
     // HTTP/1 also allows an absolute URL as the request target.
     const url = path.startsWith("/") ? `http://localhost${path}` : path;
@@ -157,6 +159,7 @@ function readBody(
       clearTimeout(timer);
       source.off("data", onData);
       source.resume();
+      chunks.length = 0;
       resolve(outcome);
     };
     const onData = (chunk: Buffer): void => {

@@ -22,10 +22,12 @@ function isLoopback(host: string): boolean {
 /**
  * Returns an error response for a cross-site request, or undefined if the request is allowed.
  *
- * An `Origin` header must name this server or loopback. Without TLS, `Host` must also be an IP
- * address or a known name, which prevents DNS rebinding. With TLS, certificate validation does so.
+ * An `Origin` header must match this server's scheme, host and port, and a POST with one must be
+ * JSON, which browsers do not send across origins without a preflight. Without TLS, `Host` must be
+ * an IP address or a known name, which prevents DNS rebinding. With TLS, the certificate does so.
  */
 export function rejectCrossSite(
+  method: string,
   headers: IncomingHttpHeaders,
   isSecure: boolean,
   isKnown: (name: string) => boolean,
@@ -38,7 +40,12 @@ export function rejectCrossSite(
   }
   const { origin } = headers;
   if (origin === undefined) return undefined;
-  const originHost = hostOf(/^https?:\/\/(.*)$/.exec(origin)?.[1] ?? "");
-  if (originHost !== undefined && (originHost === host || isLoopback(originHost))) return undefined;
-  return textResponse(403, `Cross-origin requests from ${origin} are not allowed\n`);
+  // A known name may belong to a proxy that terminates TLS.
+  const schemes = isSecure ? ["https"] : host && isKnown(host) ? ["http", "https"] : ["http"];
+  if (!schemes.some((scheme) => origin === URL.parse(`${scheme}://${authority}`)?.origin)) {
+    return textResponse(403, `Cross-origin requests from ${origin} are not allowed\n`);
+  }
+  const isJson = /^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "");
+  if (method !== "POST" || isJson) return undefined;
+  return textResponse(415, "A request with an Origin must have Content-Type application/json\n");
 }

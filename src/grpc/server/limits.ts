@@ -34,7 +34,8 @@ export interface GrpcServerLimits {
    */
   readonly messageBytesMax?: number;
   /**
-   * Total bytes of in-flight requests above which the server applies backpressure.
+   * Total bytes of in-flight requests above which the server applies backpressure. As many bytes
+   * again may wait; beyond that, calls fail with `RESOURCE_EXHAUSTED`.
    *
    * @default 64 MiB
    */

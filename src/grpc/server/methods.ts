@@ -38,6 +38,16 @@ export interface Call {
 /** Completes a unary call with an error status or a response. */
 export type Respond<Response> = (error: StatusError | null, response?: Response) => void;
 
+/** Admission control of a method. */
+export interface Admission {
+  /**
+   * Admits a call by its metadata, before any request is decompressed or decoded. Returns the
+   * call's maximum message size in bytes, or `Infinity` for the server's limit. To fail the call,
+   * returns a rejected promise; must not throw.
+   */
+  readonly admit?: (call: Call) => number | Promise<number>;
+}
+
 /** Request decoder and response encoder of a method. */
 export interface Codec<Request, Response, Bytes = Uint8Array> {
   /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRejection`. */
@@ -51,7 +61,7 @@ export interface Codec<Request, Response, Bytes = Uint8Array> {
  * and must not be modified.
  */
 export interface UnaryMethod<Request, Response>
-  extends Codec<Request, Response, Uint8Array | readonly Uint8Array[]> {
+  extends Admission, Codec<Request, Response, Uint8Array | readonly Uint8Array[]> {
   readonly kind: "unary";
   /** Handles a call and invokes `respond` once. Uses a callback to avoid a promise per call. */
   readonly handle: (request: Request, call: Call, respond: Respond<Response>) => void;
@@ -77,7 +87,7 @@ export interface StreamCall<Request, Response> extends Call {
 }
 
 /** A method that streams requests, responses or both. */
-export interface StreamMethod<Request, Response> extends Codec<Request, Response> {
+export interface StreamMethod<Request, Response> extends Admission, Codec<Request, Response> {
   readonly kind: "stream";
   /**
    * Handles a call. Resolving ends the call with OK; rejecting with a `CallRejection` ends it with

@@ -27,6 +27,7 @@ import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits
 import { Listener, type ServerTls, type SocketSink } from "./listener.ts";
 import { readTimeoutMs } from "../metadata.ts";
 import type { Method, Methods } from "./methods.ts";
+import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
 import { RejectionLog } from "./rejections.ts";
 import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 import { OpenStreamCall } from "./stream_call.ts";
@@ -115,6 +116,7 @@ export class GrpcServer implements SocketSink {
         connections: new Budget(limits.connectionsMax),
         streams: new Budget(limits.streamsMax),
         requests: new Budget(limits.requestsBytesMax, limits.requestsBytesPerConnectionMax),
+        backlog: new Budget(limits.requestsBytesMax),
         responses: new Budget(limits.responsesBytesMax, limits.responsesBytesPerConnectionMax),
       },
       onLimitExceeded: (reason) => this.#rejections.add("connection", reason),
@@ -333,7 +335,10 @@ function notFound() {
 
 function http2Options(limits: CheckedLimits) {
   return {
-    settings: { maxConcurrentStreams: limits.streamsPerConnectionMax },
+    settings: {
+      maxConcurrentStreams: limits.streamsPerConnectionMax,
+      initialWindowSize: WIDE_WINDOW_BYTES,
+    },
     // Raise Node's limits, which close the whole connection, so that this server's limits apply
     // instead. Node frees cancelled streams late and counts their successors as rejected.
     maxSessionRejectedStreams: 2 ** 32 - 1,

@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
@@ -34,7 +33,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   readonly #method: StreamMethod<unknown, unknown>;
   readonly #aborted = new AbortController();
   readonly #timer: ReturnType<typeof setTimeout> | undefined;
-  readonly #queue: Queued[] = [];
+  #queued: Queued | undefined;
   #hasAllRequests = false;
   /** Size of the request that the handler is processing. */
   #currentRequestBytes = 0;
@@ -57,8 +56,15 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     if (this.deadline - Date.now() <= TIMER_MS_MAX) {
       this.#timer = setTimeout(() => this.#end(DEADLINE_EXCEEDED), this.deadline - Date.now());
     }
-    stream.on("data", (chunk: Buffer) => this.receive(chunk));
-    stream.on("end", () => this.#endRequests());
+    this.start(method);
+  }
+
+  /** A message is decoded only when the handler asks for it. */
+  override get isReady(): boolean {
+    return this.#wake !== undefined;
+  }
+
+  protected override admitted(): void {
     void this.#serve();
   }
 
@@ -81,12 +87,15 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
 
   async #next(): Promise<IteratorResult<unknown, undefined>> {
     this.#releaseCurrentRequest();
-    while (this.#queue.length === 0) {
+    while (this.#queued === undefined) {
       if (this.#hasAllRequests || this.isOver) return { done: true, value: undefined };
-      this.stream.resume();
-      await new Promise<void>((resolve) => this.#wake = resolve);
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+        this.readBacklog();
+      });
     }
-    const { request, heldBytes } = this.#queue.shift()!;
+    const { request, heldBytes } = this.#queued;
+    this.#queued = undefined;
     this.#currentRequestBytes = heldBytes;
     return { done: false, value: request };
   }
@@ -98,21 +107,19 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.#currentRequestBytes = 0;
   }
 
-  message(bytes: Uint8Array, heldBytes: number): void {
-    this.requestBytes += heldBytes;
+  message(bytes: Uint8Array): void {
+    this.requestBytes += bytes.length;
     this.waitedMs = 0;
     try {
-      this.#queue.push({ request: this.#method.decode(bytes), heldBytes });
+      this.#queued = { request: this.#method.decode(bytes), heldBytes: bytes.length };
     } catch (error) {
       const details = `grpc: cannot decode the request: ${(error as Error).message}`;
       return this.#end({ code: GrpcStatus.INTERNAL, details });
     }
-    // Apply backpressure unless the handler is already waiting for a request.
-    if (this.#wake === undefined) this.stream.pause();
-    else this.#wakeUp();
+    this.#wakeUp();
   }
 
-  #endRequests(): void {
+  halfClosed(): void {
     this.#hasAllRequests = true;
     this.#wakeUp();
   }
@@ -157,7 +164,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   /** Enforces timeouts while a message is in transit. A stream may idle between messages. */
   tick(tickMs: number): void {
     const { receiveTimeoutMs, sendTimeoutMs } = this.connection.limits;
-    const isArriving = this.isReceiving && !this.isStalled && this.#queue.length === 0;
+    const isArriving = this.isReceiving && !this.isStalled;
     if (!this.isOver && this.responseBytes === 0 && !isArriving) {
       this.waitedMs = 0;
       return;

@@ -34,17 +34,16 @@ export class UnaryCall extends OpenCall {
   ) {
     super(stream, headers, connection, deadline, counts);
     this.#method = method;
-    stream.on("data", (chunk: Buffer) => this.receive(chunk));
-    stream.on("end", () => this.#serve());
+    this.start(method);
   }
 
-  message(bytes: Uint8Array, heldBytes: number): void {
-    this.requestBytes += heldBytes;
+  message(bytes: Uint8Array): void {
+    this.requestBytes += bytes.length;
     if (this.#request === undefined) this.#request = bytes;
     else this.endWith(internal("a unary method received more than one request message"));
   }
 
-  #serve(): void {
+  halfClosed(): void {
     if (this.isOver) return;
     if (this.#request === undefined || this.isReceiving) {
       return this.endWith(internal("the request ended without a complete message"));

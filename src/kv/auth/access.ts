@@ -109,6 +109,11 @@ export class Access {
     throw new KvAccessError("permission-denied");
   }
 
+  /** Requires that the user of an open watch may still read its keys. Its token may be stale. */
+  requireOpenWatch(caller: Caller, range: Pick<DeleteRangeRequest, "key" | "rangeEnd">): void {
+    this.requireKeys({ ...caller, revision: CERTIFICATE_REVISION }, "read", range);
+  }
+
   /**
    * Requires read or write permission on all keys attached to a lease. A lease can have many keys,
    * so this skips each permitted range with a single lookup.

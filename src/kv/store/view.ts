@@ -12,6 +12,7 @@ import { ROOT } from "../auth/changes.ts";
 import { type Permission, PermissionType, type User } from "../model/auth_messages.ts";
 import { type AuthTable, sortNames } from "../auth/table.ts";
 import type { Caller } from "../model/caller.ts";
+import { decodeCommand } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import { successor } from "../model/key_range.ts";
 import type { LiveDatabase } from "./live_database.ts";
@@ -88,6 +89,14 @@ export class StoreView {
   requirePrivilege(privilege: Privilege): void {
     if (privilege === "root") this.#access.requireRoot(this.#caller);
     else this.#access.requireUser(this.#caller);
+  }
+
+  /** Throws `KvAccessError` if applying an encoded command now would deny the caller. */
+  requireCommand(bytes: Uint8Array): void {
+    if (this.#access.hasFullAccess(this.#caller)) return this.requirePrivilege("user");
+    const command = decodeCommand(bytes);
+    if (command.kind === "rejected") return;
+    this.#database.read(({ access }) => access.requireCommand(this.#caller, command));
   }
 
   /**

@@ -120,7 +120,7 @@ export class WatchDispatcher {
     if (!access.isEnabled) return;
     for (const watcher of this.#watchers) {
       try {
-        access.requireKeys(watcher.caller, "read", watcher.request);
+        access.requireOpenWatch(watcher.caller, watcher.request);
       } catch (error) {
         if (!(error instanceof KvAccessError)) throw error;
         this.remove(watcher);

@@ -1,6 +1,6 @@
 /**
- * Dashboard routes on the client port: the HTML at `/` and member state at `/ui/members`. They
- * expose no more than `/metrics` does, and likewise require no authentication.
+ * Dashboard routes on the client port: the HTML at `/` and member state at `/ui/members`. The
+ * latter requires a user if authentication is enabled.
  *
  * @module
  */

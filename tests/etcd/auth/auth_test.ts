@@ -36,7 +36,8 @@ test("enabling authentication requires a root user with the built-in root role",
       const [name, password, code, details] of [
         ["root", "wrong", 3, failed],
         ["unknown", "", 3, failed],
-        ["cn", "x", 2, "auth: authentication failed, password was given for no password user"],
+        ["cn", "x", 3, failed],
+        ["cn", "", 3, failed],
       ] as const
     ) {
       const rejection = await anonymous.rejection("Auth/Authenticate", logIn(name, password));
@@ -160,7 +161,7 @@ test("a watch requires read permission and is cancelled when that is revoked", (
     stream.cancel();
   }));
 
-test("enabling authentication cancels anonymous watches", () =>
+test("enabling authentication ends anonymous watch streams with a retryable status", () =>
   withServer(async ({ address, client }) => {
     const anonymous = new ReferenceClient(address);
     const stream = anonymous.stream("Watch/Watch");
@@ -169,11 +170,49 @@ test("enabling authentication cancels anonymous watches", () =>
     await client.auth.addUser("root", undefined);
     await client.auth.grantRole("root", "root");
     await client.auth.enable();
-    const { canceled, cancelReason } = await stream.next();
+    await assert.rejects(stream.next(), { code: 14 });
+    const retry = anonymous.stream("Watch/Watch");
+    retry.send({ createRequest: { key: "a" } });
+    const { canceled, cancelReason } = await retry.next();
     assert.equal(canceled, true);
     assert.match(cancelReason, /^rpc error: code = InvalidArgument desc = .* user name is empty$/);
-    stream.cancel();
+    retry.cancel();
     anonymous.close();
+  }));
+
+test("a watch outlives its token, but not its user", () =>
+  withUsers({ u: [permit("read", "p")] }, async ({ as, change }) => {
+    const stream = as("u").stream("Watch/Watch");
+    stream.send({ createRequest: { key: "p" } });
+    await stream.next();
+    const request = { name: "u", password: "", hashedPassword: "other" };
+    await change({ method: "UserChangePassword", request });
+    await change({ method: "AuthDisable", request: {} });
+    await change({ method: "AuthEnable", request: {} });
+    await as("root").call("KV/Put", { key: "p" });
+    assert.equal((await stream.next()).events?.[0].kv.key, "p");
+    stream.send({ createRequest: { key: "p" } });
+    assert.match((await stream.next()).cancelReason, /invalid auth token$/);
+    await change({ method: "UserDelete", request: { name: "u" } });
+    assert.equal((await stream.next()).cancelReason, DENIED_WATCH);
+    stream.cancel();
+  }));
+
+test("a client with credentials keeps watching and writing while authentication is enabled", () =>
+  withServer(async ({ address, client: admin }) => {
+    await admin.auth.addUser("root", "secret");
+    await admin.auth.grantRole("root", "root");
+    const credentials = { user: "root", password: "secret" };
+    const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
+    try {
+      const watch = client.watch("a");
+      await watch.created;
+      await admin.auth.enable();
+      await client.put("a", "1");
+      assert.equal((await watch[Symbol.asyncIterator]().next()).value.kv.modRevision, 2);
+    } finally {
+      client.close();
+    }
   }));
 
 test("using a lease requires permission on all of its keys", () =>

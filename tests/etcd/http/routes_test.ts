@@ -110,9 +110,12 @@ test("requests with a foreign Host or Origin are rejected", () =>
     ) {
       assert.equal(await statusFor({ host }), 421, host);
     }
-    const ours = ["http://localhost:3000", "http://127.0.0.1", `http://${address}`];
-    for (const origin of ours) assert.equal(await statusFor({ origin }), 200, origin);
-    for (const origin of ["http://evil.example", "http://203.0.113.5", "null", "file://"]) {
+    assert.equal(await statusFor({ origin: `http://${address}` }), 200);
+    assert.equal(await statusFor({ host: "db.example", origin: "https://db.example" }), 200);
+    const local = ["http://127.0.0.1:1", `http://a.localhost:${port}`, `https://${address}`];
+    for (
+      const origin of [...local, "http://evil.example", "http://203.0.113.5", "null", "file://"]
+    ) {
       assert.equal(await statusFor({ origin }), 403, origin);
     }
   }, {
