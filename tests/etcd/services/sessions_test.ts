@@ -252,6 +252,32 @@ test("a user can neither use nor close another user's session", () =>
     }
   }));
 
+test("a denied session write does not enter the log, and the session stays usable", () =>
+  withMember(async ({ store, address }) => {
+    const clientOf = (user: string) =>
+      new EtcdClient({
+        endpoints: [address],
+        session: new EtcdSession(),
+        credentials: { user, password: "secret" },
+      });
+    const [root, ann] = [clientOf("root"), clientOf("ann")];
+    try {
+      for (const user of ["root", "ann"]) await root.auth.addUser(user, "secret");
+      await root.auth.grantRole("root", "root");
+      await root.auth.enable();
+      // The first write logs in and opens the session.
+      await assert.rejects(ann.put("key", "1"), /permission denied/);
+      const index = store.lastApplied();
+      await assert.rejects(ann.put("key", "2"), /permission denied/);
+      assert.equal(store.lastApplied(), index);
+      await root.auth.grantRole("ann", "root");
+      await ann.put("key", "3");
+      assert.equal(only(store).version, 1);
+    } finally {
+      for (const client of [root, ann]) client.close();
+    }
+  }));
+
 test("a session write whose token is invalidated in flight succeeds after a new login", () =>
   withMember(async ({ address, node }) => {
     const open = new EtcdClient({ endpoints: [address] });

@@ -83,11 +83,11 @@ test("receive windows are wide except under backpressure, which loses no request
   const { methods, requests, release } = holding();
   return withMethods(methods, async ({ client }) => {
     const windowIs = (bytes: number) =>
-      until(
-        `a window of ${bytes}`,
-        () => client.session.remoteSettings.initialWindowSize === bytes,
-      );
-    await client.call("/test/Echo", EMPTY);
+      until(`a window of ${bytes}`, async () => {
+        // Deno sends new settings only together with other frames.
+        await client.call("/test/Echo", EMPTY);
+        return client.session.remoteSettings.initialWindowSize === bytes;
+      });
     await windowIs(WIDE_WINDOW_BYTES);
     // The requests exceed both budgets together, so most of their data must stay with the client.
     const message = Buffer.alloc(1024 * KIB, "request");
