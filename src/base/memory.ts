@@ -1,0 +1,45 @@
+/**
+ * Scales memory budgets to the memory that the process may use.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { getHeapStatistics } from "node:v8";
+
+const MIB = 2 ** 20;
+
+/** Available memory at which budgets have their full size. */
+const FULL_BYTES = 2048 * MIB;
+
+/** Available memory below which budgets stop shrinking, so that the largest request still fits. */
+const AVAILABLE_BYTES_MIN = 128 * MIB;
+
+/** Upper bound of V8's young generation, which the heap limit includes but which retains no data. */
+const YOUNG_GENERATION_BYTES = 192 * MIB;
+
+let detectedBytes: number | undefined;
+
+/** Returns the smaller of the JavaScript heap limit and half of the cgroup memory limit. */
+function availableMemory(): number {
+  // Bun has no heap limit: the value that it reports follows the current heap size.
+  const heap = process.versions.bun === undefined
+    ? getHeapStatistics().heap_size_limit - YOUNG_GENERATION_BYTES
+    : Infinity;
+  try {
+    // The other half is left for the runtime and for garbage that has not been collected yet.
+    return Math.min(heap, (process.constrainedMemory() || Infinity) / 2);
+  } catch {
+    // Deno may lack the permission to read the cgroup limit.
+    return heap;
+  }
+}
+
+/** Returns `fullBytes`, reduced proportionally if less than 2 GiB of memory is available. */
+export function memoryBudget(
+  fullBytes: number,
+  availableBytes: number = detectedBytes ??= availableMemory(),
+): number {
+  const scale = Math.min(1, Math.max(availableBytes, AVAILABLE_BYTES_MIN) / FULL_BYTES);
+  return Math.ceil(fullBytes * scale);
+}
