@@ -14,7 +14,7 @@ export type { KvStoreOptions } from "./store/options.ts";
 export { isReadOnly } from "./mvcc/transaction_reads.ts";
 export type { ReportCorruption } from "./verify/consistency.ts";
 export type { WatchLimits } from "./watch/dispatcher.ts";
-export type { Watch, WatchRequest, WatchSink } from "./watch/watcher.ts";
+export type { LargeRevision, Watch, WatchRequest, WatchSink } from "./watch/watcher.ts";
 export type { KvEvent } from "./mvcc/event_reader.ts";
 export { isPlainRange } from "./mvcc/range.ts";
 export type { RangeChunks } from "./store/range_chunks.ts";

@@ -79,6 +79,12 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly requestBytesMax?: number;
   /**
+   * Maximum size in bytes of a sorted or filtered range, transaction or `prevKv` response.
+   *
+   * @default 64 MiB, or less if the process has less than 2 GiB
+   */
+  readonly responseBytesMax?: number;
+  /**
    * Maximum number of operations per transaction.
    *
    * @default {128}

@@ -335,6 +335,7 @@ async function openApi(
     ...(hostNames && { hostNames }),
     requestBytesMax: options.requestBytesMax,
     txnOperationsMax: options.txnOperationsMax,
+    responseBytesMax: options.responseBytesMax,
     quotaBackendBytes: options.quotaBackendBytes,
     autoCompaction: options.autoCompaction,
     corruptCheckMs: options.corruptCheckMs,

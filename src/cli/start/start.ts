@@ -148,6 +148,12 @@ function addStartOptions(command: Command) {
       SERVER_DEFAULTS.requestBytesMax,
     )
     .option(
+      "--max-response-bytes <n>",
+      "maximum size of a sorted or filtered range, transaction or prev_kv response " +
+        "(default: 64 MiB, less with under 2 GiB of memory)",
+      integer(1024, 2 ** 32 - 1),
+    )
+    .option(
       "--max-txn-ops <n>",
       "maximum number of operations per transaction",
       integer(1, 1_000_000),
@@ -298,6 +304,7 @@ function serverOptions(flags: StartFlags): Omit<ServerOptions, "logger"> {
       keepEntries: flags.compactKeep,
       laggingEntriesMax: flags.compactKeepLagging,
     },
+    responseBytesMax: flags.maxResponseBytes,
     requestBytesMax: flags.maxRequestBytes,
     txnOperationsMax: flags.maxTxnOps,
     quotaBackendBytes: flags.quotaBackendBytes,

@@ -41,12 +41,26 @@ const DECIMAL = /^-?\d{1,20}(\.\d{0,20})?(e[+-]?\d{1,3})?$/i;
 const DEFAULTS = new Set(['"0"', "0", "false", '""']);
 
 /** Converts an encoded response to JSON. `bytes` must not change until the promise settles. */
-export async function toJson({ type }: Codec<object>, bytes: Uint8Array): Promise<string> {
-  const reader = new protobuf.Reader(bytes);
-  let [json, yieldAt] = ["", CHUNK_LENGTH];
-  function* append({ fieldsById }: protobuf.Type, end: number): Generator<undefined> {
-    let previous: protobuf.Field | undefined;
-    json += "{";
+export async function toJson(codec: Codec<object>, bytes: Uint8Array): Promise<string> {
+  let json = "";
+  for await (const chunk of toJsonChunks(codec, [bytes])) json += chunk;
+  return json;
+}
+
+/** Converts a response to JSON incrementally. Each part must consist of whole fields. */
+export async function* toJsonChunks(
+  { type }: Codec<object>,
+  parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<string> {
+  let reader: protobuf.Reader;
+  let json = "{";
+  const close = (last: protobuf.Field | undefined) => json += last?.repeated ? "]}" : "}";
+  /** Appends the fields up to `end` and returns the last one. Yields when a chunk is complete. */
+  function* append(
+    { fieldsById }: protobuf.Type,
+    end: number,
+    previous?: protobuf.Field,
+  ): Generator<undefined, protobuf.Field | undefined> {
     while (reader.pos < end) {
       const tag = reader.uint32();
       const field = fieldsById[tag >>> 3];
@@ -65,15 +79,27 @@ export async function toJson({ type }: Codec<object>, bytes: Uint8Array): Promis
       }
       previous = field;
       if (nested === undefined) json += scalar;
-      else yield* append(nested, reader.uint32() + reader.pos);
-      if (json.length < yieldAt) continue;
-      yieldAt = json.length + CHUNK_LENGTH;
-      yield;
+      else {
+        json += "{";
+        close(yield* append(nested, reader.uint32() + reader.pos));
+      }
+      if (json.length >= CHUNK_LENGTH) yield;
     }
-    json += previous?.repeated ? "]}" : "}";
+    return previous;
   }
-  for (const _ of append(type, bytes.length)) await setImmediate();
-  return json;
+  let last: protobuf.Field | undefined;
+  for await (const part of parts) {
+    reader = new protobuf.Reader(part);
+    const fields = append(type, part.length, last);
+    let step = fields.next();
+    for (; step.done !== true; step = fields.next()) {
+      yield json;
+      json = "";
+      await setImmediate();
+    }
+    last = step.value;
+  }
+  yield close(last);
 }
 
 function readScalar({ type, resolvedType }: protobuf.Field, reader: protobuf.Reader): string {

@@ -7,6 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import {
+  type Call,
   CallRejection,
   GrpcStatus,
   type HttpRequest,
@@ -20,7 +21,7 @@ import {
 } from "../../grpc/mod.ts";
 import { type Codec, WireError } from "../../proto/mod.ts";
 import { API_METHODS } from "../api/services.ts";
-import { fromJson, JsonError, toJson } from "./json_codec.ts";
+import { fromJson, JsonError, toJson, toJsonChunks } from "./json_codec.ts";
 
 /** gRPC method for each HTTP path under `/v3/`. */
 export const ROUTES: Readonly<Record<string, string>> = {
@@ -188,11 +189,22 @@ export class JsonGateway {
   }
 
   /** Formats a response stream as newline-delimited JSON. */
-  async *#lines(first: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
-    yield `{"result":${first}}\n`;
+  async *#lines(first: Json, rest: AsyncIterable<Json>): AsyncGenerator<string> {
+    let isInLine = false;
+    async function* line(json: Json): AsyncGenerator<string> {
+      if (typeof json === "string") return yield `{"result":${json}}\n`;
+      isInLine = true;
+      yield '{"result":';
+      yield* json;
+      yield "}\n";
+      isInLine = false;
+    }
     try {
-      for await (const response of rest) yield `{"result":${response}}\n`;
+      yield* line(first);
+      for await (const response of rest) yield* line(response);
     } catch (error) {
+      // An error cannot follow a partial line, so abort the response instead.
+      if (isInLine) throw error;
       yield errorLine(this.#failure(error));
     }
   }
@@ -216,36 +228,32 @@ function decode(method: { decode(bytes: Uint8Array): unknown }, message: Uint8Ar
   }
 }
 
-type Encoded = Uint8Array | readonly Uint8Array[];
-
-/** Converts a response to JSON. The bytes are copied first, so the caller may reuse them. */
-async function textOf(
-  codec: Codec<object>,
-  encoded: Encoded,
-  hold: (bytes: number) => void = () => {},
-): Promise<string> {
-  const bytes = Buffer.concat(encoded instanceof Uint8Array ? [encoded] : encoded);
-  hold(bytes.length);
-  return await toJson(codec, bytes);
-}
+/** A JSON message: complete, or in chunks that are generated as the client reads. */
+type Json = string | AsyncIterable<string>;
 
 function callOnce(
   method: UnaryMethod<unknown, unknown>,
   message: Uint8Array,
   request: HttpRequest,
   codec: Codec<object>,
-): Promise<string> {
+): Promise<Json> {
   return new Promise((resolve, reject) => {
-    method.handle(decode(method, message), request, (error, response) => {
-      if (error !== null) reject(new CallRejection(error));
-      else resolve(textOf(codec, method.encode(response), (bytes) => request.hold(bytes)));
+    const sendChunks: Call["sendChunks"] = (_bytes, parts) => resolve(toJsonChunks(codec, parts));
+    const call = Object.assign(request, { sendChunks });
+    method.handle(decode(method, message), call, (error, response) => {
+      if (error !== null) return reject(new CallRejection(error));
+      const encoded = method.encode(response);
+      const parts = encoded instanceof Uint8Array ? [encoded] : encoded;
+      const bytes = Buffer.concat(parts);
+      request.hold(bytes.length);
+      resolve(parts.length === 1 ? toJson(codec, bytes) : toJsonChunks(codec, [bytes]));
     });
   });
 }
 
 /** A stream response that is queued for the client. */
 interface QueuedResponse {
-  readonly encoded: Uint8Array;
+  readonly encoded: Uint8Array | AsyncIterable<Uint8Array>;
   readonly consumed: () => void;
 }
 
@@ -255,13 +263,18 @@ async function* responsesOf(
   messages: readonly Uint8Array[],
   request: HttpRequest,
   codec: Codec<object>,
-): AsyncGenerator<string> {
-  const { deadline, peer, metadata, certificate, whenCapacity } = request;
+): AsyncGenerator<Json> {
+  const { deadline, peer, metadata, certificate, whenCapacity, hold, retain } = request;
   const signal = signalOf(request);
   const waiting: QueuedResponse[] = [];
   let [wake, isOver, failure]: [() => void, boolean, unknown] = [() => {}, false, undefined];
+  const enqueue = (encoded: QueuedResponse["encoded"]) =>
+    new Promise<void>((consumed) => {
+      waiting.push({ encoded, consumed });
+      wake();
+    });
   const call: StreamCall<unknown, unknown> = {
-    ...{ deadline, peer, metadata, certificate, whenCapacity, signal },
+    ...{ deadline, peer, metadata, certificate, whenCapacity, hold, retain, signal },
     get isOver() {
       return signal.aborted;
     },
@@ -269,11 +282,10 @@ async function* responsesOf(
     send(response) {
       if (signal.aborted) return undefined;
       const encoded = method.encode(response).slice();
-      return new Promise((consumed) => {
-        waiting.push({ encoded, consumed });
-        wake();
-      });
+      hold(encoded.length);
+      return enqueue(encoded).then(() => hold(-encoded.length));
     },
+    sendChunks: (_bytes, parts) => signal.aborted ? Promise.resolve() : enqueue(parts),
   };
   const end = (error?: unknown): void => {
     // Report any abort as a timeout: a disconnected client never sees the error.
@@ -286,7 +298,8 @@ async function* responsesOf(
   method.handle(call).then(() => end(), end);
   while (!isOver || waiting.length > 0) {
     for (; waiting.length > 0; waiting.shift()!.consumed()) {
-      yield await textOf(codec, waiting[0].encoded);
+      const { encoded } = waiting[0];
+      yield encoded instanceof Uint8Array ? toJson(codec, encoded) : toJsonChunks(codec, encoded);
     }
     if (!isOver) await new Promise<void>((resolve) => wake = resolve);
   }

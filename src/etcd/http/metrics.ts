@@ -159,7 +159,8 @@ function addStore(
   );
 }
 
-function addCalls(metrics: Metrics, { calls, traffic }: ServerCounts): void {
+function addCalls(metrics: Metrics, counts: ServerCounts): void {
+  const { calls, traffic, memory, waits, evictions } = counts;
   const started: [Labels, number][] = [];
   const handled: [Labels, number][] = [];
   for (const [path, { started: begun, ended }] of calls) {
@@ -179,6 +180,12 @@ function addCalls(metrics: Metrics, { calls, traffic }: ServerCounts): void {
   const { receivedBytes, sentBytes } = traffic;
   metrics.add(`${network}_received_bytes_total`, "Bytes received from clients.", receivedBytes);
   metrics.add(`${network}_sent_bytes_total`, "Bytes sent to clients.", sentBytes);
+  const samples = (field: "used" | "limit") =>
+    memory.map((usage): [Labels, number] => [{ budget: usage.budget }, usage[field]]);
+  metrics.add("flaredb_client_memory_bytes", "Memory in use, by budget.", ...samples("used"));
+  metrics.add("flaredb_client_memory_limit_bytes", "Size of each budget.", ...samples("limit"));
+  metrics.add("flaredb_client_response_waits_total", "Waits for response memory.", waits);
+  metrics.add("flaredb_client_evictions_total", "Stalled connections closed.", evictions);
 }
 
 /** gRPC status names in Go's spelling, such as `InvalidArgument`. */

@@ -8,6 +8,7 @@
 import {
   GrpcStatus,
   type HttpHandler,
+  type HttpRequest,
   type HttpResponse,
   type Methods,
   type ServerCounts,
@@ -31,7 +32,10 @@ export function httpHandler(
 ): HttpHandler {
   const checks = checksOf(options);
   const gateway = new JsonGateway(methods, (error) => handlers.statusOf(error));
-  const run = async (name: string): Promise<string | undefined> => {
+  const runCheck = async (name: string, request: HttpRequest): Promise<string | undefined> => {
+    if (name === "linearizable_read" && !request.hasCapacity()) {
+      return "response memory is exhausted";
+    }
     try {
       return await checks[name]!();
     } catch (error) {
@@ -64,6 +68,7 @@ export function httpHandler(
       return { status: 200, headers, body: await metricsText(options, handlers, counts()) };
     }
     if (endpoint === "version") return versionOf(options.version);
+    const run: Run = (name) => runCheck(name, request);
     if (endpoint === "health") return await health(options, run, url.searchParams);
     return await report(names, run, url.searchParams);
   };

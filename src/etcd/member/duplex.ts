@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { StatusError } from "../../grpc/status.ts";
+import type { StatusError, StreamCall } from "../../grpc/mod.ts";
 import type { Caller } from "../../kv/mod.ts";
 
 /** A bidirectional streaming call. */
@@ -18,6 +18,15 @@ export interface DuplexCall {
   metadata(name: string): string | undefined;
   /** Sends a message. Does nothing once the call has ended. */
   send(message: Uint8Array): void;
+  /** Whether there is memory for a message of `bytes`. If not, the call is full until there is. */
+  admit(bytes: number): boolean;
+  /**
+   * Gives `task` sole use of a call that is not full. Until the task ends, the call is full and
+   * other messages are queued. A rejection ends the call.
+   */
+  sendExclusively(task: (call: StreamCall<unknown, Uint8Array>) => Promise<void>): void;
+  /** See `StreamCall.retain`. */
+  retain(bytes: number): boolean;
   /** Ends the call, with OK when no status is given. */
   end(status?: StatusError): void;
 }

@@ -60,6 +60,9 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
   }
 }
 
+/** Size up to which a stream message may use the reserve of the response budget. */
+const SHORT_MESSAGE_BYTES = 4 * 1024;
+
 const sameBytes = (message: Uint8Array): Uint8Array => message;
 
 /** Creates a bidirectional streaming method from a callback-based handler. */
@@ -82,6 +85,14 @@ export function duplexMethod(
         else reject(error);
         handler?.closed();
       };
+      /** Messages that wait for the end of an exclusive task. */
+      let queued: Uint8Array[] | undefined;
+      const blockUntil = (unblocked: Promise<unknown> | undefined): void => {
+        drain ??= unblocked?.then(() => {
+          drain = undefined;
+          if (!isOver) handler?.drained();
+        });
+      };
       handler = serve({
         get caller() {
           return authenticator.ofStream(call);
@@ -91,13 +102,28 @@ export function duplexMethod(
         },
         metadata: (name) => call.metadata[name]?.toString(),
         send(message) {
-          const sent = call.send(message);
-          if (sent === undefined) return;
-          drain ??= sent.then(() => {
-            drain = undefined;
-            if (!isOver) handler?.drained();
-          });
+          if (queued === undefined) blockUntil(call.send(message));
+          else queued.push(message);
         },
+        admit(bytes) {
+          let [isAdmitted, wake] = [false, () => {}];
+          call.whenCapacity(() => {
+            isAdmitted = true;
+            wake();
+          }, bytes <= SHORT_MESSAGE_BYTES);
+          if (!isAdmitted) blockUntil(new Promise<void>((resolve) => wake = resolve));
+          return isAdmitted;
+        },
+        sendExclusively(task) {
+          const messages: Uint8Array[] = queued = [];
+          blockUntil(
+            task(call).then(() => {
+              queued = undefined;
+              return Promise.all(messages.map((message) => call.send(message)));
+            }, end),
+          );
+        },
+        retain: (bytes) => call.retain(bytes),
         end: (status) => end(status && new CallRejection(status)),
       });
       call.signal.addEventListener("abort", () => end());

@@ -5,6 +5,7 @@
  */
 
 import type { Histogram } from "../../base/histogram.ts";
+import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import type { KvOutcome, KvStore } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
@@ -184,10 +185,10 @@ export interface EtcdServerOptions {
    */
   readonly requestBytesMax?: number;
   /**
-   * Maximum bytes of keys and values in a response that is built in memory. Only an unfiltered
-   * range in key order may be larger: it is streamed from the store.
+   * Maximum size of a response that is built in memory: keys, values and 128 bytes per pair. Watch
+   * responses and unfiltered ranges in key order may be larger: they are streamed from the store.
    *
-   * @default 64 MiB
+   * @default 64 MiB, or less if the process has less than 2 GiB
    */
   readonly responseBytesMax?: number;
   /**
@@ -203,12 +204,6 @@ export interface EtcdServerOptions {
    * @default no automatic compaction
    */
   readonly autoCompaction?: AutoCompactionOptions;
-  /**
-   * Maximum number of concurrent watches. Further watches are rejected. Each uses about 1 KB.
-   *
-   * @default 250_000
-   */
-  readonly watchesMax?: number;
   /**
    * Interval between corruption checks in milliseconds, at most 2^31 - 1. Each check reads the
    * whole store on every member.
@@ -334,6 +329,9 @@ export const STORAGE_VERSION = "3.7.0";
 /** Bytes by which a gRPC message may exceed `requestBytesMax`, as in etcd. */
 export const FRAME_OVERHEAD_BYTES = 512 * 1024;
 
+/** Default of `responseBytesMax` when memory is plentiful. */
+export const RESPONSE_BYTES_DEFAULT = 64 * 1024 * 1024;
+
 /** Maximum delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -354,14 +352,13 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     ...options,
     node: options.tracing?.node(options.node) ?? options.node,
     requestBytesMax: options.requestBytesMax ?? 1.5 * 1024 * 1024,
-    responseBytesMax: options.responseBytesMax ?? 64 * 1024 * 1024,
+    responseBytesMax: options.responseBytesMax ?? memoryBudget(RESPONSE_BYTES_DEFAULT),
     quotaBackendBytes: options.quotaBackendBytes ?? 0,
     requestTimeoutMs: options.requestTimeoutMs ?? 7_000,
     txnOperationsMax: options.txnOperationsMax ?? 128,
     limits: options.limits ?? {},
     hostNames: options.hostNames ?? [],
     snapshotStallMs: options.snapshotStallMs ?? 30_000,
-    watchesMax: options.watchesMax ?? 250_000,
     corruptCheckMs: options.corruptCheckMs ?? 0,
     watchProgressMs: options.watchProgressMs ?? 600_000,
     leaseTtlMin: options.leaseTtlMin ?? 2,
@@ -379,7 +376,6 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     "responseBytesMax",
     "requestTimeoutMs",
     "txnOperationsMax",
-    "watchesMax",
     "leaseTtlMin",
     "authTokenTtlMs",
     "closeGraceMs",

@@ -32,7 +32,9 @@ interface ScheduledRead {
 }
 
 /** The cancellation and backpressure state of the call that requested a read. */
-export type ReadingCall = Pick<Call, "isOver" | "whenCapacity">;
+export type ReadingCall = Pick<Call, "isOver" | "whenCapacity"> & {
+  readonly signal?: AbortSignal;
+};
 
 /** Thrown when a read exceeds its deadline. */
 export class ReadTimeout extends Error {}
@@ -41,7 +43,7 @@ export class ReadTimeout extends Error {}
 export class ReadScheduler {
   /** Reads that have not started. */
   readonly #new: ScheduledRead[] = [];
-  /** Reads that have finished their first chunk and wait for a long-read slot. */
+  /** Reads that wait for a long-read slot. */
   readonly #begun: ScheduledRead[] = [];
   /** Long reads that run round-robin. */
   readonly #long: ScheduledRead[] = [];
@@ -70,7 +72,42 @@ export class ReadScheduler {
       settle: settle as ScheduledRead["settle"],
     };
     // Backpressure applies to short reads too, because unread responses accumulate.
-    call.whenCapacity(() => this.#begin(waiting));
+    call.whenCapacity(() => this.#begin(waiting), true);
+  }
+
+  /**
+   * Runs a long read for a streamed response. Nothing is read until the call has capacity and a
+   * slot. If the call ends first, rejects with the reason of its signal, or else never settles.
+   */
+  run<Result>(reading: IncrementalRead<Result>, call: ReadingCall): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const { signal } = call;
+      signal?.throwIfAborted();
+      const abort = (): void => reject(signal!.reason);
+      signal?.addEventListener("abort", abort);
+      const settle: ScheduledRead["settle"] = (error, result) => {
+        signal?.removeEventListener("abort", abort);
+        if (error === null) resolve(result as Result);
+        else reject(error);
+      };
+      this.#begun.push({ reading, call, settle, deadline: Infinity, isSingle: false });
+      this.#requestTick();
+    });
+  }
+
+  /** Reads a single chunk; see {@linkcode run}. */
+  step<Result>(read: () => Result, call: ReadingCall): Promise<Result> {
+    // deno-lint-ignore require-yield
+    function* reading(): IncrementalRead<Result> {
+      return read();
+    }
+    return this.run(reading(), call);
+  }
+
+  /** Pulls each chunk in a separate {@linkcode step}, so a slow consumer occupies no slot. */
+  paced<Chunk>(chunks: Iterator<Chunk>, call: ReadingCall): AsyncIterable<Chunk> {
+    const next = () => this.step(() => chunks.next(), call);
+    return { [Symbol.asyncIterator]: () => ({ next }) };
   }
 
   #begin(waiting: ScheduledRead): void {
@@ -97,8 +134,7 @@ export class ReadScheduler {
     const start = performance.now();
     const end = start + TICK_MS;
     do {
-      const first = this.#new.shift();
-      if (first !== undefined && !readChunk(first)) this.#begun.push(first);
+      this.#startOne();
       if (this.#long.length < LONG_READS_MAX) this.#admitOne();
       this.#advanceNext();
     } while (performance.now() < end && this.#isBusy);
@@ -108,6 +144,17 @@ export class ReadScheduler {
 
   get #isBusy(): boolean {
     return this.#new.length + this.#begun.length + this.#long.length > 0;
+  }
+
+  /** Starts the next queued read. Other responses may have used up its capacity in the meantime. */
+  #startOne(): void {
+    const waiting = this.#new.shift();
+    let isSynchronous = true;
+    waiting?.call.whenCapacity(() => {
+      if (!isSynchronous) this.#begin(waiting);
+      else if (!readChunk(waiting)) this.#begun.push(waiting);
+    }, true);
+    isSynchronous = false;
   }
 
   /** Gives the next waiting read a slot. Under backpressure, requeues it once the call drains. */

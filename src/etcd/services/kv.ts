@@ -113,7 +113,9 @@ export class EtcdHandlers {
       if (error !== null) return respond(this.statusOf(error));
       // A gRPC message has a 32-bit length prefix.
       if (response!.bytes >= 2 ** 32) return respond(EtcdStatus.responseTooLarge);
-      call.sendChunks!(response!.bytes, response!.parts);
+      // The call counts as over once its response has started.
+      const sending = { isOver: false, whenCapacity: call.whenCapacity.bind(call) };
+      call.sendChunks!(response!.bytes, this.reads.paced(response!.parts, sending));
       respond(null, []);
     });
   }

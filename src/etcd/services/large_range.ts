@@ -19,7 +19,7 @@ export interface LargeResponse {
   /** Total length of the encoded message. */
   readonly bytes: number;
   /** Chunks of the message. Iteration throws if the revision is compacted. */
-  readonly parts: Iterable<Uint8Array>;
+  readonly parts: IterableIterator<Uint8Array>;
 }
 
 /**

@@ -6,10 +6,13 @@
  */
 
 import { Buffer } from "node:buffer";
+import { setImmediate } from "node:timers/promises";
 import { type Call, CallRejection, type Respond } from "../../grpc/mod.ts";
 import {
   deleteRangeRequest,
   type KvEvent,
+  KvReadError,
+  type LargeRevision,
   type RangeRequest,
   type TxnRequest,
 } from "../../kv/mod.ts";
@@ -71,7 +74,7 @@ export class ServerQueueStore implements QueueStore {
     startRevision: number,
     signal: AbortSignal,
   ): AsyncGenerator<KeyChange> {
-    const events: KvEvent[] = [];
+    let events: Iterable<KvEvent | undefined> | undefined;
     let [isOver, wake] = [false, () => {}];
     const end = (): void => {
       isOver = true;
@@ -81,10 +84,14 @@ export class ServerQueueStore implements QueueStore {
     const caller = this.#handlers.authenticator.of(this.#call);
     const watch = this.#store.as(caller).watch(request, {
       get isFull() {
-        return events.length > 0;
+        return events !== undefined;
       },
       take: (more) => {
-        events.push(...more);
+        events = more;
+        wake();
+      },
+      takeLarge: (large) => {
+        events = eventsOf(large);
         wake();
       },
       compacted: end,
@@ -93,13 +100,18 @@ export class ServerQueueStore implements QueueStore {
     signal.addEventListener("abort", end);
     try {
       while (!isOver && !signal.aborted) {
-        for (let event = events.shift(); event !== undefined; event = events.shift()) {
-          yield { type: event.pair.version > 0 ? "put" : "delete", kv: event.pair };
+        for (const event of events ?? []) {
+          if (event === undefined) await setImmediate();
+          else yield { type: event.pair.version > 0 ? "put" : "delete", kv: event.pair };
         }
+        events = undefined;
         if (isOver) return;
         watch.resume();
         await new Promise<void>((resolve) => wake = resolve);
       }
+    } catch (error) {
+      // A compaction ends the watch, also in the middle of a large revision.
+      if (!(error instanceof KvReadError)) throw error;
     } finally {
       signal.removeEventListener("abort", end);
       watch.end();
@@ -118,4 +130,9 @@ function callHandler<Response>(
       else reject(new CallRejection(error));
     });
   });
+}
+
+function* eventsOf(large: LargeRevision): Generator<KvEvent | undefined> {
+  yield* large.events();
+  large.delivered();
 }

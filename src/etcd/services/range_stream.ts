@@ -6,16 +6,17 @@
  * @module
  */
 
-import { setImmediate } from "node:timers/promises";
 import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import {
+  type IncrementalRead,
   type KeyValue,
   type RangeRequest,
   SortOrder,
   SortTarget,
   type StoreView,
 } from "../../kv/mod.ts";
+import type { ResponseHeader } from "../api/messages.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
 import { checkRange } from "./validation.ts";
@@ -32,21 +33,23 @@ const SHRINK_BYTES = 2 * 1024 * 1024;
 /** Size at which a chunk ends early, in case large values follow many small ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
 
-/** A chunk of a range. Only the last chunk has `header`, `count` and `more`. */
-type RangeChunk = Partial<pb.RangeResponse>;
+/** Memory of a pair in addition to its key and value, as counted towards `BYTES_MAX`. */
+const PAIR_BYTES = 128;
 
 /** Creates the `KV.RangeStream` method. */
 export function rangeStreamMethod(
   methods: AsyncMethods,
   { responseBytesMax }: CheckedServerOptions,
-): StreamMethod<RangeRequest, RangeChunk> {
+): StreamMethod<RangeRequest, Uint8Array> {
   return {
     kind: "stream",
     decode: (bytes) => pb.RangeRequest.decode(bytes),
-    encode: (rangeResponse) => pb.RangeStreamResponse.encode({ rangeResponse }),
+    encode: (bytes) => bytes,
     async handle(call) {
       for await (const request of call.requests) {
-        return await serve(request, call, methods, responseBytesMax);
+        return await serve(request, call, methods, responseBytesMax).catch((error) => {
+          if (!call.signal.aborted) throw error;
+        });
       }
     },
   };
@@ -54,31 +57,23 @@ export function rangeStreamMethod(
 
 async function serve(
   request: RangeRequest,
-  call: StreamCall<RangeRequest, RangeChunk>,
+  call: StreamCall<RangeRequest, Uint8Array>,
   methods: AsyncMethods,
   responseBytesMax: number,
 ): Promise<void> {
   rejectUnsupported(request);
   const store = methods.storeOf(call);
   if (!methods.handlers.isLocal(request)) await methods.barrier(call);
-  const source = request.sortTarget === SortTarget.key && !request.countOnly
-    ? chunksInKeyOrder(request, store)
-    : bufferedChunks(request, store, responseBytesMax);
-  let last: readonly KeyValue[] | undefined;
-  for (const step of source) {
-    if (call.signal.aborted) return;
-    if ("pairs" in step) {
-      if (last !== undefined) {
-        await call.send({ kvs: last });
-      }
-      last = step.pairs;
-    } else if ("count" in step) {
-      const { count, more } = step;
-      const header = { ...methods.handlers.header(), revision: step.revision };
-      return void await call.send({ header, kvs: last ?? [], count, more });
-    }
-    await setImmediate();
+  const { reads } = methods.handlers;
+  const header = (revision: number) => methods.handlers.header(undefined, revision);
+  if (request.sortTarget === SortTarget.key && !request.countOnly) {
+    const chunks = new OrderedChunks(request, store, header, Math.min(BYTES_MAX, responseBytesMax));
+    while (!chunks.isDone) await reads.run(chunks.read(), call).then((chunk) => call.send(chunk));
+    return;
   }
+  const chunks = await reads.run(bufferedChunks(request, store, header, responseBytesMax), call);
+  call.hold(chunks.reduce((sum, { length }) => sum + length, 0));
+  while (chunks.length > 0) await call.send(chunks.shift()!);
 }
 
 function rejectUnsupported(request: RangeRequest): void {
@@ -101,56 +96,82 @@ function unsupported(feature: string): CallRejection {
   return new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
 }
 
-/** Result of one read step: pairs to send, progress without output, or the final totals. */
-type Step =
-  | { readonly pairs: readonly KeyValue[] }
-  | { readonly counted: number }
-  | { readonly count: number; readonly more: boolean; readonly revision: number };
+/** Encodes a chunk. Only the last chunk has `header`, `count` and `more`. */
+function encode(rangeResponse: Partial<pb.RangeResponse>): Uint8Array {
+  return pb.RangeStreamResponse.encode({ rangeResponse });
+}
 
-/** Reads a range in key order, up to the request's limit. */
-function* chunksInKeyOrder(request: RangeRequest, store: StoreView): Generator<Step> {
-  // The header carries the current revision, even for a read at an older revision.
-  const { revision } = store;
-  const parts = store.rangeChunks(request);
-  const limit = request.limit > 0 ? request.limit : Infinity;
-  let [count, size] = [0, PAIRS_FIRST];
-  while (!parts.isDone && count < limit) {
-    const wanted = Math.min(size, limit - count);
-    const pairs: KeyValue[] = [];
+/** Reads a range in key order, up to the request's limit. Holds no pairs between chunks. */
+class OrderedChunks {
+  isDone = false;
+  readonly #parts: ReturnType<StoreView["rangeChunks"]>;
+  readonly #header: ResponseHeader;
+  readonly #limit: number;
+  readonly #bytesMax: number;
+  #count = 0;
+  #size = PAIRS_FIRST;
+
+  constructor(
+    request: RangeRequest,
+    store: StoreView,
+    header: (revision: number) => ResponseHeader,
+    bytesMax: number,
+  ) {
+    // The header carries the current revision, even for a read at an older revision.
+    this.#header = header(store.revision);
+    this.#parts = store.rangeChunks(request);
+    this.#limit = request.limit > 0 ? request.limit : Infinity;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Reads and encodes the next chunk. */
+  *read(): IncrementalRead<Uint8Array> {
+    const parts = this.#parts;
+    const wanted = Math.min(this.#size, this.#limit - this.#count);
+    const kvs: KeyValue[] = [];
     let bytes = 0;
-    for (;;) {
-      for (const pair of parts.next(wanted - pairs.length)) {
-        pairs.push(pair);
+    do {
+      for (const pair of parts.next(wanted - kvs.length)) {
+        kvs.push(pair);
         bytes += pair.key.length + pair.value.length;
       }
-      if (parts.isDone || pairs.length === wanted || bytes >= BYTES_MAX) break;
-      yield { counted: 0 };
+      yield;
+    } while (
+      !parts.isDone && kvs.length < wanted && bytes + kvs.length * PAIR_BYTES < this.#bytesMax
+    );
+    this.#count += kvs.length;
+    if (2 * bytes <= TARGET_BYTES) this.#size = 2 * kvs.length;
+    else if (bytes > SHRINK_BYTES) this.#size = Math.max(1, Math.floor(kvs.length / 2));
+    if (!parts.isDone && this.#count < this.#limit) return encode({ kvs });
+    let count = this.#count;
+    while (!parts.isDone) {
+      count += parts.skipChunk();
+      yield;
     }
-    count += pairs.length;
-    if (pairs.length > 0) yield { pairs };
-    if (2 * bytes <= TARGET_BYTES) size *= 2;
-    else if (bytes > SHRINK_BYTES) size = Math.max(1, Math.floor(size / 2));
+    this.isDone = true;
+    return encode({ header: this.#header, kvs, count, more: count > this.#limit });
   }
-  while (!parts.isDone) {
-    const counted = parts.skipChunk();
-    count += counted;
-    yield { counted };
-  }
-  yield { count, more: count > limit, revision };
 }
 
 /** Reads a whole range before chunking it, as needed for a count or a sort by another field. */
 function* bufferedChunks(
   request: RangeRequest,
   store: StoreView,
+  header: (revision: number) => ResponseHeader,
   bytesMax: number,
-): Generator<Step> {
-  const reading = store.readRange(request, bytesMax);
-  let step = reading.next();
-  for (; step.done !== true; step = reading.next()) yield { counted: 0 };
-  const { pairs, count, more, revision } = step.value;
-  for (let start = 0, size = PAIRS_FIRST; start < pairs.length; start += size, size *= 2) {
-    yield { pairs: pairs.slice(start, start + size) };
+): IncrementalRead<Uint8Array[]> {
+  const { pairs, count, more, revision } = yield* store.readRange(request, bytesMax);
+  const chunks: Uint8Array[] = [];
+  let kvs: KeyValue[] = [];
+  let [bytes, size] = [0, PAIRS_FIRST];
+  for (const pair of pairs) {
+    if (kvs.length === size || bytes >= TARGET_BYTES) {
+      chunks.push(encode({ kvs }));
+      [kvs, bytes, size] = [[], 0, 2 * kvs.length];
+      yield;
+    }
+    kvs.push(pair);
+    bytes += pair.key.length + pair.value.length + PAIR_BYTES;
   }
-  yield { count, more, revision };
+  return [...chunks, encode({ header: header(revision), kvs, count, more })];
 }

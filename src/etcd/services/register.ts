@@ -11,6 +11,7 @@ import { LeaderGuard } from "../member/require_leader.ts";
 import { knowsLeader } from "../member/leader_lookup.ts";
 import { addLeaseMethods, serveKeepAlive } from "./lease.ts";
 import type { Lessor } from "../member/lease_expiry.ts";
+import { LargeRevisionSender } from "./large_revision.ts";
 import { LockHandlers } from "./lock.ts";
 import { addMaintenanceMethods } from "./maintenance.ts";
 import { rangeStreamMethod } from "./range_stream.ts";
@@ -27,7 +28,7 @@ export function registerServices(
   lessor: Lessor,
 ): void {
   const { handlers } = methods;
-  const { node, store, requestBytesMax, watchProgressMs, watchesMax, leaseTtlMin } = options;
+  const { node, store, requestBytesMax, watchProgressMs, leaseTtlMin } = options;
   addMaintenanceMethods(methods, options);
   addAuthMethods(methods, options);
   addLeaseMethods(methods, store, lessor, leaseTtlMin);
@@ -38,7 +39,7 @@ export function registerServices(
     header: (revision) => handlers.header(undefined, revision),
     fragmentBytesMax: requestBytesMax + FRAME_OVERHEAD_BYTES,
     progressIntervalMs: watchProgressMs,
-    watchesMax,
+    largeRevisions: new LargeRevisionSender(handlers.reads),
   });
   const leaders = new LeaderGuard(() => knowsLeader(node));
   const addDuplex = (path: string, serve: ServeDuplex): void => {

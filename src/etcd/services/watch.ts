@@ -10,7 +10,13 @@
 import { Buffer } from "node:buffer";
 import { clearInterval, setInterval } from "node:timers";
 import { GrpcStatus } from "../../grpc/status.ts";
-import { KvAccessError, type KvEvent, type StoreView, type Watch } from "../../kv/mod.ts";
+import {
+  KvAccessError,
+  type KvEvent,
+  type StoreView,
+  type Watch,
+  type WatchSink,
+} from "../../kv/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import { readStreamed } from "../member/grpc_methods.ts";
@@ -25,6 +31,7 @@ import {
   watchFromProto,
   type WatchResponseHead,
 } from "../api/watch_codec.ts";
+import type { LargeRevisionSender } from "./large_revision.ts";
 
 /** Watch ID of stream-wide responses and of rejected create requests. */
 const NO_WATCH = -1n;
@@ -50,22 +57,14 @@ export interface WatchOptions {
   readonly fragmentBytesMax: number;
   /** Interval between progress notifications to idle watches that requested them. */
   readonly progressIntervalMs: number;
-  /** Maximum number of concurrent watches. Further watches are rejected. */
-  readonly watchesMax: number;
-}
-
-/** State shared by all watch streams. */
-interface SharedState {
-  readonly response: SharedResponse;
-  /** Number of watches across all streams. */
-  watches: number;
+  readonly largeRevisions: LargeRevisionSender;
 }
 
 /** Serves the watches of all streams. */
 export class WatchHandlers {
   readonly #options: WatchOptions;
   readonly #streams = new Set<WatchStream>();
-  readonly #shared: SharedState = { response: new SharedResponse(), watches: 0 };
+  readonly #shared = new SharedResponse();
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(options: WatchOptions) {
@@ -120,9 +119,11 @@ interface StreamWatch {
 class WatchStream implements DuplexHandler {
   readonly #call: DuplexCall;
   readonly #options: WatchOptions;
-  readonly #shared: SharedState;
+  readonly #shared: SharedResponse;
   readonly #onClose: () => void;
   readonly #watches = new Map<bigint, StreamWatch>();
+  /** The watch that most recently received events. */
+  #lastServed: StreamWatch | undefined;
   #nextId = 0n;
   /** Whether a progress request is waiting for unsynced watches to catch up. */
   #isProgressPending = false;
@@ -130,7 +131,7 @@ class WatchStream implements DuplexHandler {
   constructor(
     call: DuplexCall,
     options: WatchOptions,
-    shared: SharedState,
+    shared: SharedResponse,
     onClose: () => void,
   ) {
     this.#call = call;
@@ -147,16 +148,17 @@ class WatchStream implements DuplexHandler {
   }
 
   drained(): void {
-    for (const { watch } of this.#watches.values()) watch?.resume();
+    // Rotate the order, so that one busy watch cannot keep the stream full for the others.
+    const watches = [...this.#watches.values()];
+    const first = watches.indexOf(this.#lastServed!) + 1;
+    for (let i = 0; i < watches.length; i++) watches[(first + i) % watches.length].watch?.resume();
   }
 
   /** Watches continue after the client has finished sending. */
   halfClosed(): void {}
 
   closed(): void {
-    for (const { watch } of this.#watches.values()) watch?.end();
-    this.#shared.watches -= this.#watches.size;
-    this.#watches.clear();
+    for (const watchId of this.#watches.keys()) this.#remove(watchId);
     this.#onClose();
   }
 
@@ -179,7 +181,7 @@ class WatchStream implements DuplexHandler {
     const { store, header } = this.#options;
     const key = given.key.length === 0 ? SMALLEST_KEY : given.key;
     const view = store.as(this.#call.caller);
-    const rejection = this.#rejectionOf({ ...given, key }, view);
+    const rejection = this.#rejectionOf({ ...given, key }, view) ?? this.#charge({ ...given, key });
     if (rejection !== undefined) {
       const cancelReason = rejection;
       const head = { watchId: NO_WATCH, created: true, canceled: true, cancelReason };
@@ -187,10 +189,13 @@ class WatchStream implements DuplexHandler {
     }
     const watchId = given.watchId === 0n ? this.#freeId() : given.watchId;
     // Copy the keys, so that the watch does not retain the whole receive buffer.
-    const request = { ...given, key: key.slice(), rangeEnd: given.rangeEnd.slice() };
+    const request = {
+      ...given,
+      key: new Uint8Array(key),
+      rangeEnd: new Uint8Array(given.rangeEnd),
+    };
     const watch: StreamWatch = { request, watch: undefined, isIdle: true };
     this.#watches.set(watchId, watch);
-    this.#shared.watches++;
     // Some clients, such as etcd3 for Node, resume after this header's revision if they disconnect
     // before the first event. Using the store's revision would make them skip or repeat events.
     const revision = given.startRevision > 0 ? given.startRevision - 1 : undefined;
@@ -211,9 +216,22 @@ class WatchStream implements DuplexHandler {
     if (rangeEnd.length > 0 && !isUnbounded && Buffer.compare(rangeEnd, key) <= 0) {
       return "mvcc: watcher range is empty";
     }
-    if (this.#shared.watches >= this.#options.watchesMax) return EtcdStatus.tooManyRequests.details;
     if (watchId === 0n || !this.#watches.has(watchId)) return undefined;
     return "mvcc: duplicate watch ID provided on the WatchStream";
+  }
+
+  /** Charges a new watch to the memory budget. Returns the rejection if it does not fit. */
+  #charge(request: WatchCreateRequest): string | undefined {
+    return this.#call.retain(watchBytes(request)) ? undefined : EtcdStatus.tooManyRequests.details;
+  }
+
+  /** Ends a watch and releases its memory. Returns false if the ID is not in use. */
+  #remove(watchId: bigint): boolean {
+    const watch = this.#watches.get(watchId);
+    if (watch === undefined) return false;
+    watch.watch?.end();
+    this.#call.retain(-watchBytes(watch.request));
+    return this.#watches.delete(watchId);
   }
 
   #freeId(): bigint {
@@ -222,11 +240,7 @@ class WatchStream implements DuplexHandler {
   }
 
   #cancel(watchId: bigint): void {
-    const watch = this.#watches.get(watchId);
-    if (watch === undefined) return;
-    watch.watch?.end();
-    this.#watches.delete(watchId);
-    this.#shared.watches--;
+    if (!this.#remove(watchId)) return;
     this.#send({ watchId, canceled: true, header: this.#options.header() });
     this.#flushProgress();
   }
@@ -254,7 +268,7 @@ class WatchStream implements DuplexHandler {
     this.#send({ watchId: NO_WATCH, header: this.#options.header() });
   }
 
-  #sinkOf(watchId: bigint, watch: StreamWatch) {
+  #sinkOf(watchId: bigint, watch: StreamWatch): WatchSink {
     const call = this.#call;
     return {
       get isFull() {
@@ -262,12 +276,21 @@ class WatchStream implements DuplexHandler {
       },
       take: (events: readonly KvEvent[], revision: number) => {
         watch.isIdle = false;
+        this.#lastServed = watch;
         this.#take(watchId, watch.request, events, revision);
+      },
+      admit: (bytes) => call.admit(bytes),
+      takeLarge: (large) => {
+        watch.isIdle = false;
+        this.#lastServed = watch;
+        const { largeRevisions, header, fragmentBytesMax } = this.#options;
+        const head = { header: header(large.revision), watchId };
+        const bytesMax = watch.request.fragment ? fragmentBytesMax : Infinity;
+        call.sendExclusively((stream) => largeRevisions.send(stream, large, head, bytesMax));
       },
       denied: (error: KvAccessError) => {
         // Remove a denied watch, so that it does not block progress responses on the stream.
-        this.#watches.delete(watchId);
-        this.#shared.watches--;
+        this.#remove(watchId);
         if (error.reason === "user-name-empty") return call.end(AUTH_ENABLED);
         const cancelReason = denialOf(error);
         this.#send({ watchId, canceled: true, cancelReason, header: this.#options.header() });
@@ -291,7 +314,7 @@ class WatchStream implements DuplexHandler {
   ): void {
     const header = this.#options.header(revision);
     if (events.length === 1) {
-      return this.#call.send(this.#shared.response.encode(header, watchId, events[0], prevKv));
+      return this.#call.send(this.#shared.encode(header, watchId, events[0], prevKv));
     }
     const encoded = events.map((event) => encodeEvent(event, prevKv));
     const bytesMax = fragment ? this.#options.fragmentBytesMax : Infinity;
@@ -302,6 +325,11 @@ class WatchStream implements DuplexHandler {
       start = end;
     }
   }
+}
+
+/** Estimates the memory of a watch. The watcher index holds a second copy of the keys. */
+function watchBytes({ key, rangeEnd }: WatchCreateRequest): number {
+  return 1024 + 2 * (key.length + rangeEnd.length);
 }
 
 /** Formats an auth error as etcd's watch cancel reason. The Go client matches on this text. */

@@ -10,7 +10,7 @@ import { constants } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection, TimedCall } from "./connection.ts";
-import { wholeMessage } from "./frame.ts";
+import { frameOf, wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "../metadata.ts";
 import type { Admission, Call } from "./methods.ts";
 import { MessageReader, type MessageSink } from "./request_reader.ts";
@@ -63,6 +63,9 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   /** Created lazily, because most messages arrive in a single chunk. */
   #reader: MessageReader | undefined;
   #isAdmitted = false;
+  /** Whether a response message is partially written. */
+  #isInMessage = false;
+  #endWrite: (() => void) | undefined;
   #isFinished = false;
   messageBytesMax = 0;
   /** Time that the call has spent waiting for the client. */
@@ -109,8 +112,53 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     return this.connection.certificate;
   }
 
-  whenCapacity(read: () => void): void {
-    this.connection.whenResponsesFit(read, () => this.isOver);
+  whenCapacity(read: () => void, isShort?: boolean): void {
+    this.connection.responses.whenCapacity(read, () => !this.#isWritable, isShort);
+  }
+
+  get #isWritable(): boolean {
+    const { destroyed, closed, writableEnded } = this.stream;
+    return !destroyed && !closed && !writableEnded;
+  }
+
+  /** Charges outgoing bytes to the response budget until they are written. */
+  protected charge(bytes: number): void {
+    this.responseBytes += bytes;
+    this.connection.takeResponse(bytes);
+  }
+
+  /** Writes a charged chunk. Resolves once flow control lets it through or the stream closes. */
+  protected write(chunk: Uint8Array): Promise<void> {
+    return new Promise((resolve) => {
+      if (!this.#isWritable || chunk.length === 0) return resolve();
+      this.#endWrite = resolve;
+      this.stream.write(chunk, () => {
+        resolve();
+        this.waitedMs = 0;
+        // If the stream has closed, its response bytes were already released.
+        if (this.responseBytes === 0) return;
+        this.responseBytes -= chunk.length;
+        this.connection.responseWritten(chunk.length);
+      });
+    });
+  }
+
+  /** Writes a message of `bytes` bytes, pulling each chunk once the previous one is written. */
+  protected async writeChunks(bytes: number, parts: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#isInMessage = true;
+    try {
+      const prefix = frameOf(new Uint8Array(), bytes);
+      this.charge(prefix.length);
+      await this.write(prefix);
+      for await (const part of parts) {
+        if (!this.#isWritable) return;
+        this.charge(part.length);
+        await this.write(part);
+      }
+      this.#isInMessage = false;
+    } catch (error) {
+      this.stream.destroy(error as Error);
+    }
   }
 
   get isReady(): boolean {
@@ -204,6 +252,8 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     if (this.isOver) return;
     this.finish(status?.code ?? GrpcStatus.OK);
     const { stream } = this;
+    // A status cannot follow a partial message, so reset the stream instead.
+    if (this.#isInMessage) return void stream.destroy(new Error(status?.details));
     if (!stream.headersSent) {
       if (status !== undefined) return rejectStream(stream, status);
       this.respond();
@@ -227,8 +277,9 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     connection.releaseStream(this.stream);
     if (!this.#isFinished) this.finish(GrpcStatus.CANCELLED);
     connection.calls.delete(this);
-    connection.releaseResponse(this.responseBytes);
+    connection.responses.release(this.responseBytes);
     this.responseBytes = 0;
+    this.#endWrite?.();
     this.closed();
   }
 }

@@ -28,6 +28,12 @@ export interface ServerCounts {
   readonly calls: ReadonlyMap<string, Readonly<CallCounts>>;
   /** Bytes received and sent. */
   readonly traffic: Readonly<Traffic>;
+  /** Current usage and size of each memory budget, in bytes. */
+  readonly memory: readonly { budget: string; used: number; limit: number }[];
+  /** Number of times that a response has waited for memory. */
+  readonly waits: number;
+  /** Number of stalled connections closed to free response memory. */
+  readonly evictions: number;
 }
 
 /** Returns zeroed call counters. */

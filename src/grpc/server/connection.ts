@@ -15,6 +15,7 @@ import { type Budget, Share } from "./budget.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
 import { ReceiveWindow } from "./receive_window.ts";
+import { ResponseAccount, type ResponseBudget } from "./response_budget.ts";
 import { WriteThrottle } from "./write_throttle.ts";
 import type { StatusError } from "../status.ts";
 
@@ -25,7 +26,8 @@ export interface Budgets {
   readonly requests: Budget;
   /** Request data that is waiting for admission, for `requests` or for its handler. */
   readonly backlog: Budget;
-  readonly responses: Budget;
+  readonly responses: ResponseBudget;
+  readonly watches: Budget;
 }
 
 /** Server state that all connections share. */
@@ -41,7 +43,7 @@ export interface ServerContext {
 }
 
 /** Usage of each budget by one connection or one client address. */
-export type Shares = Readonly<Record<keyof Budgets, Share>>;
+export type Shares = Readonly<Record<keyof Budgets | "reserve", Share>>;
 
 /** Creates usage counters for an address, or for a connection if `address` is given. */
 export function newShares(address?: Shares): Shares {
@@ -51,6 +53,8 @@ export function newShares(address?: Shares): Shares {
     requests: new Share(address?.requests),
     backlog: new Share(address?.backlog),
     responses: new Share(address?.responses),
+    reserve: new Share(address?.reserve),
+    watches: new Share(address?.watches),
   };
 }
 
@@ -74,6 +78,8 @@ export class Connection {
   readonly calls = new ChurnMap<TimedCall, TimedCall>();
   /** This connection's usage of the server's budgets. */
   readonly shares: Shares;
+  /** Memory of the responses that the client has not read yet. */
+  readonly responses: ResponseAccount;
   /** DER-encoded client certificate. */
   certificate: Uint8Array | undefined;
   /** Flow control of request streams. Undefined for HTTP/1. */
@@ -113,6 +119,10 @@ export class Connection {
     this.limits = limits;
     this.statusOf = statusOf;
     this.shares = newShares(address);
+    const { responses, reserve } = this.shares;
+    this.responses = new ResponseAccount(budgets.responses, responses, reserve, () => {
+      this.#reject(`left ${responses.used} bytes unread while response memory was exhausted`);
+    });
     budgets.connections.take(this.shares.connections, 1);
   }
 
@@ -206,30 +216,18 @@ export class Connection {
     this.#budgets.requests.release(this.shares.requests, bytes);
   }
 
-  /** Calls `run` once the response budget has capacity. */
-  whenResponsesFit(run: () => void, isOver: () => boolean): void {
-    this.#budgets.responses.whenCapacity(this.shares.responses, 1, run, isOver);
-  }
-
-  /** Whether the response budget has capacity. */
-  hasResponseCapacity(): boolean {
-    return this.#budgets.responses.hasCapacity(this.shares.responses, 1);
+  /** See `StreamCall.retain`. */
+  retain(bytes: number): boolean {
+    const { watches } = this.#budgets;
+    if (bytes > 0 && !watches.hasCapacity(this.shares.watches, bytes)) return false;
+    watches.take(this.shares.watches, bytes);
+    return true;
   }
 
   /** Charges outgoing bytes to the response budget and counts them as traffic. */
   takeResponse(bytes: number): void {
     this.#traffic.sentBytes += bytes;
-    this.holdResponse(bytes);
-  }
-
-  /** Charges working memory to the response budget without counting it as traffic. */
-  holdResponse(bytes: number): void {
-    this.#budgets.responses.take(this.shares.responses, bytes);
-  }
-
-  /** Returns bytes to the response budget after delivery or cancellation. */
-  releaseResponse(bytes: number): void {
-    this.#budgets.responses.release(this.shares.responses, bytes);
+    this.responses.take(bytes);
   }
 
   /**
@@ -238,7 +236,7 @@ export class Connection {
    */
   responseWritten(bytes: number): void {
     this.#unconfirmedBytes += bytes;
-    if (this.#unconfirmedBytes <= UNCONFIRMED_BYTES_MAX) return this.releaseResponse(bytes);
+    if (this.#unconfirmedBytes <= UNCONFIRMED_BYTES_MAX) return this.responses.release(bytes);
     this.#heldBytes += bytes;
     if (this.#pingMs === undefined) this.#ping();
   }
@@ -303,7 +301,7 @@ export class Connection {
     this.#silentMs = 0;
     this.#unconfirmedBytes -= unconfirmed;
     this.#heldBytes -= held;
-    this.releaseResponse(held);
+    this.responses.release(held);
     if (this.#heldBytes > 0) this.#ping();
   }
 
@@ -331,8 +329,9 @@ export class Connection {
 
   /** Releases the resources of the closed connection. */
   release(): void {
-    this.releaseResponse(this.#heldBytes);
+    this.responses.release(this.#heldBytes);
     this.#heldBytes = 0;
+    this.responses.close();
     this.#budgets.connections.release(this.shares.connections, 1);
   }
 }

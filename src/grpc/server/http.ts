@@ -103,6 +103,8 @@ export class HttpAdapter {
     if (!URL.canParse(url) || timeoutMs === undefined) return textResponse(400, "Bad Request\n");
     const body = await readBody(source, connection, signal);
     if (!(body instanceof Uint8Array)) return body;
+    let heldBytes = 0;
+    signal.addEventListener("abort", () => connection.responses.release(heldBytes));
     const request: HttpRequest = {
       method,
       url: new URL(url),
@@ -119,10 +121,14 @@ export class HttpAdapter {
       },
       hold: (bytes) => {
         if (signal.aborted) return;
-        connection.holdResponse(bytes);
-        signal.addEventListener("abort", () => connection.releaseResponse(bytes));
+        heldBytes += bytes;
+        if (bytes > 0) connection.responses.take(bytes);
+        else connection.responses.release(-bytes);
       },
-      whenCapacity: (read) => connection.whenResponsesFit(read, () => signal.aborted),
+      whenCapacity: (read, isShort) =>
+        connection.responses.whenCapacity(read, () => signal.aborted, isShort),
+      hasCapacity: () => connection.responses.hasCapacity(true),
+      retain: (bytes) => connection.retain(bytes),
     };
     try {
       return await this.#handler(request);
@@ -188,7 +194,7 @@ function sendWhole(sink: Writable, body: string | Uint8Array, connection: Connec
   const timer = setTimeout(() => sink.destroy(), connection.limits.sendTimeoutMs);
   sink.once("close", () => {
     clearTimeout(timer);
-    connection.releaseResponse(bytes);
+    connection.responses.release(bytes);
   });
   sink.end(body);
 }
@@ -205,7 +211,7 @@ async function sendChunks(
       const bytes = Buffer.byteLength(part);
       connection.takeResponse(bytes);
       if (!sink.write(part)) await drained(sink, connection.limits.sendTimeoutMs);
-      connection.releaseResponse(bytes);
+      connection.responses.release(bytes);
     }
     sink.end();
   } catch {

@@ -16,8 +16,15 @@ export interface HttpRequest extends Call {
   readonly body: Uint8Array;
   /** Aborted when the response is complete or the client disconnects. */
   readonly signal: AbortSignal;
-  /** Charges `bytes` of working memory to the server's response budget until the request ends. */
+  /**
+   * Charges `bytes` of working memory to the response budget, until the request ends or the negated
+   * amount is passed.
+   */
   hold(bytes: number): void;
+  /** See `StreamCall.retain`. */
+  retain(bytes: number): boolean;
+  /** Whether a short response could be built now, without waiting for memory. */
+  hasCapacity(): boolean;
 }
 
 /** An HTTP response. */

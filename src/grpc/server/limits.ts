@@ -4,9 +4,13 @@
  * @module
  */
 
+import { memoryBudget } from "../../base/memory.ts";
 import { checkInteger } from "../../raft/mod.ts";
 
-/** Resource limits of the gRPC server. Each must be a positive integer. */
+/**
+ * Resource limits of the gRPC server. Each must be a positive integer. The defaults of the memory
+ * budgets and of `streamsMax` shrink if the process has less than 2 GiB; see `docs/limits.md`.
+ */
 export interface GrpcServerLimits {
   /**
    * Maximum open connections. Further connections are closed immediately.
@@ -58,6 +62,20 @@ export interface GrpcServerLimits {
    * @default 16 MiB
    */
   readonly responsesBytesPerConnectionMax?: number;
+  /**
+   * Total memory of open watches, each counted as 1 KiB plus twice the size of its keys. Further
+   * watches are rejected.
+   *
+   * @default 256 MiB
+   */
+  readonly watchesBytesMax?: number;
+  /**
+   * Time without reading, in milliseconds, after which a client may be disconnected because others
+   * are waiting for the memory of its responses.
+   *
+   * @default 2000
+   */
+  readonly stallTimeoutMs?: number;
   /**
    * Maximum burst of cancelled calls (stream resets) before a connection is closed.
    *
@@ -117,6 +135,8 @@ export const GRPC_SERVER_LIMITS: CheckedLimits = {
   requestsBytesPerConnectionMax: 16 * MIB,
   responsesBytesMax: 128 * MIB,
   responsesBytesPerConnectionMax: 16 * MIB,
+  watchesBytesMax: 256 * MIB,
+  stallTimeoutMs: 2_000,
   resetsMax: 20_000,
   resetsPerSecondMax: 1_000,
   firstByteTimeoutMs: 5_000,
@@ -126,6 +146,16 @@ export const GRPC_SERVER_LIMITS: CheckedLimits = {
   keepaliveTimeoutMs: 20_000,
 };
 
+/** Limits whose defaults follow the memory of the process. */
+const SCALED_LIMITS = [
+  "streamsMax",
+  "requestsBytesMax",
+  "requestsBytesPerConnectionMax",
+  "responsesBytesMax",
+  "responsesBytesPerConnectionMax",
+  "watchesBytesMax",
+] as const;
+
 /**
  * Validates limits and applies defaults.
  *
@@ -133,6 +163,14 @@ export const GRPC_SERVER_LIMITS: CheckedLimits = {
  */
 export function checkLimits(limits: GrpcServerLimits): CheckedLimits {
   const checked: Record<keyof CheckedLimits, number> = { ...GRPC_SERVER_LIMITS };
+  for (const name of SCALED_LIMITS) checked[name] = memoryBudget(checked[name]);
+  // The largest request must fit beside a few others.
+  const { messageBytesMax = checked.messageBytesMax } = limits;
+  checked.requestsBytesMax = Math.max(checked.requestsBytesMax, 4 * messageBytesMax);
+  checked.requestsBytesPerConnectionMax = Math.max(
+    checked.requestsBytesPerConnectionMax,
+    2 * messageBytesMax,
+  );
   for (const [name, value] of Object.entries(limits) as [keyof CheckedLimits, number][]) {
     if (value === undefined) continue;
     checkInteger(name, value, 1);

@@ -22,17 +22,19 @@ export interface Call {
   /**
    * Defers `read`, which builds a potentially large response, while too many response bytes are
    * undelivered. Usually calls it synchronously, and never if the call ends while waiting.
+   *
+   * @param isShort Whether `read` builds at most one chunk. Such reads may use the reserve.
    */
-  whenCapacity(read: () => void): void;
+  whenCapacity(read: () => void, isShort?: boolean): void;
   /**
    * Responds with a single message that is generated incrementally, so it need not fit in memory.
-   * This completes the call. Undefined if the caller needs the whole response in memory.
+   * This completes a unary call. Undefined if the caller needs the whole response in memory.
    *
    * @param bytes Total message length, less than 4 GiB.
-   * @param parts Chunks of the message, pulled and copied as the client reads. A thrown error
-   * aborts the call.
+   * @param parts Chunks of the message, each consisting of whole fields, pulled as the client
+   * reads. A thrown error aborts the call.
    */
-  sendChunks?(bytes: number, parts: Iterable<Uint8Array>): void;
+  sendChunks?(bytes: number, parts: AsyncIterable<Uint8Array>): void;
 }
 
 /** Completes a unary call with an error status or a response. */
@@ -84,6 +86,15 @@ export interface StreamCall<Request, Response> extends Call {
    * or the call ends. Await it to keep memory bounded.
    */
   send(response: Response): Promise<void> | undefined;
+  /** Sends one message in chunks. Nothing else may be sent until the promise resolves. */
+  sendChunks(bytes: number, parts: AsyncIterable<Uint8Array>): Promise<void>;
+  /** Charges `bytes` of working memory to the response budget until the call ends. */
+  hold(bytes: number): void;
+  /**
+   * Charges long-lived state to `watchesBytesMax`, or returns false if it does not fit. The handler
+   * must release the charge by passing the negated amount.
+   */
+  retain(bytes: number): boolean;
 }
 
 /** A method that streams requests, responses or both. */

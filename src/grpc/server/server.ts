@@ -29,6 +29,7 @@ import { readTimeoutMs } from "../metadata.ts";
 import type { Method, Methods } from "./methods.ts";
 import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
 import { RejectionLog } from "./rejections.ts";
+import { ResponseBudget } from "./response_budget.ts";
 import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
@@ -117,7 +118,8 @@ export class GrpcServer implements SocketSink {
         streams: new Budget(limits.streamsMax),
         requests: new Budget(limits.requestsBytesMax, limits.requestsBytesPerConnectionMax),
         backlog: new Budget(limits.requestsBytesMax),
-        responses: new Budget(limits.responsesBytesMax, limits.responsesBytesPerConnectionMax),
+        responses: new ResponseBudget(limits, (text) => this.#rejections.add("responses", text)),
+        watches: new Budget(limits.watchesBytesMax),
       },
       onLimitExceeded: (reason) => this.#rejections.add("connection", reason),
       traffic: { receivedBytes: 0, sentBytes: 0 },
@@ -130,6 +132,7 @@ export class GrpcServer implements SocketSink {
           limits.firstByteTimeoutMs,
           limits.receiveTimeoutMs,
           limits.sendTimeoutMs,
+          limits.stallTimeoutMs,
           limits.keepaliveMs,
           limits.keepaliveTimeoutMs,
         ) / 4,
@@ -155,7 +158,14 @@ export class GrpcServer implements SocketSink {
   /** Returns the cumulative call and traffic counters. */
   counts(): ServerCounts {
     const calls = [...this.#methods].map(([path, { counts }]) => [path, counts] as const);
-    return { calls: new Map(calls), traffic: this.#context.traffic };
+    const { budgets: { requests, responses, watches }, limits, traffic } = this.#context;
+    const memory = [
+      { budget: "requests", used: requests.used, limit: limits.requestsBytesMax },
+      { budget: "responses", used: responses.main.used, limit: limits.responsesBytesMax },
+      { budget: "watches", used: watches.used, limit: limits.watchesBytesMax },
+    ];
+    const { waits, evictions } = responses;
+    return { calls: new Map(calls), traffic, memory, waits, evictions };
   }
 
   /** Listens on `host:port` and returns the bound port. Rejects with the system error. */
@@ -242,6 +252,7 @@ export class GrpcServer implements SocketSink {
 
   #tick(): void {
     for (const connection of this.#connections.values()) connection.tick(this.#tickMs);
+    this.#context.budgets.responses.tick(this.#tickMs);
     this.#rejections.tick(this.#tickMs);
   }
 

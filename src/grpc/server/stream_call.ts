@@ -135,11 +135,27 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     const frame = frameOf(this.#method.encode(response));
     if (!this.stream.headersSent) this.respond();
     this.connection.takeResponse(frame.length);
-    this.connection.holdResponse(WRITE_BYTES);
+    this.connection.responses.take(WRITE_BYTES);
     this.responseBytes += frame.length + WRITE_BYTES;
     this.stream.write(frame, () => this.#onWritten(frame.length));
     if (this.responseBytes <= this.#highWaterMark()) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  async sendChunks(bytes: number, parts: AsyncIterable<Uint8Array>): Promise<void> {
+    if (this.isOver) return;
+    if (!this.stream.headersSent) this.respond();
+    await this.writeChunks(bytes, parts);
+  }
+
+  hold(bytes: number): void {
+    if (this.isOver) return;
+    this.connection.responses.take(bytes);
+    this.signal.addEventListener("abort", () => this.connection.responses.release(bytes));
+  }
+
+  retain(bytes: number): boolean {
+    return this.connection.retain(bytes);
   }
 
   #onWritten(bytes: number): void {
@@ -147,14 +163,14 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     // If the call has ended, its response bytes were already released.
     if (this.responseBytes === 0) return;
     this.responseBytes -= bytes + WRITE_BYTES;
-    this.connection.releaseResponse(WRITE_BYTES);
+    this.connection.responses.release(WRITE_BYTES);
     this.connection.responseWritten(bytes);
     if (this.responseBytes <= this.#highWaterMark() / 2) this.#wakeSenders();
   }
 
-  /** Returns the stream's buffer limit in bytes: 0 while the response budget is exhausted. */
+  /** Returns the stream's buffer limit in bytes: 0 while response memory is scarce. */
   #highWaterMark(): number {
-    return this.connection.hasResponseCapacity() ? UNSENT_BYTES_MAX : 0;
+    return this.connection.responses.mayBuffer ? UNSENT_BYTES_MAX : 0;
   }
 
   #wakeSenders(): void {
@@ -171,7 +187,9 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     }
     this.waitedMs += tickMs;
     if (this.isOver || this.responseBytes > 0) {
-      if (this.waitedMs >= sendTimeoutMs) this.stream.destroy();
+      // An open stream may stay unread for as long as it does not block its connection.
+      const mayWait = !this.isOver && this.connection.responses.hasCapacity();
+      if (this.waitedMs >= sendTimeoutMs && !mayWait) this.stream.destroy();
     } else if (this.waitedMs >= receiveTimeoutMs) this.#end(receiveTimeoutStatus(receiveTimeoutMs));
   }
 

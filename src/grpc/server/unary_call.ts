@@ -4,9 +4,8 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
+import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
-import { setImmediate } from "node:timers/promises";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
@@ -78,51 +77,30 @@ export class UnaryCall extends OpenCall {
     const parts = message instanceof Uint8Array ? [message] : message;
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);
     this.finish(GrpcStatus.OK);
-    this.responseBytes = PREFIX_BYTES + bytes;
-    this.connection.takeResponse(this.responseBytes);
+    this.charge(PREFIX_BYTES + bytes);
     this.respond();
-    let next: Uint8Array = frameOf(parts[0], bytes - parts[0].length);
-    for (let at = 1; at < parts.length; at++) {
-      this.stream.write(next);
-      next = parts[at];
-    }
-    this.stream.end(next);
+    const first = frameOf(parts[0], bytes - parts[0].length);
+    if (parts.length === 1) this.stream.end(first);
+    else void this.#sendParts([first, ...parts.slice(1)]);
   }
 
-  sendChunks(bytes: number, parts: Iterable<Uint8Array>): void {
+  /** Writes one chunk at a time, so that memory is released as the client reads. */
+  async #sendParts(parts: Uint8Array[]): Promise<void> {
+    this.connection.throttleWrites(this.stream);
+    while (parts.length > 0) await this.write(parts.shift()!);
+    this.#endResponse();
+  }
+
+  sendChunks(bytes: number, parts: AsyncIterable<Uint8Array>): void {
     if (this.isOver) return;
     this.finish(GrpcStatus.OK);
     this.connection.throttleWrites(this.stream);
     this.respond();
-    // An error status cannot follow a partial message, so reset the stream instead.
-    this.#sendChunks(bytes, parts).catch((error) => this.stream.destroy(error));
+    void this.writeChunks(bytes, parts).then(() => this.#endResponse());
   }
 
-  async #sendChunks(bytes: number, parts: Iterable<Uint8Array>): Promise<void> {
-    await this.#send(frameOf(new Uint8Array(), bytes));
-    for (const part of parts) {
-      if (this.stream.destroyed) return;
-      if (part.length > 0) await this.#send(Buffer.from(part));
-      // Yield to the event loop so that other calls can run.
-      await setImmediate();
-    }
-    this.stream.end();
-  }
-
-  /** Writes a response chunk. Resolves once flow control has let it through. */
-  #send(part: Buffer): Promise<void> {
-    this.responseBytes = part.length;
-    this.connection.takeResponse(part.length);
-    return new Promise((resolve) => {
-      this.stream.write(part, () => {
-        resolve();
-        this.waitedMs = 0;
-        // If the stream has closed, its response bytes were already released.
-        if (this.responseBytes === 0) return;
-        this.responseBytes = 0;
-        this.connection.responseWritten(part.length);
-      });
-    });
+  #endResponse(): void {
+    if (!this.stream.destroyed) this.stream.end();
   }
 
   /** Enforces the timeouts for receiving and sending. Time spent in the handler is not counted. */

@@ -33,6 +33,18 @@ export interface KvEvent {
   encodedWithPrevious: Uint8Array | undefined;
 }
 
+/** Approximate encoded size of an event's revisions, versions, leases and field tags. */
+const EVENT_OVERHEAD_BYTES = 64;
+
+/** Estimates the encoded size of an event. */
+export function eventBytes({ pair, previous }: KvEvent, withPrevious: boolean): number {
+  const bytes = EVENT_OVERHEAD_BYTES + pair.key.length + pair.value.length;
+  return withPrevious && previous ? bytes + previous.key.length + previous.value.length : bytes;
+}
+
+/** Total key size above which a page of history is shortened. */
+const PAGE_KEY_BYTES = 4 * 1024 * 1024;
+
 /** Position and key of a `history` row, without the value. */
 export interface HistoryRef {
   readonly sequence: number;
@@ -46,11 +58,17 @@ export class EventReader {
   readonly #versions: VersionTable;
   readonly #meta: Meta;
   readonly #rowsFrom: Query<readonly ["integer", "integer", "bytes"]>;
+  readonly #keyBytesFrom: Query<readonly ["integer"]>;
 
   constructor(database: Database, versions: VersionTable, meta: Meta) {
     this.#path = database.path;
     this.#versions = versions;
     this.#meta = meta;
+    this.#keyBytesFrom = database.query(
+      `SELECT coalesce(sum(bytes), 0) FROM
+       (SELECT length(key) AS bytes FROM history WHERE sequence >= ? ORDER BY sequence LIMIT ?)`,
+      ["integer"],
+    );
     this.#rowsFrom = database.query(
       "SELECT sequence, revision, key FROM history WHERE sequence >= ? ORDER BY sequence LIMIT ?",
       ["integer", "integer", "bytes"],
@@ -103,6 +121,7 @@ export class EventReader {
    * single revision fills it, in which case `isWhole` is false.
    */
   writtenFrom(sequence: number, count: number): { page: HistoryRef[]; isWhole: boolean } {
+    while (count > 1 && this.#keyBytesFrom.first(sequence, count)![0] > PAGE_KEY_BYTES) count >>= 1;
     const page = this.#rowsFrom.all(sequence, count)
       .map(([sequence, revision, key]) => ({ sequence, revision, key }));
     if (page.length < count) return { page, isWhole: true };

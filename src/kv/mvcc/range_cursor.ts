@@ -118,8 +118,8 @@ function* countOneByOne(
   return count;
 }
 
-/** Estimated response bytes per pair, in addition to its key and value. */
-const PAIR_BYTES = 32;
+/** Bytes counted per pair beyond its key and value. Bounds the heap use of many small pairs. */
+const PAIR_BYTES = 128;
 
 /** Estimates a version's size in a response. Includes the value only if it is loaded. */
 export function responseBytes({ key, value }: Version): number {

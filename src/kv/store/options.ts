@@ -4,6 +4,7 @@
  * @module
  */
 
+import { memoryBudget } from "../../base/memory.ts";
 import type { Clock } from "../../node/contract/clock.ts";
 import { checkInteger } from "../../raft/mod.ts";
 import type { WatchLimits } from "../watch/dispatcher.ts";
@@ -41,7 +42,7 @@ export interface KvStoreOptions {
   /**
    * Cache size in bytes, split evenly between SQLite pages and the latest versions of keys.
    *
-   * @default 64 MiB
+   * @default 64 MiB, or less if the process has less than 2 GiB
    */
   readonly cacheBytes?: number;
   /**
@@ -80,8 +81,8 @@ const DEFAULTS: StoreLimits = {
   commitBytes: 4 * 1024 * 1024,
   checkpointRows: 16_384,
   checkpointBytes: 16 * 1024 * 1024,
-  cacheBytes: 64 * 1024 * 1024,
   stepBytes: 1024 * 1024,
+  cacheBytes: memoryBudget(64) * 1024 * 1024,
   databaseBytesMax: 0xfffffffe * 4096,
 };
 

@@ -6,6 +6,9 @@
  * history, one page at a time. Under backpressure a watcher falls behind, so it neither buffers
  * events nor blocks writes. The cost of a write depends only on the watchers of its key.
  *
+ * Batches are bounded by bytes. A revision that exceeds a batch is never held in memory: the sink
+ * reads it from history as a `LargeRevision`.
+ *
  * @module
  */
 
@@ -13,17 +16,23 @@ import type { Clock } from "../../node/contract/clock.ts";
 import type { Access } from "../auth/access.ts";
 import type { Caller } from "../model/caller.ts";
 import { KvAccessError } from "../model/errors.ts";
-import type { EventReader, HistoryRef, KvEvent } from "../mvcc/event_reader.ts";
+import {
+  eventBytes,
+  type EventReader,
+  type HistoryRef,
+  type KvEvent,
+} from "../mvcc/event_reader.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { HistoryRow } from "../mvcc/version_rows.ts";
-import { Watcher, type WatchRequest, type WatchSink } from "./watcher.ts";
+import { largeRevision } from "./large_revision.ts";
+import { type RowSpan, Watcher, type WatchRequest, type WatchSink } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
 
 /** Batch sizes for watchers that catch up from history. */
 export interface WatchLimits {
   /** Maximum number of revisions per delivered batch. */
   readonly batchRevisionsMax: number;
-  /** Total key and value size at which a batch ends, at the next revision boundary. */
+  /** Maximum size of a batch with more than one event, including previous values. */
   readonly batchBytes: number;
   /** Number of history rows read per query. */
   readonly pageRows: number;
@@ -48,6 +57,18 @@ const LIMITS: WatchLimits = {
 /** Time spent reading history per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
+/** Memory of the events that are queued or cached for all watchers together. */
+const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Approximate heap size of an event's objects, and of a reference to the event. */
+const EVENT_HEAP_BYTES = 512;
+const REFERENCE_BYTES = 8;
+
+/** Events that one catch-up step has loaded, by sequence number. */
+class EventCache extends Map<number, KvEvent> {
+  bytes = 0;
+}
+
 /** Tracks a store's watchers and delivers their events. */
 export class WatchDispatcher {
   readonly #watchers = new Set<Watcher>();
@@ -55,6 +76,8 @@ export class WatchDispatcher {
   /** Watchers that are catching up from history, in round-robin order. */
   readonly #behind = new Set<Watcher>();
   #touched: Watcher[] = [];
+  /** Memory of the events queued since the last flush. */
+  #queuedBytes = 0;
   #reader!: EventReader;
   #meta!: Meta;
   /** Cancel functions of the pending flush and catch-up timers. */
@@ -112,7 +135,6 @@ export class WatchDispatcher {
     this.#behind.delete(watcher);
     watcher.state = "ended";
     watcher.pending = [];
-    watcher.gathered = [];
   }
 
   /** Cancels the watchers whose callers have lost read permission. */
@@ -131,7 +153,7 @@ export class WatchDispatcher {
 
   /** Resumes a watcher whose sink is no longer full. */
   resume(watcher: Watcher): void {
-    if (watcher.state === "waiting") this.#begin(watcher);
+    if (watcher.state === "waiting") this.#catchUp(watcher);
   }
 
   /** Flushes pending events and returns whether the watcher has reached the store revision. */
@@ -148,10 +170,27 @@ export class WatchDispatcher {
       event ??= this.#reader.eventOf(row);
       if (!watcher.wants(event)) return;
       if (watcher.request.prevKv) this.#reader.addPrevious(event);
-      if (watcher.pending.length === 0) this.#touched.push(watcher);
-      watcher.pending.push(event);
+      this.#queue(watcher, event);
     });
+    if (event === undefined || this.#touched.length === 0) return;
+    this.#queuedBytes += EVENT_HEAP_BYTES + eventBytes(event, true);
     this.#flushSoon();
+  }
+
+  /** Queues an event. If the queue is too large, the watcher reads from history instead. */
+  #queue(watcher: Watcher, event: KvEvent): void {
+    const { pending } = watcher;
+    if (pending.push(event) === 1) {
+      this.#touched.push(watcher);
+      watcher.pendingBytes = 0;
+    }
+    watcher.pendingBytes += eventBytes(event, watcher.request.prevKv);
+    this.#queuedBytes += REFERENCE_BYTES;
+    const fits = pending.length === 1 || watcher.pendingBytes <= this.#limits.batchBytes;
+    if (fits && this.#queuedBytes <= BUFFERED_BYTES_MAX) return;
+    watcher.pending = [];
+    this.#fallBehind(watcher, pending[0].pair.modRevision);
+    this.#catchUp(watcher);
   }
 
   /** Pauses delivery until `release`. Events are still queued. */
@@ -179,12 +218,13 @@ export class WatchDispatcher {
     this.#cancelFlush = undefined;
     const touched = this.#touched;
     this.#touched = [];
+    this.#queuedBytes = 0;
     for (const watcher of touched) {
       const events = watcher.pending;
       watcher.pending = [];
       if (watcher.state !== "synced" || events.length === 0) continue;
-      if (watcher.sink.isFull) this.#fallBehind(watcher, events[0].pair.modRevision);
-      else watcher.sink.take(events, this.#meta.revision);
+      if (watcher.accepts(watcher.pendingBytes)) watcher.sink.take(events, this.#meta.revision);
+      else this.#fallBehind(watcher, events[0].pair.modRevision);
     }
   }
 
@@ -202,8 +242,10 @@ export class WatchDispatcher {
     if (watcher.revision > this.#meta.revision && !this.#isHeld) {
       watcher.state = "synced";
       this.#synced.add(watcher);
-      return;
-    }
+    } else this.#catchUp(watcher);
+  }
+
+  #catchUp(watcher: Watcher): void {
     watcher.state = "behind";
     this.#behind.add(watcher);
     this.#readSoon();
@@ -237,19 +279,18 @@ export class WatchDispatcher {
     if (next.sink.isFull) {
       this.#behind.delete(next);
       next.state = "waiting";
-      next.resetPosition();
       return;
     }
     if (this.#isCompacted(next)) {
       this.remove(next);
       return next.sink.compacted(this.#meta.compactedRevision);
     }
-    const written = next.range === undefined && next.gathered.length === 0
+    const written = next.range === undefined && next.span === undefined
       ? this.#reader.writtenTo(next.key, next.revision, this.#limits.linksMax)
       : undefined;
     if (written === undefined) {
       this.#deliverPage(this.#isFar(next) ? this.#furthest() : next, deadline);
-    } else if (this.#deliver(next, written, new Map(), deadline, this.#meta.revision)) {
+    } else if (this.#deliver(next, written, new EventCache(), deadline, this.#meta.revision)) {
       this.#markSynced(next);
     }
     // Move the watcher to the back of the queue.
@@ -302,11 +343,19 @@ export class WatchDispatcher {
       });
     }
     const reached = next > this.#meta.sequence ? this.#meta.revision : last!.revision;
-    const events = new Map<number, KvEvent>();
+    const cache = new EventCache();
     for (const [watcher, rows] of written) {
-      if (!this.#deliver(watcher, rows, events, deadline, isWhole ? reached : undefined)) continue;
+      // Watchers may share a sink, which an earlier watcher can have filled.
+      if (watcher.sink.isFull) continue;
+      if (!isWhole || watcher.span !== undefined) {
+        const revision = watcher.span?.revision ?? last!.revision;
+        if (revision >= watcher.revision) watcher.span = spanOf(rows, revision, watcher.span);
+        if (!isWhole && last!.revision === revision) watcher.sequence = next;
+        else this.#deliverLarge(watcher, watcher.span!);
+        continue;
+      }
+      if (!this.#deliver(watcher, rows, cache, deadline, reached)) continue;
       watcher.sequence = next;
-      if (!isWhole) continue;
       watcher.revision = Math.max(watcher.revision, (last?.revision ?? this.#meta.revision) + 1);
       if (next > this.#meta.sequence) this.#markSynced(watcher);
     }
@@ -316,44 +365,82 @@ export class WatchDispatcher {
    * Delivers rows to a watcher until its sink is full or the deadline passes. Returns true if all
    * rows were handled; otherwise saves the position to resume from.
    *
-   * @param known Cache of loaded events, by sequence number.
-   * @param reached Last revision that the rows cover, or undefined if they end mid-revision.
+   * @param reached Last revision that the rows cover.
    */
   #deliver(
     watcher: Watcher,
     written: readonly HistoryRef[],
-    known: Map<number, KvEvent>,
+    cache: EventCache,
     deadline: number,
-    reached: number | undefined,
+    reached: number,
   ): boolean {
-    let events = watcher.gathered;
-    watcher.gathered = [];
-    let [bytes, revisions, revision] = [0, 0, 0];
-    // A revision that spans several pages is delivered as a batch of its own.
-    if (events.length > 0) [bytes, revision] = [Infinity, events[0].pair.modRevision];
-    for (const row of written) {
-      if (row.revision !== revision) {
-        if (revisions === this.#limits.batchRevisionsMax || bytes >= this.#limits.batchBytes) {
-          if (events.length > 0) watcher.sink.take(events, revision);
-          events = [];
-          bytes = revisions = 0;
-          watcher.revision = row.revision;
-          watcher.sequence = row.sequence;
-          if (watcher.sink.isFull || this.#clock.now() >= deadline) return false;
-        }
-        revision = row.revision;
-        revisions++;
+    for (let start = 0; start < written.length;) {
+      const { revision, sequence } = written[start];
+      watcher.revision = Math.max(watcher.revision, revision);
+      watcher.sequence = sequence;
+      if (watcher.sink.isFull || start > 0 && this.#clock.now() >= deadline) return false;
+      const { events, bytes, end } = this.#readBatch(watcher, written, start, cache);
+      if (end === start) {
+        this.#deliverLarge(watcher, spanOf(written, revision)!);
+        return false;
       }
-      const event = known.get(row.sequence) ?? this.#reader.eventAt(row.sequence);
-      known.set(row.sequence, event);
-      bytes += event.pair.key.length + event.pair.value.length;
-      if (!watcher.wants(event)) continue;
-      if (watcher.request.prevKv) this.#reader.addPrevious(event);
-      events.push(event);
+      if (events.length > 0) {
+        if (!watcher.accepts(bytes)) return false;
+        watcher.sink.take(events, end < written.length ? written[end - 1].revision : reached);
+      }
+      start = end;
     }
-    if (reached === undefined) watcher.gathered = events;
-    else if (events.length > 0) watcher.sink.take(events, reached);
     return true;
+  }
+
+  /** Reads as many whole revisions as fit in a batch. `end` equals `start` if none does. */
+  #readBatch(
+    watcher: Watcher,
+    written: readonly HistoryRef[],
+    start: number,
+    cache: EventCache,
+  ): { events: KvEvent[]; bytes: number; end: number } {
+    const { batchBytes, batchRevisionsMax } = this.#limits;
+    const { prevKv } = watcher.request;
+    const events: KvEvent[] = [];
+    let [end, count, bytes, readBytes, revisions] = [start, 0, 0, 0, 0];
+    for (let at = start; at < written.length && revisions < batchRevisionsMax; at++) {
+      const row = written[at];
+      if (row.revision >= watcher.revision) {
+        const event = this.#load(row.sequence, prevKv, cache);
+        readBytes += eventBytes(event, prevKv);
+        if (readBytes > batchBytes && at > start) break;
+        if (watcher.wants(event)) events.push(event);
+      }
+      if (written[at + 1]?.revision === row.revision) continue;
+      [end, count, bytes] = [at + 1, events.length, readBytes];
+      revisions++;
+    }
+    events.length = count;
+    return { events, bytes, end };
+  }
+
+  #load(sequence: number, withPrevious: boolean, cache: EventCache): KvEvent {
+    const cached = cache.get(sequence);
+    if (cached !== undefined && (cached.isPreviousLoaded || !withPrevious)) return cached;
+    const event = this.#reader.eventAt(sequence);
+    if (withPrevious) this.#reader.addPrevious(event);
+    cache.bytes += eventBytes(event, true);
+    if (cache.bytes <= BUFFERED_BYTES_MAX) cache.set(sequence, event);
+    return event;
+  }
+
+  /** Hands over a large revision. The watcher stays at that revision until it is delivered. */
+  #deliverLarge(watcher: Watcher, span: RowSpan): void {
+    watcher.revision = span.revision;
+    watcher.resetPosition();
+    const reader = this.#reader;
+    const attempt = (read: () => void) => reader === this.#reader && this.#attempt(read);
+    const large = largeRevision(watcher, span, reader, this.#meta, attempt);
+    if (watcher.sink.takeLarge !== undefined) return watcher.sink.takeLarge(large);
+    const events = [...large.events()].filter((event) => event !== undefined);
+    large.delivered();
+    if (events.length > 0) watcher.sink.take(events, span.revision);
   }
 
   /** Marks a caught-up watcher as synced, so that it receives new events directly. */
@@ -364,4 +451,15 @@ export class WatchDispatcher {
     this.#begin(watcher);
     watcher.sink.caughtUp?.();
   }
+}
+
+/** Returns the span of the rows that belong to `revision`, joined with an `earlier` span. */
+function spanOf(
+  rows: readonly HistoryRef[],
+  revision: number,
+  earlier?: RowSpan,
+): RowSpan | undefined {
+  const own = rows.filter((row) => row.revision === revision);
+  if (own.length === 0) return earlier;
+  return { revision, first: earlier?.first ?? own[0].sequence, last: own.at(-1)!.sequence };
 }

@@ -7,7 +7,7 @@
 import type { Caller } from "../model/caller.ts";
 import type { KvAccessError } from "../model/errors.ts";
 import type { KvEvent } from "../mvcc/event_reader.ts";
-import { type KeyRange, keyRangeOf } from "../model/key_range.ts";
+import { compareBytes, type KeyRange, keyRangeOf } from "../model/key_range.ts";
 import type { Watched } from "./watcher_index.ts";
 
 /** Keys, start revision and filters of a watch. */
@@ -26,6 +26,30 @@ export interface WatchRequest {
   readonly noDelete: boolean;
 }
 
+/** The events of one revision that is too large to buffer. */
+export interface LargeRevision {
+  /** Revision of all the events. */
+  readonly revision: number;
+  /** Identifier that is equal only for large revisions with the same events. */
+  readonly id: string;
+  /**
+   * Reads the events from history, with the same result on every call. There may be none. Yields
+   * undefined between chunks, where the caller should yield the event loop.
+   *
+   * @throws KvReadError if a compaction or a restore has intervened.
+   */
+  events(): Iterable<KvEvent | undefined>;
+  /** Moves the watch past this revision. Otherwise, the watch resumes at this revision. */
+  delivered(): void;
+}
+
+/** The first and last `history` row of a revision that match a watcher's keys. */
+export interface RowSpan {
+  readonly revision: number;
+  readonly first: number;
+  readonly last: number;
+}
+
 /** Receives watch events and signals backpressure. */
 export interface WatchSink {
   /**
@@ -38,6 +62,13 @@ export interface WatchSink {
    * @param revision Revision up to which all events have been delivered.
    */
   take(events: readonly KvEvent[], revision: number): void;
+  /** Whether there is memory for `bytes` of events. Returning false makes the sink full. */
+  admit?(bytes: number): boolean;
+  /**
+   * Receives a revision that exceeds the batch size. The sink must be full until it has read the
+   * events. Without this method, they are all loaded and passed to `take`.
+   */
+  takeLarge?(revision: LargeRevision): void;
   /** Called when the watch is cancelled because its caller lost read permission. */
   denied?(error: KvAccessError): void;
   /** Called when the watch is cancelled because its next revision has been compacted. */
@@ -71,10 +102,11 @@ export class Watcher implements Watched {
   revision: number;
   /** Next `history` row to read, or 0 if not looked up yet. */
   sequence = 0;
-  /** Events of a revision that spans several pages, buffered until the revision is complete. */
-  gathered: KvEvent[] = [];
+  /** Matching rows found so far in a revision that spans several pages. */
+  span: RowSpan | undefined;
   /** Events queued for the next flush. */
   pending: KvEvent[] = [];
+  pendingBytes = 0;
 
   constructor(request: WatchRequest, revision: number, sink: WatchSink, caller: Caller) {
     this.request = request;
@@ -88,7 +120,20 @@ export class Watcher implements Watched {
   /** Discards the cached history position and any partially read revision. */
   resetPosition(): void {
     this.sequence = 0;
-    this.gathered = [];
+    this.span = undefined;
+  }
+
+  /** Whether `key` is watched. */
+  covers(key: Uint8Array): boolean {
+    const { range } = this;
+    if (range === undefined) return compareBytes(key, this.key) === 0;
+    return compareBytes(key, range.key) >= 0 &&
+      (range.end === undefined || compareBytes(key, range.end) < 0);
+  }
+
+  /** Whether the sink can take `bytes` of events now. */
+  accepts(bytes: number): boolean {
+    return !this.sink.isFull && (this.sink.admit?.(bytes) ?? true);
   }
 
   /** Whether an event on a watched key passes the revision and event type filters. */

@@ -97,7 +97,7 @@ test("a watch streams one line per response until the client disconnects", () =>
       assert.deepEqual([kv.value, kv.mod_revision], [base64(value), String(store.revision)]);
     }
     leaving.abort();
-  }, { watchesMax: 1 }));
+  }, { limits: { watchesBytesMax: 1_500 } }));
 
 test("a failed stream returns an error object instead of a result", () =>
   withUsers({}, async ({ address }) => {

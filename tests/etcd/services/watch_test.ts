@@ -343,7 +343,7 @@ test("a watch on a partitioned member starts at the local revision and misses no
     stream.cancel();
   }));
 
-test("watches beyond watchesMax are rejected until others end", () =>
+test("watches beyond watchesBytesMax are rejected until others end", () =>
   withReference(async (client) => {
     const [one, other] = [watch(client, { key: "a" }, { key: "b" }), watch(client)];
     await lines(one, 2);
@@ -357,4 +357,4 @@ test("watches beyond watchesMax are rejected until others end", () =>
     assert.deepEqual(await lines(other, 1), ["0 | B | created"]);
     one.cancel();
     other.cancel();
-  }, { watchesMax: 2 }));
+  }, { limits: { watchesBytesMax: 2_500 } }));

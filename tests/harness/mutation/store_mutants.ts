@@ -11,8 +11,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("kv/watch/dispatcher.ts", [
     [
       "ignores watcher backpressure",
-      "if (watcher.sink.isFull) this.#fallBehind(watcher, events[0].pair.modRevision);\n      else ",
-      "",
+      "if (watcher.accepts(watcher.pendingBytes)) watcher.sink.take(",
+      "if (events.length > 0) watcher.sink.take(",
     ],
     [
       "drops events under watcher backpressure",
@@ -36,12 +36,12 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "delivers a partial revision",
-      "if (row.revision !== revision) {",
-      "if (row.revision > 0) {",
+      "if (written[at + 1]?.revision === row.revision) continue;",
+      "",
     ],
     [
       "does not remember where in the history it stopped",
-      "          watcher.revision = row.revision;\n          watcher.sequence = row.sequence;\n",
+      "watcher.revision = Math.max(watcher.revision, revision);\n      watcher.sequence = sequence;",
       "",
     ],
     [

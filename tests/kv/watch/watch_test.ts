@@ -236,7 +236,7 @@ const small = (max: number) => fc.integer({ min: 1, max });
 /** Limits small enough that most reads, and even single revisions, span several pages. */
 const limits = fc.record({
   batchRevisionsMax: small(3),
-  batchBytes: small(50),
+  batchBytes: small(400),
   pageRows: small(6),
   linksMax: small(4),
   farRows: small(8),

@@ -128,7 +128,7 @@ function drawWorld(seed: number): StoreEnvironment {
   };
   const watchLimits: WatchLimits = {
     batchRevisionsMax: random.skewed(1, 20),
-    batchBytes: random.skewed(4, 100),
+    batchBytes: random.skewed(64, 2_000),
     pageRows: random.skewed(1, 30),
     linksMax: random.skewed(0, 10),
     farRows: random.skewed(0, 30),

@@ -1,0 +1,70 @@
+/**
+ * Revisions with too many events to buffer, such as mass deletions. A sink reads them from history
+ * at its own pace.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { KvReadError } from "../model/errors.ts";
+import { eventBytes, type EventReader, type KvEvent } from "../mvcc/event_reader.ts";
+import type { Meta } from "../sqlite/schema.ts";
+import type { LargeRevision, RowSpan, Watcher } from "./watcher.ts";
+
+/** Maximum rows per chunk. */
+const CHUNK_ROWS = 256;
+
+/** Total event size at which a chunk ends. */
+const CHUNK_BYTES = 128 * 1024;
+
+/**
+ * Creates a lazy view of a watcher's events in `span`.
+ *
+ * @param attempt Runs a database read. Returns false if the database has failed or been replaced.
+ */
+export function largeRevision(
+  watcher: Watcher,
+  { revision, first, last }: RowSpan,
+  reader: EventReader,
+  meta: Meta,
+  attempt: (read: () => void) => boolean,
+): LargeRevision {
+  const { key, rangeEnd, prevKv, noPut, noDelete } = watcher.request;
+  const withPrevious = prevKv && revision > meta.compactedRevision;
+  const oldest = withPrevious ? revision - 1 : revision;
+
+  /** Appends one chunk to `events` and returns the next row to read. */
+  function readChunk(sequence: number, events: KvEvent[]): number {
+    const end = Math.min(last + 1, sequence + CHUNK_ROWS);
+    // The rows of one revision are consecutive.
+    for (let bytes = 0; sequence < end && bytes < CHUNK_BYTES; sequence++) {
+      const event = reader.eventAt(sequence);
+      if (watcher.covers(event.pair.key) && watcher.wants(event)) {
+        if (withPrevious) reader.addPrevious(event);
+        events.push(event);
+      }
+      bytes += eventBytes(event, withPrevious);
+    }
+    return sequence;
+  }
+
+  const keys = createHash("sha256").update(key).update(rangeEnd).digest("base64");
+  return {
+    revision,
+    id: [revision, withPrevious, noPut, noDelete, key.length, keys].join(),
+    *events() {
+      for (let sequence = first; sequence <= last;) {
+        const events: KvEvent[] = [];
+        const isRead = meta.compactedRevision <= oldest &&
+          attempt(() => sequence = readChunk(sequence, events));
+        if (!isRead) throw new KvReadError("KV_READ_INTERRUPTED");
+        yield* events.splice(0);
+        yield undefined;
+      }
+    },
+    delivered() {
+      watcher.revision = revision + 1;
+      watcher.resetPosition();
+    },
+  };
+}
