@@ -57,6 +57,7 @@ test("start applies the request limit and watch progress flags", () =>
         "50ms",
       ],
       ...["--max-request-bytes", `${3 * 1024 * 1024}`, "--max-txn-ops", "200"],
+      ...["--max-response-bytes", `${4 * 1024 * 1024}`],
     ], terminal);
     const etcd = new EtcdClient({ endpoints: [address], deadlineMs: 60_000 });
     const reference = new ReferenceClient(address);
@@ -66,6 +67,13 @@ test("start applies the request limit and watch progress flags", () =>
         reason: "etcdserver: request is too large",
       });
       assert.equal((await etcd.get("long")).count, 1);
+      const long = {
+        kind: "range" as const,
+        request: rangeRequest({ key: new TextEncoder().encode("long") }),
+      };
+      await assert.rejects(etcd.txn({ compare: [], success: [long, long], failure: [] }), {
+        reason: /--max-response-bytes/,
+      });
       const key = new TextEncoder().encode("missing");
       const reads = (count: number) =>
         etcd.txn({

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkServerOptions, type EtcdServerOptions } from "../../src/etcd/mod.ts";
+import { RESPONSE_BYTES_DEFAULT } from "../../src/etcd/member/options.ts";
+import { RESERVE_FRACTION } from "../../src/grpc/server/response_budget.ts";
 import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
 import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
@@ -45,15 +46,16 @@ function mebibytes(cell: string): number {
 
 test("the documented client memory total matches the default limits", () => {
   const limits = GRPC_SERVER_LIMITS;
-  const { responseBytesMax } = checkServerOptions({ listen: "localhost:0" } as EtcdServerOptions);
-  assert.equal(SUMS.length, 6);
+  assert.equal(SUMS.length, 8);
   const all = SUMS.pop()![2]!;
-  const [connections, streams, requests, responses, reads] = SUMS;
+  const [connections, streams, requests, responses, reserve, watches, reads] = SUMS;
   assert.equal(connections![0], limits.connectionsMax);
   assert.equal(streams![0], limits.streamsMax);
   assert.equal(requests![2], limits.requestsBytesMax / 2 ** 20);
   assert.equal(responses![2], limits.responsesBytesMax / 2 ** 20);
-  assert.deepEqual(reads!.slice(0, 2), [LONG_READS_MAX, responseBytesMax / 2 ** 20]);
+  assert.equal(reserve![2], responses![2]! * RESERVE_FRACTION);
+  assert.equal(watches![2], limits.watchesBytesMax / 2 ** 20);
+  assert.deepEqual(reads!.slice(0, 2), [LONG_READS_MAX, RESPONSE_BYTES_DEFAULT / 2 ** 20]);
   for (const [count, each, sum] of [connections!, streams!, reads!]) {
     assert.equal(sum, count! * each!);
   }

@@ -18,7 +18,7 @@ const BACKLOG_BYTES = 8 * 1024;
 /** Size of the reserve, as a fraction of the budget. */
 export const RESERVE_FRACTION = 1 / 4;
 
-/** Bytes that a client with a backlog must read within `stallTimeoutMs`. */
+/** Minimum bytes that a client with a backlog must read within `stallTimeoutMs`. */
 const PROGRESS_BYTES_MIN = 64 * 1024;
 
 /** Number of waiting long reads at which a connection loses access to the reserve. */
@@ -155,11 +155,13 @@ export class ResponseAccount {
 
   /** Releases `bytes` after delivery or cancellation. */
   release(bytes: number): void {
-    const { main, reserve } = this.#budget;
+    const { main, reserve, limits } = this.#budget;
     main.release(this.#share, bytes);
     reserve.release(this.#reserve, Math.max(0, this.#reserve.used - this.used));
     this.#progressBytes += bytes;
-    if (this.#progressBytes >= PROGRESS_BYTES_MIN || this.used < BACKLOG_BYTES) {
+    // A trickle is not progress: the backlog must shrink at a rate that ends it in `sendTimeoutMs`.
+    const due = this.used * limits.stallTimeoutMs / limits.sendTimeoutMs;
+    if (this.#progressBytes >= Math.max(due, PROGRESS_BYTES_MIN) || this.used < BACKLOG_BYTES) {
       this.#progressBytes = this.#stalledMs = 0;
     }
     this.#budget.wakeSoon();

@@ -222,7 +222,7 @@ test("an unread stream applies backpressure without blocking its connection", ()
 
 test("sendChunks() generates a message lazily and aborts the call if the source throws", () => {
   let generatedBytes = 0;
-  async function* chunks(count: number): Generator<Uint8Array> {
+  async function* chunks(count: number): AsyncGenerator<Uint8Array> {
     for (let i = 0; i < count; i++) {
       generatedBytes += 100_000;
       yield new Uint8Array(100_000).fill(i);

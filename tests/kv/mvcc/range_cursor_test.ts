@@ -191,7 +191,7 @@ test("compaction interrupts affected reads without reporting corruption", () =>
 test("a sorted or unsorted response one byte over the limit is rejected", () =>
   withStore((store) => {
     fill(store, 10, 1_000);
-    const perPair = 32 + nameOf(0).length + 1_000;
+    const perPair = 128 + nameOf(0).length + 1_000;
     for (const sortTarget of [SortTarget.key, SortTarget.mod]) {
       const request = rangeRequest({ ...everything, sortTarget, limit: 9 });
       const read = (bytesMax: number) =>

@@ -1,0 +1,60 @@
+/** A member whose heap is limited to 256 MiB. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { join } from "node:path";
+import process from "node:process";
+import { PROJECT_ROOT } from "../../scripts/project_files.ts";
+import { EtcdClient } from "../../src/etcd/mod.ts";
+import { deleteRangeRequest, putRequest, rangeRequest } from "../../src/kv/mod.ts";
+import { TestProcess } from "../harness/process.ts";
+import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/process_cluster.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { withDirectory } from "../kv/support.ts";
+
+const KEYS = 300_000;
+const KEYS_PER_TXN = 125;
+const RANGE = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
+
+const HEAP_FLAG = "--max-old-space-size=256";
+const RUNTIME_FLAGS = process.versions.deno === undefined
+  ? [HEAP_FLAG]
+  : ["run", "-A", `--v8-flags=${HEAP_FLAG}`];
+
+fullTest("a member with a 256 MiB heap serves a watched deletion of 300,000 keys", {
+  skip: process.versions.bun !== undefined && "Bun has no heap limit",
+}, () =>
+  withDirectory(async (directory) => {
+    const members = await allocateMembers(directory, 1);
+    const main = [...RUNTIME_FLAGS, join(PROJECT_ROOT, "src/cli/main.ts")];
+    const cluster = new ProcessCluster(members, (member) =>
+      new TestProcess(process.execPath, [...main, ...flaredbArguments("small", member, members)]));
+    const client = new EtcdClient({ endpoints: cluster.endpoints, deadlineMs: 300_000 });
+    try {
+      await cluster.leader();
+      const metrics = await (await fetch(`http://${members[0].client}/metrics`)).text();
+      assert.ok(Number(/limit_bytes\{budget="responses"\} (\d+)/.exec(metrics)![1]) <= 2 ** 24);
+      for (let first = 0; first < KEYS; first += KEYS_PER_TXN) {
+        const success = Array.from({ length: KEYS_PER_TXN }, (_, i) => ({
+          kind: "put" as const,
+          request: putRequest({ key: Buffer.from(`k${1e6 + first + i}`), value: Buffer.alloc(20) }),
+        }));
+        await client.txn({ compare: [], success, failure: [] });
+      }
+      assert.equal((await client.range(rangeRequest(RANGE))).kvs.length, KEYS);
+      const watch = client.watch("k", { prefix: true, prevKv: true });
+      await watch.created;
+      // On a slow machine the call times out, but the deletion is still applied.
+      await client.deleteRange(deleteRangeRequest(RANGE)).catch(() =>
+        cluster.checkRunning()
+      );
+      for await (const { events } of watch) {
+        assert.equal(events.filter(({ prevKv }) => prevKv?.value.length === 20).length, KEYS);
+        break;
+      }
+      cluster.checkRunning();
+    } finally {
+      client.close();
+      await cluster.killAll();
+    }
+  }));
