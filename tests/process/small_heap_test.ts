@@ -6,7 +6,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
-import { deleteRangeRequest, putRequest, rangeRequest } from "../../src/kv/mod.ts";
+import { putRequest, rangeRequest } from "../../src/kv/mod.ts";
 import { TestProcess } from "../harness/process.ts";
 import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/process_cluster.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -45,13 +45,15 @@ fullTest("a member with a 256 MiB heap serves a watched deletion of 300,000 keys
       const watch = client.watch("k", { prefix: true, prevKv: true });
       await watch.created;
       // On a slow machine the call times out, but the deletion is still applied.
-      await client.deleteRange(deleteRangeRequest(RANGE)).catch(() =>
+      await client.delete("k", { prefix: true }).catch(() =>
         cluster.checkRunning()
       );
-      for await (const { events } of watch) {
-        assert.equal(events.filter(({ prevKv }) => prevKv?.value.length === 20).length, KEYS);
-        break;
+      let count = 0;
+      for await (const { kv, prevKv } of watch) {
+        assert.equal(`${Buffer.from(kv.key)} ${prevKv?.value.length}`, `k${1e6 + count} 20`);
+        if (++count === KEYS) break;
       }
+      assert.equal(count, KEYS);
       cluster.checkRunning();
     } finally {
       client.close();

@@ -52,7 +52,7 @@ export interface HistoryRef {
   readonly key: Uint8Array;
 }
 
-/** Reads watch events from the `history` table. */
+/** Reads watch events from the `history` table. Scans omit a partly applied batch. */
 export class EventReader {
   readonly #path: string;
   readonly #versions: VersionTable;
@@ -70,7 +70,8 @@ export class EventReader {
       ["integer"],
     );
     this.#rowsFrom = database.query(
-      "SELECT sequence, revision, key FROM history WHERE sequence >= ? ORDER BY sequence LIMIT ?",
+      `SELECT sequence, revision, key FROM history WHERE sequence BETWEEN ? AND ?
+       ORDER BY sequence LIMIT ?`,
       ["integer", "integer", "bytes"],
     );
   }
@@ -122,7 +123,7 @@ export class EventReader {
    */
   writtenFrom(sequence: number, count: number): { page: HistoryRef[]; isWhole: boolean } {
     while (count > 1 && this.#keyBytesFrom.first(sequence, count)![0] > PAGE_KEY_BYTES) count >>= 1;
-    const page = this.#rowsFrom.all(sequence, count)
+    const page = this.#rowsFrom.all(sequence, this.#meta.sequence, count)
       .map(([sequence, revision, key]) => ({ sequence, revision, key }));
     if (page.length < count) return { page, isWhole: true };
     const last = page[count - 1].revision;
@@ -141,7 +142,7 @@ export class EventReader {
       const link = this.#versions.version(sequence);
       if (link === undefined || link.revision < revision) return written.reverse();
       if (written.length === countMax) return undefined;
-      written.push({ sequence, revision: link.revision, key });
+      if (sequence <= this.#meta.sequence) written.push({ sequence, revision: link.revision, key });
       sequence = link.previous;
     }
   }

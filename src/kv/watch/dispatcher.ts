@@ -75,6 +75,8 @@ export class WatchDispatcher {
   readonly #synced = new WatcherIndex<Watcher>();
   /** Watchers that are catching up from history, in round-robin order. */
   readonly #behind = new Set<Watcher>();
+  /** Watchers that have caught up with all but the batch that is being applied. */
+  readonly #parked = new Set<Watcher>();
   #touched: Watcher[] = [];
   /** Memory of the events queued since the last flush. */
   #queuedBytes = 0;
@@ -133,6 +135,7 @@ export class WatchDispatcher {
     this.#watchers.delete(watcher);
     if (watcher.state === "synced") this.#synced.delete(watcher);
     this.#behind.delete(watcher);
+    this.#parked.delete(watcher);
     watcher.state = "ended";
     watcher.pending = [];
   }
@@ -193,7 +196,7 @@ export class WatchDispatcher {
     this.#catchUp(watcher);
   }
 
-  /** Pauses delivery until `release`. Events are still queued. */
+  /** Queues new events until `release`. Lagging watchers still read the earlier revisions. */
   hold(): void {
     this.flush();
     this.#isHeld = true;
@@ -203,7 +206,8 @@ export class WatchDispatcher {
   release(): void {
     this.#isHeld = false;
     this.#flushSoon();
-    this.#readSoon();
+    for (const watcher of this.#parked) this.#catchUp(watcher);
+    this.#parked.clear();
   }
 
   #flushSoon(): void {
@@ -247,12 +251,15 @@ export class WatchDispatcher {
 
   #catchUp(watcher: Watcher): void {
     watcher.state = "behind";
+    if (this.#isHeld && watcher.revision > this.#meta.revision) {
+      return void this.#parked.add(watcher);
+    }
     this.#behind.add(watcher);
     this.#readSoon();
   }
 
   #readSoon(): void {
-    if (this.#behind.size === 0 || this.#isHeld) return;
+    if (this.#behind.size === 0) return;
     this.#cancelRead ??= this.#clock.after(0, () => this.#readHistory());
   }
 
@@ -265,7 +272,6 @@ export class WatchDispatcher {
 
   #readHistory(): void {
     this.#cancelRead = undefined;
-    if (this.#isHeld) return;
     const deadline = this.#clock.now() + SLICE_MS;
     const succeeded = this.#attempt(() => {
       while (this.#behind.size > 0 && this.#clock.now() < deadline) this.#step(deadline);
@@ -448,8 +454,9 @@ export class WatchDispatcher {
     if (!this.#behind.delete(watcher)) return;
     // The watcher's start revision may still be in the future.
     watcher.revision = Math.max(watcher.revision, this.#meta.revision + 1);
+    watcher.resetPosition();
     this.#begin(watcher);
-    watcher.sink.caughtUp?.();
+    if (watcher.state === "synced") watcher.sink.caughtUp?.();
   }
 }
 

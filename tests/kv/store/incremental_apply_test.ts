@@ -167,6 +167,25 @@ test("watchers receive an incrementally applied revision whole, even if they sta
   }, { clock, stepBytes: STEP_BYTES });
 });
 
+test("a lagging watcher receives earlier revisions while a batch is being applied", () => {
+  const clock = new ManualClock();
+  return withStore(async (store) => {
+    fill(store);
+    const flags = { startRevision: 1, prevKv: false, noPut: false, noDelete: false };
+    let [received, receivedMidBatch] = [0, 0];
+    await applyInSlices(store, clock, [deletion], (slice) => {
+      receivedMidBatch = received;
+      if (slice !== 1) return;
+      store.as(MEMBER).watch({ ...ALL, ...flags }, {
+        isFull: false,
+        take: (events) => received += events.length,
+        compacted: () => assert.fail(),
+      });
+    });
+    assert.equal(receivedMidBatch, KEYS);
+  }, { clock, stepBytes: STEP_BYTES });
+});
+
 test("a watcher reads a large revision from history one page at a time", () => {
   const clock = new ManualClock();
   return withStore(async (store) => {
