@@ -1,6 +1,6 @@
 /**
- * Bundles `src/ui` into `src/server/dashboard/dashboard_bundle.js`. The bundle is committed, so that a
- * node runs without a build step.
+ * Bundles `src/ui` into `src/server/dashboard/dashboard_bundle.js`. The bundle is committed, so
+ * that a node runs without a build step.
  *
  * @module
  */

@@ -193,7 +193,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * import { json, open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine, results: json() };
+   * const data = Deno.makeTempDirSync();
+   * const options = { id: 1, cluster: "a", data, machine, results: json() };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * const session = await node.openSession();
    * await session.propose(Uint8Array.of(5));
@@ -216,10 +217,11 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    *
    * let sum = 0;
    * const machine = { apply: () => sum += 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine, results: json() };
+   * const data = Deno.makeTempDirSync();
+   * const options = { id: 1, cluster: "a", data, machine, results: json() };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * const session = { id: await node.openSessionId(), sequence: 1, acknowledged: 0 };
-   * for (let attempt = 0; attempt < 2; attempt++) await node.propose(Uint8Array.of(5), { session });
+   * for (let i = 0; i < 2; i++) await node.propose(Uint8Array.of(5), { session });
    * if (sum !== 1) throw new Error(`found ${sum}`);
    * ```
    */
@@ -237,7 +239,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * import { json, open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine, results: json() };
+   * const data = Deno.makeTempDirSync();
+   * const options = { id: 1, cluster: "a", data, machine, results: json() };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * await node.closeSessionId(await node.openSessionId());
    * if (node.status().sessions !== 0) throw new Error("the session is still open");

@@ -20,7 +20,7 @@ import { PEER_ID_MAX, type PeerId } from "./types.ts";
  */
 export type ReadOnlyMode = "safe" | "lease-based";
 
-/** The options of a `RawNode`. */
+/** Options for a `RawNode`. */
 export interface Config {
   /** This replica's id: from 1 to `PEER_ID_MAX`, never used twice in the region. */
   readonly id: PeerId;
@@ -166,7 +166,7 @@ export interface Config {
   readonly events?: EventSink;
 }
 
-/** A `Config` with every default filled in; "no limit" is `Infinity`. */
+/** A `Config` with defaults applied; "no limit" is `Infinity`. */
 export type CheckedConfig = Required<Omit<Config, "events">> & {
   readonly events: EventSink | undefined;
 };

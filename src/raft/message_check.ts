@@ -11,7 +11,7 @@ import { checkConfState } from "./membership/mod.ts";
 import { type Raft, TERM_MAX } from "./raft.ts";
 import type { EntryType, Message, RaftLogEntry } from "./types.ts";
 
-const FROM_SELF = "it claims to come from this very replica";
+const FROM_SELF = "the sender ID equals the local ID";
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
 
 /** Returns an error if `message` is invalid, otherwise undefined. */
@@ -66,7 +66,7 @@ function checkKind(raft: Raft, message: Message): string | undefined {
     case "read-index-response":
       return message.entries.length === 1
         ? undefined
-        : `exactly one entry carries the read's context: found ${message.entries.length}`;
+        : `expected exactly one entry with the read context: found ${message.entries.length}`;
     case "storage-append-response":
       return checkStored(raft, message);
     case "storage-apply-response":
@@ -116,7 +116,7 @@ function checkHeartbeat(raft: Raft, { term, commit }: Message): string | undefin
   const lastIndex = raft.log.lastIndex();
   if (term < raft.term || commit <= lastIndex) return undefined;
   return `commit ${commit} is beyond the last index ${lastIndex}: ` +
-    "part of the log, which was acknowledged, is lost";
+    "acknowledged log entries were lost";
 }
 
 function checkSnapshot({ term, snapshot }: Message): string | undefined {

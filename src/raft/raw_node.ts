@@ -330,11 +330,11 @@ export class RawNode {
   requestSnapshot(): void {
     const raft = this.#raft;
     const reason = raft.role === "leader"
-      ? "this replica leads"
+      ? "this replica is the leader"
       : raft.leader === NO_PEER
       ? "no leader is known"
       : raft.log.unstable.snapshot !== undefined || raft.pendingRequestSnapshot !== 0
-      ? "one is pending"
+      ? "a snapshot is already pending"
       : raft.log.lastTerm() !== raft.term
       ? "no entry of the current term has arrived"
       : undefined;

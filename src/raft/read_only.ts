@@ -65,7 +65,7 @@ export class ReadOnly {
   }
 }
 
-/** A position as 8 bytes, little endian. */
+/** Encodes a read's queue position as 8 little-endian bytes. */
 function encodePosition(position: number): Uint8Array {
   const bytes = new Uint8Array(POSITION_BYTES);
   for (let i = 0; i < POSITION_BYTES; i++) {
@@ -75,7 +75,7 @@ function encodePosition(position: number): Uint8Array {
   return bytes;
 }
 
-/** The position in the first 8 bytes; undefined when there are fewer or it is beyond 2^53-1. */
+/** Decodes a read's queue position. Returns undefined if it is truncated or above 2^53-1. */
 function decodePosition(bytes: Uint8Array): number | undefined {
   if (bytes.length < POSITION_BYTES) return undefined;
   let position = 0;

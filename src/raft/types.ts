@@ -62,7 +62,7 @@ export interface ConfState {
   readonly votersOutgoing: readonly PeerId[];
   /** Outgoing voters that turn into learners when the joint configuration is left. */
   readonly learnersNext: readonly PeerId[];
-  /** Whether the leader leaves the joint configuration by itself once it is applied. */
+  /** Whether the leader leaves the joint configuration automatically once it is applied. */
   readonly autoLeave: boolean;
 }
 

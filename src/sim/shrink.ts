@@ -10,7 +10,7 @@ import { simulate, type SimulationOptions, type SimulationResult } from "./simul
 
 /** A minimized failing run. */
 export interface ShrinkResult {
-  /** The smallest options that still fail. */
+  /** Minimized simulation options that still reproduce the failure. */
   readonly options: SimulationOptions;
   /** Result of running the minimized options. */
   readonly result: SimulationResult;

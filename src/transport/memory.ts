@@ -11,7 +11,7 @@ import type { Transport } from "./contract.ts";
 import { TransportError } from "./errors.ts";
 import { type Delivery, type Envelope, MemoryNode } from "./memory_node.ts";
 
-/** The options of a `MemoryNetwork`. */
+/** Options for a `MemoryNetwork`. */
 export interface MemoryNetworkOptions {
   /**
    * `"auto"` schedules delivery rounds on the event loop. `"manual"` requires calling `deliver`.

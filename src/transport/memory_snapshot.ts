@@ -17,7 +17,7 @@ import { errorMessage } from "../base/error_message.ts";
 
 /** The network operations that a snapshot transfer needs. */
 export interface MemoryPath {
-  /** Runs `step` in the next round. */
+  /** Schedules `step` for the network's next delivery round. */
   later(step: () => void): void;
   /** Returns the reason why the receiver is unreachable, if it is. */
   linkError(): string | undefined;

@@ -9,8 +9,8 @@ import {
   type EtcdError,
 } from "../../src/etcd/mod.ts";
 import {
+  createTestCa,
   issue,
-  newAuthority,
   signedBy,
   trusting,
   withDirectory,
@@ -21,7 +21,7 @@ import { until } from "../harness/wait.ts";
 
 /** Creates a CA, a server certificate for localhost, and a client certificate. */
 async function makeCertificates() {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const server = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
   const client = await issue(authority, ["client-alice.test.flaredb"], { clientOnly: true });
   return { authority, ca: authority.keyPair.certificate, server, client };
@@ -73,7 +73,7 @@ test("a TLS client that trusts the CA connects by IP address and by host name", 
 
 test("a client rejects a server certificate with the wrong CA, the wrong address or past expiry", async () => {
   const { authority, ca, server } = await makeCertificates();
-  const other = await newAuthority();
+  const other = await createTestCa();
   const local = { ipAddresses: ["127.0.0.1"] };
   const wrong = [
     await issue(other, ["localhost"], local),
@@ -92,7 +92,7 @@ test("a client rejects a server certificate with the wrong CA, the wrong address
 
 test("by default a server requires a valid client certificate from its CA", async () => {
   const { authority, ca, server, client } = await makeCertificates();
-  const other = await newAuthority();
+  const other = await createTestCa();
   const certificates = trusting(authority, server);
   await withServer(async ({ address }) => {
     await assertAccepted(address, { ca, ...client });
@@ -108,13 +108,13 @@ test("by default a server requires a valid client certificate from its CA", asyn
 
 test("client and server trust an intermediate CA without its root", async () => {
   const { authority, server, client } = await makeCertificates();
-  const ca = await signedBy(await newAuthority("root"), authority);
+  const ca = await signedBy(await createTestCa("root"), authority);
   await withServer(async ({ address }) => {
     await assertAccepted(address, { ca, ...client });
     await assertRejected(address, { ca });
     await assertRejected(address, {
       ca,
-      ...await issue(await newAuthority(), ["client-alice.test.flaredb"]),
+      ...await issue(await createTestCa(), ["client-alice.test.flaredb"]),
     });
   }, { tls: { certificates: { ca, ...server } } });
 });

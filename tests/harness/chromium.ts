@@ -12,7 +12,7 @@ const DEADLINE_MS = 60_000;
 const program = (process.env.PATH ?? "").split(delimiter)
   .flatMap((directory) => NAMES.map((name) => join(directory, name))).find(existsSync);
 
-/** The options of a test that needs Chromium. */
+/** Options for a test that needs Chromium. */
 export const IN_CHROMIUM: { readonly skip: string | false; readonly timeout: number } = {
   skip: program === undefined ? "Chromium is not installed (Debian: chromium)" : false,
   timeout: 2 * DEADLINE_MS,

@@ -15,7 +15,7 @@ test("three nodes elect one leader and apply a command everywhere", async () => 
     assert.equal(done.term, term);
     assert.equal(done.index, lastApplied);
     await cluster.until(
-      "all have applied it",
+      "all nodes have applied the command",
       () => [1, 2, 3].every((id) => cluster.machine(id).texts.length === 1),
     );
     for (const id of [1, 2, 3]) {

@@ -132,7 +132,7 @@ fullTest(
         "--json",
       ]);
       await until(
-        "a third of the load",
+        "a third of the keys to be loaded",
         () => existsSync(acknowledgedFile) && statSync(acknowledgedFile).size > inputBytes / 2,
         120_000,
       );
@@ -140,14 +140,17 @@ fullTest(
       assert.ok(load.isRunning, load.transcript());
       killPid(killed.pid);
       const inTheMiddle = acknowledgedRecords(acknowledgedFile).size;
-      assert.ok(inTheMiddle > 0 && inTheMiddle < RECORD_COUNT, `${inTheMiddle} keys at the kill`);
+      assert.ok(
+        inTheMiddle > 0 && inTheMiddle < RECORD_COUNT,
+        `${inTheMiddle} keys were loaded before the kill`,
+      );
 
-      const code = await within("the end of the load", load.ended, 240_000);
+      const code = await within("the load command to exit", load.ended, 240_000);
       assert.equal(code, 0, load.transcript());
       assert.equal(JSON.parse(load.standardOutput).acknowledged, RECORD_COUNT);
       const records = acknowledgedRecords(acknowledgedFile);
       assert.equal(records.size, RECORD_COUNT);
-      await within("the end of the watch", followed, 60_000);
+      await within("the watch to finish", followed, 60_000);
       follower.close();
       const living = dev.nodes.filter(({ id }) => id !== killed.id);
       await assertHolds(living, records);

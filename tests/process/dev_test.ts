@@ -106,7 +106,7 @@ test("dev nodes on automatically chosen ports exit when their parent is killed",
   withSandbox(async (sandbox) => {
     const dev = await sandbox.dev(["--data", join(sandbox.directory, "data")], 0);
     dev.process.kill("SIGKILL");
-    await until("the end of all nodes", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
+    await until("all nodes to exit", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
   }));
 
 test("dev fails if an explicitly requested port is in use", () =>

@@ -302,7 +302,7 @@ fullTest(
       );
       const { data } = await nodes.kill(4);
       nodes.run({ ...moved, data, client: fourth.client }, []);
-      await until("the fourth serves from its new address", async () => {
+      await until("node 4 serves on its new address", async () => {
         try {
           return await withClient([fourth.client], (client) =>
             client.get("a"));

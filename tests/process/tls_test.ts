@@ -7,7 +7,7 @@ import { selfCommand } from "../../src/cli/common/self_command.ts";
 import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/grpc/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
-import { issue, newAuthority, trusting, yesterday } from "../tls/support.ts";
+import { createTestCa, issue, trusting, yesterday } from "../tls/support.ts";
 import { heartbeat, Recorder } from "../transport/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, type Outcome, type Sandbox, withSandbox } from "./support.ts";
@@ -109,7 +109,7 @@ fullTest(
         /serving clients on .* \(mutual TLS\)/,
       );
       const ours = await openCa(sandbox);
-      const theirs = await newAuthority();
+      const theirs = await createTestCa();
       const peer = cluster.running.get(1)!.peer;
       const name = `node-2.${CLUSTER}.flaredb`;
       const third = await issue(ours, [`node-3.${CLUSTER}.flaredb`]);

@@ -22,7 +22,7 @@ fullTest(
   LONG,
   async () => {
     const report = await torture({ seed: 5, seconds: 30, roundSeconds: 30, clients: 10, keys: 6 });
-    assert.ok(report.answered > 50, `only ${report.answered} operations were answered`);
+    assert.ok(report.answered > 50, `only ${report.answered} operations completed`);
     assert.ok(report.elections > 1, `only ${report.elections} elections`);
     assert.ok(report.snapshotsToNew > 0, "no snapshots");
     for (const kind of FAULT_KINDS) assert.ok(report.faults[kind] > 0, `no ${kind}`);

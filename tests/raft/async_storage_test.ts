@@ -122,7 +122,7 @@ test("stable entries are read from storage, unstable ones from memory (ABA)", ()
   assert.deepEqual(member.storedTerms(), [2, 2]);
   member.step({ ...append(3, 2, 1), commit: 2 });
   member.drive();
-  assert.equal(member.applyQueue.length, 0, "nothing may be applied from what storage shows now");
+  assert.equal(member.applyQueue.length, 0, "stale entries in storage must not be applied");
   while (member.appendQueue.length > 0) member.workAppend();
   member.drive();
   assert.deepEqual(member.storedTerms(), [1, 1]);

@@ -153,7 +153,7 @@ test("leader and candidate messages need a term and another replica's id", () =>
     assertRejectedByAll(
       message(type, { from: 1, term: 9 }),
       "MESSAGE_REJECTED",
-      /this very replica/,
+      /sender ID equals the local ID/,
     );
     assertRejectedByAll(message(type, { term: 0 }), "MESSAGE_REJECTED", /term is missing/);
   }
@@ -183,12 +183,12 @@ test("a self-addressed response is rejected if it would trigger a send to self",
   assertRejectedByAll(
     message("heartbeat-response", { from: 1, term: 4 }),
     "MESSAGE_REJECTED",
-    /this very replica/,
+    /sender ID equals the local ID/,
   );
   assertRejectedByAll(
     message("append-response", { from: 1, term: 4, reject: true, index: 9, requestSnapshot: 3 }),
     "MESSAGE_REJECTED",
-    /this very replica/,
+    /sender ID equals the local ID/,
   );
 });
 

@@ -23,7 +23,7 @@ import {
 } from "../../src/raft/mod.ts";
 import { MemoryStorage } from "../../src/storage/mod.ts";
 
-/** The options of a member, besides those the network fills in. */
+/** Options for a member, besides those the network fills in. */
 export type MemberOptions = Partial<Omit<Config, "id" | "storage">>;
 
 /** Returns a seeded generator of integers below a bound (mulberry32). */
@@ -361,7 +361,7 @@ export class Network {
   elect(id: PeerId): Member {
     this.node(id).campaign();
     this.settle();
-    assert.equal(this.member(id).role, "leader", `${id} did not win`);
+    assert.equal(this.member(id).role, "leader", `node ${id} did not win the election`);
     return this.member(id);
   }
 

@@ -13,7 +13,9 @@ import { fullTest } from "../harness/tiers.ts";
 const LIMITS: TrialLimits = { seedsMax: 8, seedTimeoutMs: 240_000 };
 const LONG = { timeout: 300_000 };
 
-const DETECTED = SIM_MUTANTS.find(({ name }) => name === "the state machine depends on the batch")!;
+const DETECTED = SIM_MUTANTS.find(({ name }) =>
+  name === "state machine results depend on batch boundaries"
+)!;
 
 /** Returns a mutant that inserts `text` before `simulate`. */
 function before(text: string) {
@@ -44,7 +46,10 @@ fullTest(
       (row) => rows.push(row),
     );
     assert.equal(rows.length, 4);
-    assert.match(rows[1], /\| the state machine depends on the batch \| \d \| equal-state: /);
+    assert.match(
+      rows[1],
+      /\| state machine results depend on batch boundaries \| \d \| equal-state: /,
+    );
     assert.match(rows[2], /\| - \| SURVIVED \|$/);
     assert.match(rows[3], /\| - \| UNUSABLE: the worker ended with exit code 1 after 0 seeds: /);
     assert.equal(failures.length, 2);

@@ -49,7 +49,7 @@ fullTest(
   { ...SLOW, skip },
   async () => {
     const report = await diskSweep(60, seed);
-    assert.ok(report["images that lack writes"] > 10);
+    assert.ok(report["disk images with lost writes"] > 10);
     assert.ok(report["recorded events"] > 200);
   },
 );
@@ -59,8 +59,8 @@ fullTest(
   SLOW,
   async () => {
     const report = await corruptionSweep(1, seed);
-    assert.ok(report["frame: found by open and verify"] > 50);
-    assert.ok(report["page: found by open and verify"] > 0);
+    assert.ok(report["frame: corruption detected by open and verify"] > 50);
+    assert.ok(report["page: corruption detected by open and verify"] > 0);
   },
 );
 
@@ -69,8 +69,8 @@ fullTest(
   SLOW,
   async () => {
     const report = await storeSweep(1, seed);
-    assert.ok(report["store's page: found by open and verify"] > 10);
-    assert.ok(report["store's page: found by a read of the open store"] > 5);
+    assert.ok(report["store's page: corruption detected by open and verify"] > 10);
+    assert.ok(report["store's page: corruption detected on read"] > 5);
     assert.ok(report["store's frame: rolled back to an earlier index"] > 100);
   },
 );
@@ -85,7 +85,9 @@ fullTest(
         (sum, [outcome, count]) => found.test(outcome) ? sum + count : sum,
         0,
       );
-    const targets = times(/found by verify and start, (STATE_MACHINE|SNAPSHOT_STORE)$/);
+    const targets = times(
+      /corruption detected by verify and start, (STATE_MACHINE|SNAPSHOT_STORE)$/,
+    );
     assert.ok(targets > 10);
     assert.equal(times(/ignored and resent$/), targets);
     assert.ok(times(/block: the running node stops, STATE_MACHINE$/) > 5);
@@ -98,7 +100,7 @@ fullTest(
   { ...SLOW, skip },
   async () => {
     const report = await followerDiskSweep(60, seed);
-    assert.ok(report["follower's images that lack writes"] > 10);
+    assert.ok(report["follower's disk images with lost writes"] > 10);
     assert.ok(report["follower's images with a store behind its log"] > 10);
     assert.ok(report["follower's recorded events"] > 200);
   },
@@ -109,8 +111,8 @@ fullTest(
   { ...SLOW, skip },
   async () => {
     const report = await restartDiskSweep(40, seed);
-    assert.ok(report["restarted log's images that lack writes"] > 5);
-    assert.ok(report["restarted store's images that lack writes"] > 5);
+    assert.ok(report["restarted log's disk images with lost writes"] > 5);
+    assert.ok(report["restarted store's disk images with lost writes"] > 5);
   },
 );
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CertificateAuthority } from "../../src/tls/ca.ts";
 import { CertificateFiles } from "../../src/tls/mod.ts";
 import { Lines } from "../transport/support.ts";
-import { issue, newAuthority, withDirectory } from "./support.ts";
+import { createTestCa, issue, withDirectory } from "./support.ts";
 import { until } from "../harness/wait.ts";
 
 interface Watched {
@@ -123,7 +123,7 @@ test("expiry warnings are logged daily from 30 days before expiry until renewal"
   withFiles(async ({ files, paths, write }) => {
     const log = new Lines();
     let today = 0;
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const watched = new CertificateFiles({
       ...paths,
       pollMs: 10,
@@ -138,7 +138,7 @@ test("expiry warnings are logged daily from 30 days before expiry until renewal"
       today = 73.1;
       await until("another", () => log.warnings.length === 2);
       today = 99.9;
-      await until("the last before the end", () => log.warnings.length === 3);
+      await until("the last warning before expiry", () => log.warnings.length === 3);
       assert.match(log.warnings[2], /: 0 days are left/);
       today = 100.1;
       await until("the end", () => log.warnings.length === 4);

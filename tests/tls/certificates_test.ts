@@ -8,12 +8,12 @@ import {
   nodeCertificateName,
   serverContext,
 } from "../../src/tls/mod.ts";
-import { issue, newAuthority, tomorrow, trusting, yesterday } from "./support.ts";
+import { createTestCa, issue, tomorrow, trusting, yesterday } from "./support.ts";
 
 const der = (pem: string): Uint8Array => new X509Certificate(pem).raw;
 
 test("a CA issues certificates with the requested names, addresses and validity", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const notAfter = new Date("2061-02-03T04:05:06Z");
   const { certificate } = await issue(authority, ["node-1.shop.flaredb", "localhost"], {
     ipAddresses: [
@@ -42,7 +42,7 @@ test("a CA issues certificates with the requested names, addresses and validity"
 });
 
 test("a reopened CA signs with its original key", async () => {
-  const original = await newAuthority();
+  const original = await createTestCa();
   const opened = await CertificateAuthority.open(original.keyPair);
   const { certificate } = await issue(opened, ["a"]);
   const own = new X509Certificate(original.keyPair.certificate);
@@ -52,7 +52,7 @@ test("a reopened CA signs with its original key", async () => {
 });
 
 test("a CA rejects invalid names, addresses and validity periods", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const invalid = { code: "INVALID_CONFIG" };
   await assert.rejects(issue(authority, ["a b"]), invalid);
   await assert.rejects(issue(authority, ["a, DNS:b"]), invalid);
@@ -67,7 +67,7 @@ test("a CA rejects invalid names, addresses and validity periods", async () => {
 });
 
 test("certificateHasName() requires an exact subject alternative name", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const name = nodeCertificateName("shop", 12);
   assert.equal(name, "node-12.shop.flaredb");
   const exact = await issue(authority, ["other", name]);
@@ -90,7 +90,7 @@ test("nodeCertificateName() rejects a cluster ID that is not valid in a DNS name
 });
 
 test("checkCertificates() rejects malformed PEM and mismatched keys", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const pair = await issue(authority, ["a"]);
   const other = await issue(authority, ["b"]);
   const good = trusting(authority, pair);
@@ -115,7 +115,7 @@ test("checkCertificates() rejects malformed PEM and mismatched keys", async () =
 });
 
 test("requiring client certificates needs a CA", async () => {
-  const pair = await issue(await newAuthority(), ["a"]);
+  const pair = await issue(await createTestCa(), ["a"]);
   serverContext(pair, "none");
   assert.throws(() => serverContext(pair, "required"), { code: "CERTIFICATE" });
 });

@@ -18,7 +18,7 @@ export function tomorrow(): Date {
 }
 
 /** Creates a CA that expires tomorrow. */
-export function newAuthority(commonName = "test authority"): Promise<CertificateAuthority> {
+export function createTestCa(commonName = "test authority"): Promise<CertificateAuthority> {
   return CertificateAuthority.create({ commonName, notAfter: tomorrow() });
 }
 

@@ -167,7 +167,7 @@ export function transportContract(
       assert.deepEqual(b.recorder.commits, [1, 2, 3, 4]);
       assert.equal(a.transport.counters().droppedQueueFull, 7);
       a.transport.send(2, heartbeats(5));
-      await until("the next four", () => b.recorder.items.length === 8);
+      await until("the next four messages", () => b.recorder.items.length === 8);
       await until("the second report", () => a.recorder.unreachableNodes.length === 2);
     },
   );

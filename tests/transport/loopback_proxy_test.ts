@@ -84,11 +84,11 @@ test("a held direction does not propagate a close", () =>
     const [near, far] = await connected(wire);
     wire.proxy.backward.hold();
     far.socket.destroy();
-    await until("the end at the far side", () => far.isClosed);
+    await until("the server side to close", () => far.isClosed);
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
     assert.equal(near.isClosed, false);
     wire.proxy.backward.release();
-    await until("the end at the near side", () => near.isClosed);
+    await until("the client side to close", () => near.isClosed);
   }));
 
 test("cut() closes both ends, and new connections still work", () =>

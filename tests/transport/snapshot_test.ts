@@ -195,10 +195,10 @@ for (const [name, within] of BOTH) {
 
   test(`a rejected snapshot reports the reason and is never read over ${name}`, async () => {
     await within(async ({ sender, receiver, recorder }) => {
-      recorder.rejection = "one is being installed";
+      recorder.rejection = "another snapshot is being installed";
       const source = new Source(1000, KIB);
       const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: source }).done;
-      assert.deepEqual(outcome, { ok: false, reason: "one is being installed" });
+      assert.deepEqual(outcome, { ok: false, reason: "another snapshot is being installed" });
       assert.equal(receiver.counters().snapshotsRejected, 1);
       assert.equal(source.read, 0);
     });
@@ -242,7 +242,7 @@ for (const [name, within] of BOTH) {
       transfer.abort("again");
       await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
       assert.match(recorder.offers[0].sink.ended!, /leadership was lost/);
-      await until("the source's end", () => source.closed);
+      await until("the snapshot source to close", () => source.closed);
     });
   });
 
@@ -357,7 +357,7 @@ test("the sender fills the window without waiting for acknowledgements", async (
     await until("the silence", () => proxy.backward.isHeld);
     // The default HTTP/2 window would stop the sender at 64 KiB.
     const inFlight = (): number => proxy.forward.bytes - transfer.progress().storedBytes;
-    await until("most of a window", () => inFlight() > 512 * KIB);
+    await until("most of the flow-control window to be sent", () => inFlight() > 512 * KIB);
     proxy.backward.release();
     proxy.forward.onBytes = () => {};
     assert.equal((await transfer.done).ok, true);

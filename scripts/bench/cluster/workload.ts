@@ -75,7 +75,9 @@ export class ClientWorkload {
   /** Excludes a key after a failed put, whose outcome is unknown. */
   forget(key: number): void {
     this.#uncertain.add(key);
-    if (this.#uncertain.size === this.#versions.length) throw new Error("every key is uncertain");
+    if (this.#uncertain.size === this.#versions.length) {
+      throw new Error("every key has a write of unknown outcome");
+    }
     const index = this.#written.indexOf(key);
     if (index >= 0) this.#written.splice(index, 1);
   }

@@ -264,7 +264,7 @@ async function measureCheckpoint(directory: string, mib: number): Promise<void> 
   putMany();
   store.flush();
   console.log(
-    `${puts} puts while a snapshot is read leave a write-ahead log of ${grownMib} MiB; its checkpoint ` +
+    `${puts} puts during a snapshot read leave a write-ahead log of ${grownMib} MiB; its checkpoint ` +
       `blocks the event loop for ${tookMs.toFixed(0)} ms and leaves ${logMib()} MiB`,
   );
   store.close();

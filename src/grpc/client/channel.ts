@@ -210,7 +210,7 @@ function onSilence(
   let probe: ClientUnaryCall | undefined;
   const check = (): void => {
     if (!mayIdle || probe !== undefined || connection.state !== "ready") return expire();
-    // Any status will do: a lost connection ends the stream by itself.
+    // Any status is acceptable: a lost connection also ends the stream.
     probe = connection.probe(() => probe = undefined);
     timer = setTimeout(check, silenceMs);
   };

@@ -49,7 +49,7 @@ export class Budget {
     return this.#used;
   }
 
-  /** Whether this share may grow by `amount` now. */
+  /** Whether this share of the budget can reserve `amount` more. */
   hasCapacity(share: Share, amount: number): boolean {
     if (share.used > 0 && share.used + amount > this.#perConnection) return false;
     const free = this.#total - this.#used;

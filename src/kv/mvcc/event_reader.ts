@@ -25,7 +25,7 @@ export interface KvEvent {
    * did not exist or that revision is compacted.
    */
   previous: KeyValue | undefined;
-  /** Whether `previous` was looked up. */
+  /** Whether the previous key-value pair was loaded. */
   isPreviousLoaded: boolean;
   /** Cached protobuf encoding of the event without `prev_kv`. */
   encoded: Uint8Array | undefined;

@@ -24,7 +24,7 @@ import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 
 export type { RowWriter, Statement } from "../../base/sqlite.ts";
 
-/** A prepared query. Rows are arrays of the selected columns in order, each checked for its type. */
+/** A prepared query. Each row is an array of type-checked columns, in SELECT order. */
 export interface Query<Types extends readonly ColumnType[]> {
   /** Returns the first row, if any. */
   first(...values: SqlParameter[]): Row<Types> | undefined;

@@ -270,7 +270,7 @@ export interface PeerEffects {
   readonly snapshots: Message[];
   /** Log writes, in order. */
   readonly appends: AppendWork[];
-  /** The next work for the state machine. */
+  /** Next batch for the state machine to apply. */
   apply: ApplyWork | undefined;
   /** The batch that the state machine has just applied. */
   appliedBatch: ApplyBatch | undefined;

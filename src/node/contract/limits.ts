@@ -68,7 +68,7 @@ export interface PeerLimits {
   readonly applyBytesMax?: number;
 }
 
-/** Limits with every default filled in. */
+/** Limits with defaults applied. */
 export type CheckedLimits = Required<PeerLimits>;
 
 const MIB = 1024 * 1024;

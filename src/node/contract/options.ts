@@ -200,7 +200,7 @@ export interface SessionPosition {
   readonly acknowledged: number;
 }
 
-/** The options of a proposal. */
+/** Options for a proposal. */
 export interface ProposalOptions extends RequestOptions {
   /**
    * Deduplicates the command: it is applied once per session and sequence number. Retries through

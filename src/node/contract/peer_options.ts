@@ -1,5 +1,5 @@
 /**
- * The options of a peer.
+ * Options for a peer.
  *
  * @module
  */
@@ -17,7 +17,7 @@ export interface PeerStorage extends LogStorage {
   lostTerm(): number;
 }
 
-/** The options of a `Peer`. */
+/** Options for a `Peer`. */
 export interface PeerOptions {
   /** ID of the replica within its region. */
   readonly id: PeerId;

@@ -145,7 +145,7 @@ export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number)
 
 /** Counters of a node since its start. */
 export class NodeCounters {
-  /** Ticks of the event loop in which something was handled. */
+  /** Number of event loop iterations that processed at least one event. */
   eventLoopTicks = 0;
   /** Message batches passed to the transport. */
   transportBatches = 0;

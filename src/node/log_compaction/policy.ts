@@ -49,7 +49,7 @@ export interface CompactionOptions {
   readonly laggingBytesMax?: number;
 }
 
-/** The options with every default filled in. */
+/** The options with defaults applied. */
 export type CheckedCompaction = Required<CompactionOptions>;
 
 const MIB = 1024 * 1024;

@@ -38,7 +38,7 @@ export interface MemberMonitorDeps extends NodeContext {
   readonly members: NodeMembers;
   /** Submits a membership change to the region's leader. */
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
-  /** An election timeout, in ticks. */
+  /** Election timeout, in ticks. */
   readonly electionTick: number;
 }
 

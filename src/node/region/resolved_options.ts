@@ -28,7 +28,7 @@ import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 /** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };
 
-/** The options of a region with every default filled in. */
+/** Options for a region with defaults applied. */
 export interface CheckedRegion {
   readonly regionId: number;
   readonly peerId: PeerId;
@@ -39,7 +39,7 @@ export interface CheckedRegion {
   readonly join: boolean;
 }
 
-/** The options of a node with every default filled in. */
+/** Options for a node with defaults applied. */
 export interface CheckedNodeOptions {
   readonly nodeId: number;
   readonly snapshotSendsMax: number;

@@ -27,7 +27,7 @@ import { type SessionOutcome, type SessionRejection, SessionTable } from "./tabl
 /** The state machine methods that sessions use. */
 export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "sessionRows">;
 
-/** The options of a `SessionMachine`. */
+/** Options for a `SessionMachine`. */
 export interface SessionMachineOptions {
   /** Codec for cached results. */
   readonly resultCodec: ResultCodec;

@@ -31,7 +31,7 @@ export interface SendingRegion {
   sent(peerId: PeerId, ok: boolean): void;
 }
 
-/** One snapshot for one peer. */
+/** A snapshot transfer to one peer. */
 interface QueuedSnapshot {
   readonly region: SendingRegion;
   readonly message: Message;

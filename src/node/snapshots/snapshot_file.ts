@@ -42,7 +42,7 @@ const MAGIC = new TextEncoder().encode("flrsnaps");
 export interface Footer {
   readonly regionId: number;
   readonly metadata: SnapshotMetadata;
-  /** The length of the state. */
+  /** Size of the serialized state, in bytes. */
   readonly bytes: number;
   /** The CRC-32 of the state. */
   readonly checksum: number;

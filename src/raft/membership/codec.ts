@@ -217,7 +217,7 @@ class FieldReader {
       }
       factor *= 128;
     }
-    throw malformed("number of more than ten bytes");
+    throw malformed("varint longer than ten bytes");
   }
 
   bytes(): Uint8Array {
@@ -236,7 +236,7 @@ class FieldReader {
     for (let i = 0; i < 10; i++) {
       if (this.#take(1)[0] < 128) return;
     }
-    throw malformed("number of more than ten bytes");
+    throw malformed("varint longer than ten bytes");
   }
 
   #take(length: number): Uint8Array {

@@ -135,12 +135,12 @@ export class Disk {
 
   #failure(): StorageError | undefined {
     if (this.#world.now < this.#fullUntil) {
-      this.#world.coverage.add("disks that were full");
+      this.#world.coverage.add("disk-full errors");
       return new StorageError("STORAGE_FULL", "no space is left on the simulated disk");
     }
     if (!this.#failNext) return undefined;
     this.#failNext = false;
-    this.#world.coverage.add("disks that failed a write");
+    this.#world.coverage.add("disk write failures");
     return new StorageError("STORAGE_IO", "a sync of the simulated disk failed");
   }
 }

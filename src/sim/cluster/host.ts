@@ -312,7 +312,7 @@ export class Host {
     { messages, snapshots, appends }: PeerEffects,
     point: CrashPoint,
   ): PeerEffects {
-    this.#world.coverage.add("crashes in a turn");
+    this.#world.coverage.add("crashes during event processing");
     this.crashPoint = undefined;
     this.#isCrashing = true;
     const rest = createPeerEffects();

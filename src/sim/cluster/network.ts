@@ -184,7 +184,7 @@ export class Network {
     world.schedule(arrival - world.now, () => {
       if (link.connection !== connection) return;
       if (link.cuts > 0 && this.#random.hits(700)) {
-        world.coverage.add("packets cut by a partition");
+        world.coverage.add("packets dropped by a partition");
         return;
       }
       if (link.held === undefined) this.#handler.deliver(packet);
@@ -214,7 +214,7 @@ export class Network {
 
   #isLost(link: Link): boolean {
     if (link.cuts > 0) {
-      this.#world.coverage.add("packets cut by a partition");
+      this.#world.coverage.add("packets dropped by a partition");
       return true;
     }
     const perMille = this.#healed ? 0 : this.#world.environment.lossPerMille + link.lossPerMille;

@@ -154,7 +154,7 @@ export class Replica {
     const { coverage } = this.world;
     coverage.add("read rounds repeated", readRoundsRetried);
     coverage.add("proposals repeated", proposalsRetried);
-    coverage.add("disks that hung", diskStalls);
+    coverage.add("disk stalls", diskStalls);
   }
 
   /** Erases the replica's disk, resetting it to its initial state. */

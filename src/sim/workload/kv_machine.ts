@@ -21,7 +21,7 @@ import { mix } from "../world/trace.ts";
 
 const SAVED: Codec<readonly { revision: number; pairs: readonly KvPair[] }[]> = json();
 
-/** A state with a hash of its pairs. */
+/** Store state and a hash of its key-value pairs. */
 interface Version {
   readonly state: KvState;
   readonly hash: number;

@@ -1,9 +1,9 @@
 /**
  * Limits on inbound calls that depend on whether the peer has completed the handshake.
  *
- * A grpc-js server has one message size limit, does not report when it is exceeded, and has no option
- * for the flow-control window. This interceptor therefore reads one private field of grpc-js, the
- * call's HTTP/2 stream. `tests/transport/grpc/limits_test.ts` covers each use of it.
+ * A grpc-js server has one message size limit, does not report when it is exceeded, and has no
+ * option for the flow-control window. This interceptor therefore reads one private field of
+ * grpc-js, the call's HTTP/2 stream. `tests/transport/grpc/limits_test.ts` covers each use of it.
  *
  * @module
  */

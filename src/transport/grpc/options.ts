@@ -39,7 +39,7 @@ export interface CheckedTls {
   readonly peerName: (nodeId: number) => string;
 }
 
-/** The options of a `GrpcTransport`. */
+/** Options for a `GrpcTransport`. */
 export interface GrpcTransportOptions {
   /** Cluster name: 1 to 128 bytes of UTF-8. Peers with a different name are rejected. */
   readonly clusterId: string;

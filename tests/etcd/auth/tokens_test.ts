@@ -12,7 +12,7 @@ import {
   verifyPassword,
 } from "../../../src/etcd/auth/passwords.ts";
 import { SimpleTokens } from "../../../src/etcd/auth/tokens.ts";
-import { issue, newAuthority, trusting } from "../../tls/support.ts";
+import { createTestCa, issue, trusting } from "../../tls/support.ts";
 import { ReferenceClient } from "../reference_client.ts";
 import { permit, withUsers } from "../users.ts";
 
@@ -128,7 +128,7 @@ test("a JWT stays valid until its own user changes", () => {
 });
 
 test("a certificate's common name identifies the user, unless the call has a token", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const server = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
   const certificateOf = (commonName: string) =>
     issue(authority, ["client-any.test.flaredb"], { clientOnly: true, commonName });

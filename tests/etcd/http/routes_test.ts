@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { EtcdClient } from "../../../src/etcd/mod.ts";
 import { TimedOutError } from "../../../src/node/contract/errors.ts";
 import { BareClient, framed, outcomeOf } from "../../grpc/support.ts";
-import { issue, newAuthority } from "../../tls/support.ts";
+import { createTestCa, issue } from "../../tls/support.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../../src/kv/mod.ts";
 import { withServer } from "../support.ts";
 import { until } from "../../harness/wait.ts";
@@ -129,7 +129,7 @@ test("requests with a foreign Host or Origin are rejected", () =>
   }));
 
 test("HTTP/1.1 and HTTP/2 work over TLS with any name in the certificate", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const certificates = await issue(authority, ["db.example"], { ipAddresses: ["127.0.0.1"] });
   const ca = authority.keyPair.certificate;
   await withServer(async ({ address }) => {
@@ -147,7 +147,7 @@ test("HTTP/1.1 and HTTP/2 work over TLS with any name in the certificate", async
 });
 
 test("a TLS connection slot is freed after a close, a failed handshake or an idle timeout", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const certificates = await issue(authority, ["localhost"], { ipAddresses: ["127.0.0.1"] });
   const ca = authority.keyPair.certificate;
   await withServer(async ({ address }) => {

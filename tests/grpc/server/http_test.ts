@@ -102,7 +102,7 @@ test("a streamed response closes its source when the client disconnects", () => 
       stream.on("data", (chunk) => text += chunk);
       await until("three parts", () => text === "1,2,3,");
       stream.close(8);
-      await until("the end of the source", () => isClosed);
+      await until("the response source to close", () => isClosed);
     },
     {},
     { http },

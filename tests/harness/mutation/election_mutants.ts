@@ -9,7 +9,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 export const ELECTION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("raft/roles/election.ts", [
     [
-      "votes forevery candidate of a term",
+      "votes for every candidate in a term",
       "const canVote = raft.vote === message.from ||",
       "const canVote = message.term === raft.term ||",
     ],
@@ -31,7 +31,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "preVote",
     ],
     [
-      "answers a granted pre-vote in its own term",
+      "grants a pre-vote with its own term instead of the request's",
       "raft.send({ type, to: message.from, term: message.term });",
       "raft.send({ type, to: message.from, term: raft.term });",
     ],
@@ -51,7 +51,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "raft.log.lastIndex() >= INDEX_MAX",
     ],
     [
-      "campaigns with a full log",
+      "campaigns at the maximum log index",
       "raft.term >= TERM_MAX || raft.log.lastIndex() >= INDEX_MAX",
       "raft.term >= TERM_MAX",
     ],
@@ -77,7 +77,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "TRANSFER_CONTEXT",
     ],
     [
-      "asks only the incoming voters for their vote",
+      "requests votes only from incoming voters",
       "raft.tracker.voters.ids()",
       "raft.tracker.voters.incoming.ids",
     ],
@@ -132,7 +132,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("raft/roles/transitions.ts", [
     ["does not vote for itself as a candidate", "raft.vote = raft.id;", ""],
     [
-      "leads without an entry of its own term",
+      "appends no empty entry on becoming leader",
       "if (!raft.appendEntries([createEntry({})])) {",
       "if (raft.term < 0) {",
     ],
@@ -175,7 +175,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "handleLowerTerm(raft, message);",
     ],
     [
-      "keeps a new term from a deposed leader",
+      "does not notify a stale leader of the new term",
       "if ((checkQuorum || preVote) &&",
       "if (raft.term < 0 &&",
     ],
@@ -220,9 +220,9 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "if (this.term !== term) {\n      this.term = term;",
       "{\n      this.term = term;",
     ],
-    ["keeps its vote over terms", "      this.vote = NO_PEER;\n", ""],
+    ["keeps its vote across terms", "      this.vote = NO_PEER;\n", ""],
     [
-      "waits the same timeout in every term",
+      "does not randomize the election timeout per term",
       "this.drawElectionTimeout();\n    this.leadTransferee",
       "this.leadTransferee",
     ],
@@ -237,12 +237,12 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "const lastIndex",
     ],
     [
-      "lets a vote leave before it is durable",
+      "sends a vote before it is durable",
       'return type === "append-response" || type === "vote-response" ||',
       'return type === "append-response" || (type === "vote-response" && message.to === this.id) ||',
     ],
     [
-      "lets an acknowledgement leave before it is durable",
+      "acknowledges an append before it is durable",
       'return type === "append-response" ||',
       'return (type === "append-response" && message.to === this.id) ||',
     ],
@@ -252,7 +252,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "forgets at a restart what it voted",
+      "loses its vote on restart",
       "this.vote = state.votedFor;",
       "",
     ],
@@ -280,17 +280,17 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     ],
     ["transfers leadership to a learner", "if (target.isLearner || target", "if (target"],
     [
-      "gives a transfer more time when asked again",
+      "resets the transfer timeout on a duplicate request",
       "target.isLearner || target.id === raft.leadTransferee",
       "target.isLearner",
     ],
     [
-      "does not time a transfer from its beginning",
+      "does not reset the timer when a transfer starts",
       "raft.electionElapsed = 0;",
       "",
     ],
     [
-      "keeps an earlier transfer when asked to stay",
+      "does not abort a pending transfer on a transfer to itself",
       "if (target.id === raft.id) return endTransfer(raft);",
       "if (target.id === raft.id) return;",
     ],

@@ -1,5 +1,6 @@
 /**
- * `deno task mutation <core|sim>`: checks that the core's tests, or the simulator, kill every mutant.
+ * `deno task mutation <core|sim>`: checks that the core's tests, or the simulator, kill every
+ * mutant.
  *
  * @module
  */

@@ -14,7 +14,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "return (this.ids.length + 1) >> 1;",
     ],
     [
-      "commits what one group holds",
+      "commits entries stored by only one commit group",
       "return { index: Math.min(voter.index, quorumIndex), byGroups: true };",
       "return { index: quorumIndex, byGroups: true };",
     ],
@@ -87,12 +87,12 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "this.progress.delete(id);",
     ],
     [
-      "keeps those that are in neither half",
+      "keeps tracking peers outside the joint configuration",
       "if (!draft.incoming.has(id) && !draft.learners.has(id)) draft.progress.delete(id);",
       "",
     ],
     [
-      "changes what it was given",
+      "mutates its input",
       "this.progress.set(id, state.copy());",
       "this.progress.set(id, state);",
     ],
@@ -125,7 +125,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "does not know outgoing voters after a restart",
+      "loses outgoing voters on restart",
       "for (const id of confState.votersOutgoing) add(id, false);",
       "",
     ],
@@ -137,7 +137,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       '["add-node", "add-learner", "remove-node"]',
     ],
     [
-      "reads numbers beyond 2^53-1 as something else",
+      "accepts numbers above 2^53-1",
       'if (!Number.isSafeInteger(value)) throw malformed("number beyond 2^53-1");',
       "",
     ],
@@ -164,9 +164,9 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "if (raft.self() === undefined) {",
       "if (false) {",
     ],
-    ["appends changes that do not fit", "return dryRun(raft, change);", "return undefined;"],
+    ["appends invalid configuration changes", "return dryRun(raft, change);", "return undefined;"],
     [
-      "appends bytes that are no change",
+      "appends undecodable configuration changes",
       "if (change instanceof ConfChangeError) return change;",
       "if (change instanceof ConfChangeError) continue;",
     ],
@@ -188,12 +188,12 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "never leaves a joint configuration by itself",
+      "never auto-leaves a joint configuration",
       'if (raft.role !== "leader" || !raft.tracker.confState.autoLeave) return;',
       "if (raft.term >= 0) return;",
     ],
     [
-      "leaves an explicit joint configuration by itself",
+      "auto-leaves an explicit joint configuration",
       "!raft.tracker.confState.autoLeave) return;",
       "!raft.tracker.isJoint()) return;",
     ],
@@ -203,7 +203,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "if (raft.self() === undefined) return;",
     ],
     [
-      "does not tell its peers what is committed",
+      "does not broadcast the commit index",
       "broadcastAppend(raft);\n  return true;",
       "return true;",
     ],
@@ -212,11 +212,11 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("raft/roles/conf_change.ts", [
     [
-      "does not see what a smaller quorum has committed",
+      "does not advance the commit index when the quorum shrinks",
       "if (!advanceCommit(raft)) {",
       "if (raft) {",
     ],
-    ["leaves new peers waiting", "if (peer.id !== raft.id) sendAppend(raft, peer, false);", ""],
+    ["does not probe new peers", "if (peer.id !== raft.id) sendAppend(raft, peer, false);", ""],
     [
       "keeps leading after its removal when configured to step down",
       "if (raft.config.stepDownOnRemoval) becomeFollower(raft, raft.term, NO_PEER);",
@@ -268,13 +268,13 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "if (position === undefined) return;",
     ],
     [
-      "lets an old echo take back a newer one",
+      "lets a stale heartbeat response override a newer one",
       "if (position > (this.#acked.get(from) ?? 0)) this",
       "this",
     ],
     ["does not count itself for reads", "this.#acked.set(self, this.#issued);", ""],
     [
-      "confirms every waiting read by any echo",
+      "confirms all pending reads on any heartbeat response",
       "this.#unconfirmed.splice(0, confirmed - this.#confirmed)",
       "this.#unconfirmed.splice(0)",
     ],
@@ -308,7 +308,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "entry.term > term",
     ],
     [
-      "commits by heartbeat what it does not have",
+      "accepts a heartbeat commit index beyond its log",
       "if (term < raft.term || commit <= lastIndex) return undefined;",
       "if (lastIndex >= 0) return undefined;",
     ],
@@ -346,17 +346,17 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "if (this.#raft.term < 0) {",
     ],
     [
-      "does not ask to sync a vote",
+      "does not require a sync for a vote",
       "raft.vote !== this.#hardState.votedFor,\n    };",
       "raft.vote < 0,\n    };",
     ],
     [
-      "does not ask to sync entries",
+      "does not require a sync for entries",
       "mustSync: write.entries.length > 0 || raft.term",
       "mustSync: raft.term",
     ],
     [
-      "sends twice what waited for the disk",
+      "sends messages deferred for durability twice",
       "raft.messagesAfterAppend = [];\n    raft.log",
       "raft.log",
     ],
@@ -366,7 +366,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "does not see that its commit index is to be saved",
+      "does not persist a changed commit index",
       "raft.log.committed === saved.commitIndex",
       "saved.commitIndex >= 0",
     ],

@@ -63,7 +63,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "of ready.messages",
     ],
     [
-      "applies to the state machine what a snapshot includes",
+      "reapplies entries covered by a snapshot",
       "applies.supersede(message.snapshot.metadata);",
       "",
     ],
@@ -82,7 +82,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "this.#entries = this.#entries.slice(end - 1);",
     ],
     [
-      "lets the state machine pass a configuration that is not saved",
+      "applies past a configuration change that is not persisted",
       "this.#savingConfiguration = true;",
       "",
     ],
@@ -92,7 +92,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "this.#confStateIndex = Math.min(applied.confStateIndex, 1);",
     ],
     [
-      "skips commands without bytes",
+      "skips empty commands",
       "entry.context !== undefined || entry.command.length > 0",
       "entry.command.length > 20",
     ],
@@ -157,28 +157,28 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
-      "describes a snapshot by a configuration that its state does not hold",
+      "labels a snapshot with the wrong configuration",
       "|| index < this.#applies.confStateIndex",
       "",
     ],
   ]),
   ...mutantsOf("node/peer/core_output.ts", [
     [
-      "loses the snapshots that it keeps back while the disk hangs",
+      "drops snapshots deferred during a disk stall",
       'for (const { to } of suppressed) core.reportSnapshot(to, "failure");',
       "",
     ],
   ]),
   ...mutantsOf("node/common/member_list.ts", [
     [
-      "lets the id of a member that was removed come back",
+      "reuses the ID of a removed member",
       '(type === "add-node" || type === "add-learner") && removed.includes(peerId)',
       "removed.includes(peerId) && type.length < 0",
     ],
   ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
-      "forgets at a restart which ids are used",
+      "loses used member IDs on restart",
       "members: options.storage.members(),",
       "members: { records: [], removed: [] },",
     ],
@@ -204,14 +204,14 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "this.#hasLog = true;",
     ],
     [
-      "gives its vote without its data",
+      "votes after losing its data",
       'return lostVoterError(id, "it received a vote request");',
       "return undefined;",
     ],
   ]),
   ...mutantsOf("wire/message.ts", [
     [
-      "loses the commit index on the way",
+      "truncates the commit index in messages",
       "commit: message.commit,\n    vote: 0,",
       "commit: message.commit & 15,\n    vote: 0,",
     ],
@@ -240,7 +240,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "    try {",
     ],
     [
-      "counts on what is written after a snapshot before that is installed",
+      "relies on writes that follow a snapshot before it is installed",
       "const before = this.#writeBarrier;",
       "const before = undefined as Promise<void> | undefined;",
     ],
@@ -259,7 +259,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
-      "ends a voter that is being replaced while its vote is needed",
+      "stops a voter under replacement while its vote is needed",
       "return this.isRemoved(peerId) &&\n      !this.#core.status().confState.votersOutgoing.includes(peerId);",
       "return this.isRemoved(peerId);",
     ],

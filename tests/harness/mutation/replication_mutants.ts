@@ -55,7 +55,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "return this.#committed;",
     ],
     [
-      "applies entries before the snapshot under them",
+      "applies entries before a pending snapshot",
       "if (this.#applyingPaused || this.unstable.snapshot !== undefined) return false;",
       "if (this.#applyingPaused) return false;",
     ],
@@ -70,7 +70,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "skips no term when it looks for the conflict",
+      "does not skip terms when searching for a log conflict",
       "if (ours <= term) return { index, term: ours };",
       "return { index, term: ours };",
     ],
@@ -119,7 +119,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "from: APPEND_THREAD,\n    term: 0,",
     ],
     [
-      "lets go of the tail only with the write of its own entries",
+      "releases unstable entries only on the write that contains them",
       "const hasTail = raft.log.unstable.length > 0;",
       "const hasTail = write.entries.length > 0;",
     ],
@@ -158,19 +158,23 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "if (this.term < 0) {",
     ],
     ["lets the quota block empty entries", "&& size > 0 && total", "&& total"],
-    ["drops a large proposal on an empty tail", "if (this.uncommittedSize > 0 && size", "if (size"],
+    [
+      "drops a large proposal although no entries are uncommitted",
+      "if (this.uncommittedSize > 0 && size",
+      "if (size",
+    ],
     [
       "appends beyond the last index",
       "if (lastIndex + proposed.length > INDEX_MAX) return false;",
       "",
     ],
     [
-      "keeps what it knew about peers over terms",
+      "keeps peer progress across terms",
       "peer.reset(lastIndex);",
       "",
     ],
     [
-      "forgets at a restart what is committed",
+      "loses the commit index on restart",
       "this.log.commitTo(state.commitIndex);",
       "",
     ],
@@ -182,17 +186,17 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("raft/roles/follower.ts", [
     [
-      "answers an append from before its commit index as a new one",
+      "treats an append below the commit index as new",
       "if (index < log.committed) {",
       "if (raft.term < 0) {",
     ],
     [
-      "does not restart its timeout for its leader",
+      "does not reset the election timer on leader contact",
       "raft.electionElapsed = 0;\n      raft.leader = message.from;",
       "raft.leader = message.from;",
     ],
     [
-      "does not note who leads",
+      "does not record the leader",
       "raft.electionElapsed = 0;\n      raft.leader = message.from;",
       "raft.electionElapsed = 0;",
     ],
@@ -259,9 +263,9 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "const hint = message.logTerm > 0\n",
       "const hint = raft.term < 0\n",
     ],
-    ["never frees the window", "peer.inflights.freeUpTo(index);", ""],
+    ["never frees the in-flight window", "peer.inflights.freeUpTo(index);", ""],
     [
-      "leaves snapshot mode before the log can take over",
+      "leaves snapshot mode before log replication can resume",
       "} else if (peer.matchIndex + 1 >= raft.log.firstIndex()) {",
       "} else if (raft) {",
     ],
@@ -271,12 +275,12 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "((peer",
     ],
     [
-      "waits forever for a snapshot that brought nothing new",
+      "waits forever after a redundant snapshot",
       'peer.state === "probe" || (peer.state === "snapshot" && index >= peer.pendingSnapshot)',
       'peer.state === "probe"',
     ],
     [
-      "sends a requested snapshot without end",
+      "resends a requested snapshot indefinitely",
       "if (index >= peer.pendingRequestSnapshot) peer.pendingRequestSnapshot = 0;",
       "",
     ],
@@ -313,13 +317,13 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       'if (peer.state === "snapshot") return false;',
     ],
     [
-      "tells a peer to commit what it may not have",
+      "sends a commit index above the peer's match index",
       "const commit = Math.min(peer.matchIndex, raft.log.committed);",
       "const commit = raft.log.committed;",
     ],
-    ["sends snapshots to peers that are not there", "if (!peer.recentActive) return false;", ""],
+    ["sends snapshots to inactive peers", "if (!peer.recentActive) return false;", ""],
     [
-      "sends a snapshot older than what is acknowledged",
+      "sends a snapshot below the peer's match index",
       "Math.max(peer.pendingRequestSnapshot, peer.matchIndex)",
       "peer.pendingRequestSnapshot",
     ],
@@ -341,7 +345,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("raft/roles/install_snapshot.ts", [
     [
-      "installs a snapshot that leaves it out",
+      "installs a snapshot whose configuration excludes it",
       "if (!includes(confState, raft.id)) {",
       "if (raft.term < 0) {",
     ],
@@ -356,7 +360,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "raft.term < 0",
     ],
     [
-      "throws its log away for a snapshot that it matches",
+      "discards its log for a snapshot that the log already contains",
       "if (!requested && log.matchesTerm(index, term)) {",
       "if (raft.term < 0) {",
     ],
@@ -365,7 +369,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "raft.pendingRequestSnapshot !== 0 && index >= raft.pendingRequestSnapshot",
       "raft.pendingRequestSnapshot !== 0",
     ],
-    ["keeps its configuration", "raft.tracker.use(restored, progress);", ""],
+    ["ignores the configuration in a snapshot", "raft.tracker.use(restored, progress);", ""],
     ["requests a snapshot forever", "raft.pendingRequestSnapshot = 0;", ""],
   ]),
   ...mutantsOf("raft/replication/replication_state.ts", [
@@ -385,7 +389,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "if (index === this.matchIndex) return false;",
     ],
     [
-      "probes again what the snapshot brought",
+      "probes entries already covered by the snapshot",
       "Math.max(this.matchIndex, snapshot) + 1",
       "this.matchIndex + 1",
     ],
@@ -393,11 +397,11 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     ["sends many probes immediately", "if (count > 0) this.appendPaused = true;", ""],
     ["lets the window overflow", "this.appendPaused = this.inflights.isFull();", ""],
     [
-      "tells the same commit index again",
+      "resends an unchanged commit index",
       "return commit > this.#sentCommit && this.#sentCommit < this.nextIndex - 1;",
       "return true;",
     ],
-    ["forgets what was sent", "        this.nextIndex += count;\n", ""],
+    ["does not record sent entries", "        this.nextIndex += count;\n", ""],
     [
       "accepts an old request for a snapshot",
       'if (this.state === "replicate" && rejected < this.matchIndex) return false;',
@@ -405,8 +409,8 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("raft/replication/inflights.ts", [
-    ["counts no bytes", "|| this.#bytes >= this.bytesMax", ""],
-    ["counts no messages", "this.count >= this.countMax ||", ""],
+    ["ignores the in-flight byte limit", "|| this.#bytes >= this.bytesMax", ""],
+    ["ignores the in-flight message limit", "this.count >= this.countMax ||", ""],
     [
       "frees all but the acknowledged message",
       "this.#indices[this.#head] <= index",

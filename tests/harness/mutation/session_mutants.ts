@@ -25,7 +25,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
       "if (sequence < 0) return",
     ],
     [
-      "lets sessions expire by what this member has seen",
+      "expires sessions based on member-local state",
       "this.#nowMs + elapsedMs,",
       "this.#nowMs + elapsedMs + this.#counters.sessionDuplicates,",
     ],
@@ -35,12 +35,12 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
       "continue;",
     ],
     [
-      "ends the session that was used last when there are too many",
+      "evicts the most recently used session",
       "const { index, owner } of this.#sessions.values()",
       "const { index, owner } of [...this.#sessions.values()].reverse()",
     ],
     [
-      "forgets at a restart which session was used least recently",
+      "loses the sessions' LRU order on restart",
       "a.usedIndex - b.usedIndex || a.index - b.index",
       "a.index - b.index",
     ],
@@ -60,7 +60,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "acknowledges more than the client has said",
+      "acknowledges a higher sequence number than the client sent",
       "session.acknowledged = acknowledged;",
       "session.acknowledged = acknowledged + 1;",
     ],
@@ -70,12 +70,12 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "forgets at a restart what time it is",
+      "loses the session clock on restart",
       "this.#nowMs = clock === undefined ? 0 : read48(clock, 0);",
       "this.#nowMs = clock === undefined ? 0 : 0;",
     ],
     [
-      "forgets at a restart how much the results take",
+      "loses the size of cached results on restart",
       "for (const { bytes } of sessions) this.#account.bytes += bytes;",
       "",
     ],
@@ -87,12 +87,12 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/sessions/session.ts", [
     [
-      "forgets at a restart what is acknowledged",
+      "loses acknowledged sequence numbers on restart",
       "return { ...session, index,",
       "return { ...session, acknowledged: 0, index,",
     ],
     [
-      "forgets at a restart when a session was used",
+      "loses a session's last-used time on restart",
       "return { ...session, index,",
       "return { ...session, usedMs: 0, index,",
     ],
@@ -116,12 +116,12 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/sessions/session.ts", [
     [
-      "keeps results by what is kept when the batch is over",
+      "caches results based on the cache size at the end of the batch",
       "for (const { bytes } of released) this.#add(session, -(bytes?.length ?? 0));",
       "",
     ],
     [
-      "keeps no result",
+      "caches no results",
       "if (this.#fits(session, bytes.length)) {",
       "if (bytes.length < 0) {",
     ],
@@ -140,7 +140,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("sim/cluster/replicated_state.ts", [
     [
-      "the state machine commits nothing of what sessions keep",
+      "the state machine does not commit session state",
       "this.updateRows(batch.sessionChanges?.(results) ?? []);",
       "batch.sessionChanges?.(results) ?? [];",
     ],

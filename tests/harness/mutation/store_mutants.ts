@@ -20,7 +20,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "this.#fallBehind(watcher, this.#meta.revision + 1)",
     ],
     [
-      "begins a revision late once a watcher has caught up",
+      "skips a revision after a watcher catches up",
       "watcher.revision = Math.max(watcher.revision, this.#meta.revision + 1);",
       "watcher.revision = Math.max(watcher.revision, this.#meta.revision + 2);",
     ],
@@ -40,7 +40,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "does not remember where in the history it stopped",
+      "does not save a watcher's catch-up position",
       "watcher.revision = Math.max(watcher.revision, revision);\n      watcher.sequence = sequence;",
       "",
     ],
@@ -79,7 +79,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("kv/watch/watcher_index.ts", [
     [
-      "finds no ranges that begin at a key",
+      "misses range watchers that start at the changed key",
       "if (interval.high !== name) watchers",
       "if (interval.high !== name && interval.low !== name) watchers",
     ],
@@ -91,12 +91,12 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "cuts a page of the history within a revision",
+      "splits a revision across history pages",
       "return end > 0 ? { page: page.slice(0, end), isWhole: true } : { page, isWhole: false };",
       "return { page, isWhole: end >= 0 };",
     ],
     [
-      "follows the versions of a key one revision too few",
+      "stops a key's version lookup one revision early",
       "if (link === undefined || link.revision < revision) return written.reverse();",
       "if (link === undefined || link.revision <= revision) return written.reverse();",
     ],

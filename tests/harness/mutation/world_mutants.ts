@@ -38,7 +38,7 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("storage/log_image.ts", [
-    ["the storage keeps what a write replaces", "this.entries.length = kept;", ""],
+    ["the storage keeps overwritten entries", "this.entries.length = kept;", ""],
     [
       "compaction takes one entry too many",
       "this.entries.splice(0, next.truncatedIndex - this.truncatedIndex);",
@@ -54,7 +54,7 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("sim/workload/kv_machine.ts", [
     [
-      "the state machine depends on the batch",
+      "state machine results depend on batch boundaries",
       "this.#lastApplied = batch.lastApplied;\n    return results;",
       "this.#lastApplied = batch.lastApplied;\n    if (batch.commands.length > 2) this.#digest ^= 1;\n    return results;",
     ],

@@ -24,16 +24,21 @@ interface WrittenSweep {
   readonly path: string;
   readonly summary: Summary;
   /** The sweep's parameters, or undefined if the file does not record them. */
-  readonly asked: Sweep | undefined;
+  readonly requested: Sweep | undefined;
 }
 
 /** Writes a summary to a file. */
-export function writeSummary(path: string, summary: Summary, asked: Sweep, seconds: number): void {
+export function writeSummary(
+  path: string,
+  summary: Summary,
+  requested: Sweep,
+  seconds: number,
+): void {
   const coverage = Object.fromEntries(
     RARE_EVENTS.map((event, position) => [event, summary.coverage[position]]),
   );
-  const { from, seeds, options } = asked;
-  const written = { ...summary, coverage, seconds, asked: { from, seeds, options } };
+  const { from, seeds, options } = requested;
+  const written = { ...summary, coverage, seconds, requested: { from, seeds, options } };
   writeFileSync(path, `${JSON.stringify(written, null, 2)}\n`);
 }
 
@@ -47,17 +52,20 @@ export function mergeSummaries(paths: readonly string[]): { table: string; reaso
   const parts = paths.map(readSummary);
   const sum = emptySummary();
   for (const { summary } of parts) addSummary(sum, summary);
-  const asked = parts.reduce((total, part) => total + (part.asked?.seeds ?? 0), 0);
-  return { table: fullReport(sum), reasons: [...failureReasons(sum, asked), ...overlaps(parts)] };
+  const requestedSeeds = parts.reduce((total, part) => total + (part.requested?.seeds ?? 0), 0);
+  return {
+    table: fullReport(sum),
+    reasons: [...failureReasons(sum, requestedSeeds), ...overlaps(parts)],
+  };
 }
 
 function readSummary(path: string): WrittenSweep {
   try {
-    const { coverage, asked, ...summary } = JSON.parse(readFileSync(path, "utf8")) as
+    const { coverage, requested, ...summary } = JSON.parse(readFileSync(path, "utf8")) as
       & Omit<Summary, "coverage">
-      & { coverage: Record<RareEvent, number>; asked?: Sweep };
+      & { coverage: Record<RareEvent, number>; requested?: Sweep };
     const counts = RARE_EVENTS.map((event) => coverage[event] ?? 0);
-    return { path, summary: { ...summary, coverage: counts }, asked };
+    return { path, summary: { ...summary, coverage: counts }, requested };
   } catch (cause) {
     throw new Error(`${path} must be the summary of a sweep: ${cause}`, { cause });
   }
@@ -67,14 +75,14 @@ function readSummary(path: string): WrittenSweep {
 function overlaps(parts: readonly WrittenSweep[]): string[] {
   const found: string[] = [];
   const earlier: { path: string; from: number; end: number; world: string }[] = [];
-  for (const { path, summary, asked } of parts) {
-    if (asked === undefined) {
+  for (const { path, summary, requested } of parts) {
+    if (requested === undefined) {
       found.push(`${path} does not record its seed range`);
       continue;
     }
-    const { from } = asked;
+    const { from } = requested;
     const end = from + summary.seeds;
-    const world = JSON.stringify(asked.options);
+    const world = JSON.stringify(requested.options);
     for (const other of earlier) {
       if (other.world !== world || end <= other.from || other.end <= from) continue;
       found.push(`${other.path} and ${path} have overlapping seed ranges`);

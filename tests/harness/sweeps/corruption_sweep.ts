@@ -95,9 +95,11 @@ async function examine(copy: string, states: readonly string[]): Promise<string>
     if (error instanceof StorageError) return undefined;
     throw error;
   });
-  if (step === undefined) return valid ? "found when it was opened" : "found by open and verify";
-  if (step === STEPS) return valid ? "where nothing is stored" : "found by verify";
-  if (step === STEPS - 1 && valid) return "in the last transaction, which is gone as a whole";
+  if (step === undefined) {
+    return valid ? "corruption detected on open" : "corruption detected by open and verify";
+  }
+  if (step === STEPS) return valid ? "corruption in unused space" : "corruption detected by verify";
+  if (step === STEPS - 1 && valid) return "in the last transaction, which was discarded";
   throw new Error(`the storage is at step ${step}, expected ${STEPS}`);
 }
 

@@ -95,7 +95,7 @@ export function crashSweep(kills: number, seed: number): Promise<SweepReport> {
       before = after ?? before;
     }
     report["puts acknowledged"] = acknowledged.size;
-    report["term at the end"] = before?.region.hardState.currentTerm ?? 0;
+    report["final term"] = before?.region.hardState.currentTerm ?? 0;
     if (kills >= COVERAGE_KILLS_MIN) checkCoverage(kills, report);
     return report;
   });

@@ -183,8 +183,8 @@ async function sweepImages(
     if (step < acknowledged || step > acknowledged + 1) {
       throw new Error(`${where}: recovered step ${step}, acknowledged step ${acknowledged}`);
     }
-    tally(report, lost === 0 ? "images with every write" : "images that lack writes");
-    if (step > acknowledged) tally(report, "images with a step that was not acknowledged yet");
+    tally(report, lost === 0 ? "disk images with no lost writes" : "disk images with lost writes");
+    if (step > acknowledged) tally(report, "images with an unacknowledged step");
     rmSync(directory, { recursive: true });
   }
   return report;

@@ -187,16 +187,18 @@ async function examineInterrupted(
   expectFound(copy, path);
   copyFileSync(join(installing, "snapshots", file), path);
   const { step } = await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
-  if (step !== STEPS_BEFORE + 1) throw new Error(`the log is that of step ${step}`);
-  return `found by verify and start, ${rejection.code}`;
+  if (step !== STEPS_BEFORE + 1) throw new Error(`the log matches step ${step}`);
+  return `corruption detected by verify and start, ${rejection.code}`;
 }
 
 function expectFound(directory: string, path: string): void {
   const problems = problemsOf(directory).join("\n");
   if (!/the entries in between are missing/.test(problems)) {
-    throw new Error(`not found: ${problems}`);
+    throw new Error(`verify missed the corruption: ${problems}`);
   }
-  if (!problems.includes(path)) throw new Error(`no file is named: ${problems}`);
+  if (!problems.includes(path)) {
+    throw new Error(`verify did not name the corrupt file: ${problems}`);
+  }
 }
 
 /** Checks that a snapshot file that the log has not recorded is ignored. */

@@ -99,14 +99,14 @@ function examineClosed(
   const found = responsesUnlessRejected(() => KvStore.open({ directory: copy, ...LIMITS }));
   if (found === undefined) {
     if (problems === 0) throw new Error("the store fails, but verify reports no problem");
-    return "found by open and verify";
+    return "corruption detected by open and verify";
   }
   const step = responses.indexOf(found);
   if (step < 0 || (step < STEPS && target.file === FILES[0])) {
     throw new Error(`wrong response: ${difference(found, responses[STEPS])}`);
   }
-  if (problems > 0) return "found by verify";
-  return step === STEPS ? "where nothing is stored" : "rolled back to an earlier index";
+  if (problems > 0) return "corruption detected by verify";
+  return step === STEPS ? "corruption in unused space" : "rolled back to an earlier index";
 }
 
 /** Corrupts an open store, then reads it. Throws on a wrong response. */
@@ -121,14 +121,14 @@ function examineOpen(
     writeFileSync(join(copy, target.file), content);
     return store;
   });
-  if (found === undefined) return "found by a read of the open store";
-  if (found === responses[STEPS]) return "where the open store reads nothing, or has it in memory";
+  if (found === undefined) return "corruption detected on read";
+  if (found === responses[STEPS]) return "in data that the open store has cached or never reads";
   if (!isPartOf(JSON.parse(found), JSON.parse(responses[STEPS]))) {
     throw new Error(`wrong response from an open store: ${difference(found, responses[STEPS])}`);
   }
   let problems = 0;
   withReadOnlyPath(join(copy, FILES[0]), (location) => verifyStore(location, () => problems++));
-  if (problems > 0) return "rows hidden from the open store by their page, found by verify";
+  if (problems > 0) return "rows hidden by a corrupt page, detected by verify";
   throw new Error("rows are missing, but verify finds nothing");
 }
 

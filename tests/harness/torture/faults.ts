@@ -66,7 +66,7 @@ export function drawFault(kind: FaultKind, random: RandomStream, cluster: Tortur
   switch (kind) {
     case "partition": {
       const paths = others.flatMap((id) => [held(victim, id), held(id, victim)]);
-      const fault = onNetwork(`node ${victim} is cut off`, random.between(500, 4_000), paths);
+      const fault = onNetwork(`node ${victim} is isolated`, random.between(500, 4_000), paths);
       return random.hits(500) ? fault : resetAfter(fault, [victim, others]);
     }
     case "one-way partition": {
@@ -77,7 +77,7 @@ export function drawFault(kind: FaultKind, random: RandomStream, cluster: Tortur
     }
     case "cut path": {
       const paths = [held(victim, other), held(other, victim)];
-      const text = `nodes ${victim} and ${other} do not reach each other`;
+      const text = `nodes ${victim} and ${other} are partitioned`;
       return onNetwork(text, random.between(500, 4_000), paths);
     }
     case "delay": {
@@ -93,7 +93,11 @@ export function drawFault(kind: FaultKind, random: RandomStream, cluster: Tortur
     }
     case "stall": {
       const paths = [held(victim, other)];
-      return onNetwork(`the path ${victim} to ${other} stalls`, random.between(100, 2_000), paths);
+      return onNetwork(
+        `the link from ${victim} to ${other} stalls`,
+        random.between(100, 2_000),
+        paths,
+      );
     }
     case "reset":
       return {
@@ -208,7 +212,7 @@ function absence(id: number, durationMs: number): Fault {
 /** Kills a node and deletes its data. Healing replaces the node with a new member. */
 function loseDisk(id: number, durationMs: number): Fault {
   return {
-    text: `node ${id} is killed and its disk is gone`,
+    text: `node ${id} is killed and its disk is wiped`,
     processes: [MEMBERS, id],
     durationMs,
     begin: async (cluster) => {

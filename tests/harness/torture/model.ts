@@ -28,7 +28,7 @@ export type KeyAction =
   | { readonly type: "put"; readonly value: number }
   | { readonly type: "delete" };
 
-/** An operation: when the comparison holds, or there is none, `then`; otherwise `else`. */
+/** A transaction: runs `then` if the comparison is absent or true, otherwise `else`. */
 export interface KeyInput {
   readonly key: string;
   readonly compare?: KeyCompare;
@@ -39,9 +39,9 @@ export interface KeyInput {
 /** An operation's result: whether the comparison succeeded, and the key's previous state. */
 export interface KeyOutput {
   readonly succeeded: boolean;
-  /** 0 when the key did not exist. */
+  /** Version of the key, or 0 if it did not exist. */
   readonly value: number;
-  /** 0 when the key did not exist. */
+  /** Creation revision of the key, or 0 if it did not exist. */
   readonly version: number;
 }
 

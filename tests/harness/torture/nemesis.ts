@@ -109,7 +109,7 @@ export class Nemesis {
     }
   }
 
-  /** The next kind from a shuffled deck. */
+  /** Returns the next fault kind, cycling through all kinds in random order. */
   #draw(): FaultKind {
     if (this.#deck.length === 0) {
       const kinds = FAULT_KINDS.filter((kind) => !this.#postponed.includes(kind));

@@ -48,7 +48,7 @@ test("a blocked path holds only its own traffic, starting at the handshake", () 
     other.socket.write(handshake([3], [2]));
     await until("the handshake of another node", () => otherFar.text.length > 0);
     far.socket.write("response");
-    await until("the path back is open", () => near.text === "response");
+    await until("the reverse direction is open", () => near.text === "response");
     assert.equal(far.text, "preface");
     heal();
     await until("the handshake", () => far.text.length === "preface".length + 14);
@@ -64,7 +64,7 @@ test("cut resets only the connections between two nodes, including multi-byte ID
     network.cut(2, 300);
     await until("both ends are closed", () => near.isClosed && far.isClosed);
     other.socket.write("more");
-    await until("the other connection lives", () => otherFar.text.endsWith("more"));
+    await until("the other connection stays open", () => otherFar.text.endsWith("more"));
     assert.equal(other.isClosed, false);
   }));
 

@@ -185,7 +185,7 @@ class Run {
     const problems = await storageProblems(cluster.directories);
     if (problems.length > 0) throw new Error(problems.join("\n"));
     if (seconds >= RARE_SECONDS && this.report.snapshotsToLagging === 0) {
-      throw new Error("no member was ever so far behind that it needed a snapshot");
+      throw new Error("no member lagged enough to need a snapshot");
     }
   }
 
@@ -210,7 +210,7 @@ class Run {
       const start = performance.now();
       await nemesis.run(seconds * 1000);
       this.report.faultMs += performance.now() - start;
-      this.#note("all faults are over");
+      this.#note("all faults healed");
       recoveryMs = await untilAllServe(waitFor(cluster));
       this.#note("all members serve");
       this.report.longestRecoveryMs = Math.max(this.report.longestRecoveryMs, recoveryMs);

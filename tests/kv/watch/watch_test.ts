@@ -344,7 +344,7 @@ fullTest(
                 const [before, next] = [sink.received[at].at(-1)!, events[0]].map((text) =>
                   parseInt(text)
                 );
-                assert.ok(before < next, `revision ${next} comes in two parts`);
+                assert.ok(before < next, `revision ${next} was split across responses`);
               }
               if (!request.prevKv) continue;
               for (const [at, text] of sink.all.entries()) {

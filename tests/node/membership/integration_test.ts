@@ -91,8 +91,8 @@ test(
       await leader.node.addLearner(cluster.member(4), options);
       await cluster.start(4, true);
       const fourth = cluster.running.get(4)!;
-      await until("the fourth has caught up", () => fourth.store.lastApplied() > 256);
-      assert.ok(fourth.node.status().firstIndex > 256, "by a snapshot");
+      await until("node 4 has caught up", () => fourth.store.lastApplied() > 256);
+      assert.ok(fourth.node.status().firstIndex > 256, "node 4 caught up from a snapshot");
       assert.equal(ids(fourth.node.members()), "1 2 3 4?");
       await until("the leader replicates to the learner", () => {
         const replica = leader.node.status().progress?.get(4);

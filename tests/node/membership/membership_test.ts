@@ -211,7 +211,7 @@ test("a voter being replaced stays a member until joint consensus ends, across r
       await cluster.complete(cluster.node(leader).addLearner(member));
       await join(cluster, member, `leaving/${member.peerId}`);
     }
-    await cluster.until("both have caught up", () => {
+    await cluster.until("both new members have caught up", () => {
       const { progress, lastIndex } = cluster.node(leader).status();
       return joined.every(({ peerId }) => progress?.get(peerId)?.matchIndex === lastIndex);
     });

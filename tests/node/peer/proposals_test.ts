@@ -242,11 +242,11 @@ test("a cancelled proposal reports whether it may take effect", async () => {
     const early = new AbortController();
     const waiting = node.propose(command("a"), { signal: early.signal });
     await settle();
-    early.abort(new Error("changed my mind"));
+    early.abort(new Error("cancelled by the test"));
     const noEffect = await failure(cluster, waiting);
     assert.ok(noEffect instanceof CancelledError);
     assert.equal(noEffect.mayHaveTakenEffect, false);
-    assert.equal((noEffect.cause as Error).message, "changed my mind");
+    assert.equal((noEffect.cause as Error).message, "cancelled by the test");
 
     const leader = await cluster.leader();
     cluster.isolate(leader);

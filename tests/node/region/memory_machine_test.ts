@@ -83,7 +83,7 @@ async function add(cluster: TestCluster, nodeId: number, count: number): Promise
 
 async function untilEqual(cluster: TestCluster, sums: Map<number, Sum>, value: number) {
   await cluster.until(
-    `all have ${value}`,
+    `all replicas have the value ${value}`,
     () => [...cluster.nodes.keys()].every((nodeId) => sums.get(nodeId)!.value === value),
   );
 }
@@ -187,7 +187,10 @@ test("a member with a corrupt snapshot cannot lead until it receives a new one",
     assert.equal(sums.get(corrupted)!.value, 0);
     // The election needs the vote of the member with the corrupt snapshot.
     await cluster.start(other);
-    await cluster.until("the other leads", () => cluster.node(other).status().role === "leader");
+    await cluster.until(
+      "the other node is the leader",
+      () => cluster.node(other).status().role === "leader",
+    );
     await untilEqual(cluster, sums, value);
     await add(cluster, corrupted, 2);
     await cluster.complete(node.transferLeader(corrupted));

@@ -195,7 +195,7 @@ test("a member restored from a snapshot deduplicates commands", () =>
       );
       cluster.network.heal();
       await cluster.until(
-        "the member behind has caught up",
+        "the lagging member has caught up",
         () =>
           cluster.node(behind).status().lastApplied >= cluster.node(leader).status().commitIndex,
       );

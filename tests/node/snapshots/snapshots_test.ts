@@ -36,13 +36,13 @@ test("a log is compacted by count, and keeps its newest entries", async () => {
     async (cluster) => {
       const leader = await cluster.leader();
       for (let round = 0; round < 10; round++) await write(cluster, leader, 10);
-      await cluster.until("all logs are short", () =>
+      await cluster.until("all logs are compacted", () =>
         [1, 2, 3].every((id) => {
           const { firstIndex, lastApplied } = cluster.node(id).status();
           return lastApplied >= 100 && lastApplied - firstIndex < 30;
         }));
       const { firstIndex, lastApplied } = cluster.node(leader).status();
-      assert.ok(lastApplied - firstIndex + 1 >= 5, "the newest five stay");
+      assert.ok(lastApplied - firstIndex + 1 >= 5, "the last five entries are retained");
       assert.ok(converged(cluster));
     },
   );
@@ -109,7 +109,7 @@ test("the log is retained for an active follower up to the limit, then a snapsho
     assert.ok(firstIndex <= matchIndex + 1, `${firstIndex} is beyond ${matchIndex}`);
     for (let round = 0; round < 8; round++) await write(cluster, leader, 10);
     await cluster.until(
-      "the limit is passed",
+      "the log exceeds its limit",
       () => cluster.node(leader).status().firstIndex > matchIndex + 1,
     );
     const { lastApplied } = cluster.node(leader).status();
@@ -125,7 +125,7 @@ test("the log is retained for an active follower up to the limit, then a snapsho
       "a snapshot was sent",
     );
     await write(cluster, behind, 5);
-    await cluster.until("all are the same", () => converged(cluster));
+    await cluster.until("all replicas have the same state", () => converged(cluster));
   });
 });
 
@@ -315,7 +315,7 @@ for (const step of STEPS) {
         assert.equal(died, 1);
         const after = cluster.machine(behind).texts.join();
         const newest = cluster.machine(cluster.others(behind)[0]).texts.join();
-        assert.ok(after === before || after === newest, "not a mix of both");
+        assert.ok(after === before || after === newest, "the old and new states are not mixed");
         cluster.nodes.delete(behind);
         await cluster.start(behind);
         if (step !== STEPS[0]) {

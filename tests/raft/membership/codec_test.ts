@@ -151,8 +151,8 @@ test("malformed bytes are rejected with a reason", () => {
   const cases: [number[], RegExp][] = [
     [[0x18], /truncated number/],
     [[0x18, 0x80], /truncated number/],
-    [tooLong, /more than ten bytes/],
-    [[0x48, ...Array(11).fill(0x80)], /more than ten bytes/],
+    [tooLong, /longer than ten bytes/],
+    [[0x48, ...Array(11).fill(0x80)], /longer than ten bytes/],
     [[0x48, 0x80], /truncated field/],
     [[0x18, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01], /beyond 2\^53-1/],
     [[0x22, 5, 1], /truncated field/],

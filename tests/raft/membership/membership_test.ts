@@ -61,7 +61,7 @@ test("an added voter catches up and counts toward the quorum (thesis §4.1)", ()
   assert.deepEqual(conf(network, 2), both);
   assert.deepEqual(network.member(2).commands(), ["b"]);
   network.isolate(2);
-  network.propose(1, "not by one of two");
+  network.propose(1, "one of two voters is not a quorum");
   assert.deepEqual(first.commands(), ["b"]);
 });
 
@@ -227,7 +227,11 @@ test("an explicit joint configuration is left only on request", () => {
   assert.deepEqual(conf(network, 1).votersOutgoing, [1, 2, 3]);
   const before = network.member(1).lastIndex;
   proposeChange(network, 1, change("add-node", 4));
-  assert.deepEqual(types(network.member(1), before + 1), ["normal"], "must leave first");
+  assert.deepEqual(
+    types(network.member(1), before + 1),
+    ["normal"],
+    "the joint configuration must be left first",
+  );
   proposeChange(network, 1, LEAVE);
   assert.deepEqual(conf(network, 1), createConfState({ voters: [1, 2] }));
 });
@@ -245,7 +249,11 @@ test("a joint configuration is left by the leader's entry once it is applied, no
   assert.deepEqual(types(leader, 3), ["conf-change-v2"]);
   leader.node.propose(bytes("x"));
   leader.drive();
-  assert.deepEqual(types(leader, 3), ["conf-change-v2", "normal"], "once is enough");
+  assert.deepEqual(
+    types(leader, 3),
+    ["conf-change-v2", "normal"],
+    "the change is proposed only once",
+  );
   leader.step(message("append-response", { index: 4, term: 1 }));
   leader.drive();
   assert.deepEqual(leader.node.status().confState, createConfState({ voters: [1, 2, 4] }));
@@ -298,7 +306,7 @@ test("applying a removal commits later entries and releases postponed reads", ()
   leader.node.readIndex(bytes("r"));
   leader.step(message("append-response", { from: 2, index: 1, term: 1 }));
   leader.drive();
-  assert.equal(leader.commit, 0, "two of four");
+  assert.equal(leader.commit, 0, "two of four voters are not a quorum");
   // The host applies a change that it learned of elsewhere: the quorum shrinks to two.
   leader.node.applyConfChange(change("remove-node", 4));
   assert.equal(leader.commit, 1);

@@ -115,7 +115,7 @@ test("a leader counts its own entries only once they are durable", () => {
   const ready = leader.node.ready();
   assert.deepEqual(ready.messages.map((m) => m.type), ["append", "append"], "sent meanwhile");
   leader.step(ack(2, 2));
-  assert.equal(leader.commit, 1, "one of three, the leader's own is not durable");
+  assert.equal(leader.commit, 1, "no quorum until the leader's own write is durable");
   write(leader.storage, ready);
   leader.node.advance();
   assert.equal(leader.commit, 2);

@@ -35,9 +35,9 @@ test("entries of older terms are not committed by counting copies (§5.4.2, figu
   assert.equal(leader.term, 4);
   leader.step(ack(2, 2, 4));
   leader.step(ack(3, 2, 4));
-  assert.equal(leader.commit, 0, "all have entry 2, but it is of term 2");
+  assert.equal(leader.commit, 0, "entry 2 is replicated but from an earlier term");
   leader.step(ack(2, 3, 4));
-  assert.equal(leader.commit, 3, "its own entry commits all before it");
+  assert.equal(leader.commit, 3, "a current-term entry commits all earlier entries");
 });
 
 test("an overwritten entry was never committed (figure 8)", () => {
@@ -78,14 +78,18 @@ test("a new commit index is broadcast immediately", () => {
   const leader = makeLeader(single());
   leader.step(ack(2, 1));
   const appends = leader.drive().filter((m) => m.type === "append");
-  assert.deepEqual(appends.map((m) => [m.to, m.commit]), [[2, 1]], "3 is probed and waits");
+  assert.deepEqual(
+    appends.map((m) => [m.to, m.commit]),
+    [[2, 1]],
+    "peer 3 is paused in probe mode",
+  );
 });
 
 test("group commit waits until two groups hold the entry", () => {
   const leader = makeLeader(single({ groupCommit: true }));
   leader.node.assignCommitGroups([[1, 1], [2, 1], [3, 2], [9, 3]]);
   leader.step(ack(2, 1));
-  assert.equal(leader.commit, 0, "a majority, but one group");
+  assert.equal(leader.commit, 0, "a majority within one commit group must not commit");
   leader.step(ack(3, 1));
   assert.equal(leader.commit, 1);
 });
@@ -155,9 +159,9 @@ test("commit-by-vote adds the commit index to vote requests and rejections (etcd
 test("commit-by-vote raises the commit index only if the local entry matches", () => {
   const voter = behind(true, 1, 1, 1);
   voter.step(message("vote", { term: 2, index: 2, logTerm: 1, commit: 3, commitTerm: 2 }));
-  assert.equal(voter.commit, 1, "another entry at 3");
+  assert.equal(voter.commit, 1, "index 3 has a different term");
   voter.step(message("vote", { term: 3, index: 2, logTerm: 1, commit: 4, commitTerm: 1 }));
-  assert.equal(voter.commit, 1, "no entry at 4");
+  assert.equal(voter.commit, 1, "index 4 is beyond the log");
   voter.step(message("vote", { term: 4, index: 2, logTerm: 1, commit: 2, commitTerm: 1 }));
   assert.equal(voter.commit, 2);
   const candidate = behind(true, 1, 1, 1);

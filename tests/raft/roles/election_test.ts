@@ -1,4 +1,7 @@
-/** Elections: Raft §5.1, §5.2 and §5.4.1, pre-vote (thesis §9.6), leader lease (thesis §6.4.1), priority. */
+/**
+ * Elections (Raft §5.1, §5.2, §5.4.1), pre-vote (thesis §9.6), leader lease (thesis §6.4.1) and
+ * priority.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConfigError, createEntry, RaftInvariantError } from "../../../src/raft/mod.ts";
@@ -103,7 +106,7 @@ test("a replica votes only for the first candidate in each term (§5.2)", () => 
   stepAndDrive(member, vote(2, 1));
   assert.equal(lastSent(member, "vote-response").reject, false, "the same vote may be repeated");
   stepAndDrive(member, vote(3, 2));
-  assert.equal(lastSent(member, "vote-response").reject, false, "another term, another vote");
+  assert.equal(lastSent(member, "vote-response").reject, false, "a new term allows a new vote");
   assert.equal(member.vote, 3);
 });
 
@@ -381,7 +384,11 @@ test("a granted pre-vote changes neither the voter's term nor its vote (thesis �
   assert.deepEqual(out.map((m) => [m.type, m.term, m.reject]), [["pre-vote-response", 5, false]]);
   assert.deepEqual([member.term, member.vote], [0, 0]);
   stepAndDrive(member, message("pre-vote", { from: 3, term: 5 }));
-  assert.equal(lastSent(member, "pre-vote-response").reject, false, "any number may be granted");
+  assert.equal(
+    lastSent(member, "pre-vote-response").reject,
+    false,
+    "multiple pre-votes may be granted",
+  );
 });
 
 test("a pre-vote is rejected if the replica already voted for another in that term", () => {

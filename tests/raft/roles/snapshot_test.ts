@@ -250,7 +250,7 @@ test("a peer that caught up from any snapshot returns to replicate mode", () => 
   sendSnapshotTo2(leader);
   leader.step(message("append-response", { term: 2, index: 9 }));
   assert.equal(progress(leader, 2).state, "snapshot", "entry 10 is compacted");
-  assert.deepEqual(leader.drive().filter((m) => m.to === 2), [], "nor is it sent again");
+  assert.deepEqual(leader.drive().filter((m) => m.to === 2), [], "the snapshot is not resent");
   leader.step(message("append-response", { term: 2, index: 10 }));
   const { state, matchIndex, nextIndex } = progress(leader, 2);
   assert.deepEqual([state, matchIndex, nextIndex], ["replicate", 10, 12]);

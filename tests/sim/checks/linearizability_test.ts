@@ -148,7 +148,7 @@ test("one wrong response among a thousand is found", () => {
   assert.equal(checkLinearizability(operations, new KvModel()).verdict, "not linearizable");
 });
 
-/** A thousand operations of 16 clients on ten registers, some 50 of which have an unknown outcome. */
+/** 1,000 operations by 16 clients on ten registers. About 50 have an unknown outcome. */
 const REGISTERS = { operations: 1000, clients: 16, keys: 10, unknownPercent: 5 };
 const HISTORIES = 20;
 /** Step budget for a linearizable history. */

@@ -135,6 +135,6 @@ test("a change is open until it is committed, replaced, or a later term has comm
   assert.equal(changes.areDecided(9, 2), true);
   changes.add(createEntry({ index: 12, term: 2, type: "conf-change" }));
   changes.add(createEntry({ index: 11, term: 3, type: "conf-change" }));
-  assert.equal(changes.areDecided(10, 3), false, "one of the later term is open");
+  assert.equal(changes.areDecided(10, 3), false, "a change from the later term is pending");
   assert.equal(changes.areDecided(11, 3), true);
 });

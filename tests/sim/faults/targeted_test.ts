@@ -10,7 +10,7 @@ const SEEDS = 10;
 const REACHES: Readonly<Record<TargetedKind, RareEvent>> = {
   "split-majorities": "partitions along the two majorities of a joint configuration",
   "shorten-tail": "leaders re-elected with a shorter log",
-  "hang-at-new-term": "disks that hung between the term and the entries of a new leader",
+  "hang-at-new-term": "disk stalls between a new leader's term and entry writes",
   "keep-snapshot-back": "snapshots needed from a leader with a stalled disk",
   "delay-echoes": "reads issued on a deposed leader",
   "lead-again": "reads pending across a leader's re-election",

@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import type { ServerStream } from "../../../src/transport/grpc/server.ts";
 import { RAFT_SERVICE } from "../../../src/transport/grpc/service.ts";
 import { nodeCertificateName } from "../../../src/tls/mod.ts";
-import { issue, newAuthority, trusting } from "../../tls/support.ts";
+import { createTestCa, issue, trusting } from "../../tls/support.ts";
 import { withTransports } from "./support.ts";
 import { LoopbackProxy } from "../loopback_proxy.ts";
 import { heartbeat, Lines } from "../support.ts";
@@ -61,7 +61,7 @@ test("a failed connection attempt is logged with its cause", () =>
 for (const protocol of ["plaintext", "TLS"]) {
   test(`a cancelled ${protocol} connection attempt closes its socket`, () =>
     withTransports(async (start) => {
-      const ca = await newAuthority();
+      const ca = await createTestCa();
       const certificates = trusting(ca, await issue(ca, [nodeCertificateName("test", 1)]));
       const { transport } = await start(1, protocol === "TLS" ? { tls: { certificates } } : {});
       let isClosed = false;

@@ -94,7 +94,7 @@ test("messages for a stalled receiver are queued up to the limit, then dropped",
       await until("the connection", () => server.frames.length === 1);
       server.pause();
       let sent = 1;
-      await until("the full queue", () => {
+      await until("the send queue to fill", () => {
         for (let i = 0; i < 20; i++) transport.send(2, [proposal(1000)]);
         sent += 20;
         return transport.counters().droppedQueueFull > 0;
@@ -138,7 +138,7 @@ test("a lost connection and its unsent proposals are reported once", () =>
       await until("the connection", () => server.frames.length === 1);
       server.pause();
       transport.send(2, [proposal(10_000_000), proposal(1000)]);
-      await until("a frame on its way", () => transport.counters().framesSent === 2);
+      await until("an in-flight frame", () => transport.counters().framesSent === 2);
     } finally {
       server.close();
     }
@@ -214,7 +214,7 @@ test("an oversized message queued before the handshake does not break the stream
     const [a, b] = [await start(1), await start(2, { messageBytesMax: 2000 })];
     a.transport.addNode(2, b.transport.address());
     a.transport.send(2, [proposal(30_000), heartbeat(1)]);
-    await until("the other one", () => b.recorder.items.length === 1);
+    await until("the other message", () => b.recorder.items.length === 1);
     await until("the report", () => a.recorder.unsent.length === 1);
     assert.equal(a.transport.counters().droppedOversized, 1);
     assert.equal(a.transport.counters().connectionsLost, 0);
@@ -233,7 +233,7 @@ test("an inbound connection from a peer skips the reconnection backoff", () =>
     const b = await start(2, { listen: address });
     b.transport.addNode(1, a.transport.address());
     b.transport.send(1, [heartbeat(5)]);
-    await until("the call back", () => a.transport.counters().connectionsOpened === 1);
+    await until("the reverse connection", () => a.transport.counters().connectionsOpened === 1);
     a.transport.send(2, [heartbeat(2)]);
     await until("the message", () => b.recorder.items.length === 1);
   }));

@@ -84,7 +84,7 @@ test("silent connections neither block a new peer nor evict a connected peer", (
     await clients[0]!.open({ fromNode: 7 });
     const silent = new SilentConnections(transport.address(), 22);
     try {
-      await until("they are open", () => silent.count >= 18);
+      await until("the connections are open", () => silent.count >= 18);
       clients.push(new RawClient(transport.address()));
       await clients[1]!.open({ fromNode: 8 });
       assert.equal(clients[0]!.status, undefined);

@@ -149,7 +149,7 @@ test("a message with an unknown type or out-of-range integer is skipped and logg
       const good = encodeFrame([heartbeat(i)]);
       client.send(join(rawMessage(UNKNOWN_TYPE), good, rawMessage(BEYOND), rawMessage(BEYOND)));
     }
-    await until("the good messages", () => recorder.items.length === 5);
+    await until("the valid messages", () => recorder.items.length === 5);
     assert.deepEqual(recorder.commits, [1, 2, 3, 4, 5]);
     assert.deepEqual(rejections(transport), { rejectedUnknownType: 5, rejectedIntegerRange: 10 });
     assert.equal(logger.warnings.length, 2);
@@ -165,7 +165,7 @@ test("a local-only message is rejected", () =>
     const client = new RawClient(transport.address());
     await client.open();
     client.send(join(rawMessage(Uint8Array.of(0x08, 10)), encodeFrame([heartbeat(1)])));
-    await until("the good message", () => recorder.items.length === 1);
+    await until("the valid message", () => recorder.items.length === 1);
     assert.deepEqual(rejections(transport), { rejectedUnknownType: 1 });
     client.close();
   }));
@@ -188,7 +188,7 @@ test("a malformed frame ends only its own stream", () =>
     const client = new RawClient(transport.address());
     await client.open();
     client.send(encodeFrame([heartbeat(7)]));
-    await until("the good message", () => recorder.commits.includes(7));
+    await until("the valid message", () => recorder.commits.includes(7));
     assert.deepEqual(recorder.commits, [7], "no message of a rejected frame is delivered");
     client.close();
   }));
@@ -234,7 +234,7 @@ test("an oversized frame ends its stream, is counted and is logged once", () =>
     const client = new RawClient(transport.address());
     await client.open();
     client.send(encodeFrame([heartbeat(7)]));
-    await until("the good message", () => recorder.items.length === 1);
+    await until("the valid message", () => recorder.items.length === 1);
     client.close();
   }));
 

@@ -7,7 +7,7 @@ import { createMessage } from "../../../src/raft/mod.ts";
 import type { CertificateAuthority, KeyPair } from "../../../src/tls/ca.ts";
 import type { Certificates, CertificateSource } from "../../../src/tls/mod.ts";
 import { nodeCertificateName } from "../../../src/transport/grpc/mod.ts";
-import { issue, newAuthority, trusting, yesterday } from "../../tls/support.ts";
+import { createTestCa, issue, trusting, yesterday } from "../../tls/support.ts";
 import { type Started, withTransports } from "./support.ts";
 import { heartbeat, Lines } from "../support.ts";
 import { until } from "../../harness/wait.ts";
@@ -46,7 +46,7 @@ async function fails(sender: Started, receiver: Started, toNode: number): Promis
 
 test("nodes with valid certificates from the same CA exchange messages", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const b = await start(2, await secured(authority, 2));
     await delivers(a, b, 2);
@@ -55,21 +55,21 @@ test("nodes with valid certificates from the same CA exchange messages", () =>
 
 test("with TLS, a silent connection times out while a peer's connection stays open", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const b = await start(2, { ...await secured(authority, 2), connectTimeoutMs: 300 });
     await delivers(a, b, 2);
     const silent = connect(Number(b.transport.address().split(":")[1]), "127.0.0.1").resume();
     let closed = false;
     silent.on("error", () => {}).on("close", () => closed = true);
-    await until("the end of the silent one", () => closed);
+    await until("the idle connection to close", () => closed);
     await delivers(a, b, 2);
     assert.equal(a.transport.counters().connectionsLost, 0);
   }));
 
 test("a TLS connection is tracked by its TLS socket, and the peer reconnects after a close", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const b = await start(2, await secured(authority, 2));
     const { slots } = b.transport["context"];
@@ -88,8 +88,8 @@ test("a TLS connection is tracked by its TLS socket, and the peer reconnects aft
 
 test("missing, untrusted and expired certificates are rejected in both directions", () =>
   withTransports(async (start) => {
-    const ours = await newAuthority();
-    const theirs = await newAuthority();
+    const ours = await createTestCa();
+    const theirs = await createTestCa();
     const a = await start(1, await secured(ours, 1));
     const expired = await nodeCertificate(ours, 2, yesterday());
     const wrong = [
@@ -116,7 +116,7 @@ test("missing, untrusted and expired certificates are rejected in both direction
 
 test("a TLS client without a certificate is rejected", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const ca = Buffer.from(authority.keyPair.certificate);
     const pass = (bytes: Buffer): Buffer => bytes;
@@ -133,7 +133,7 @@ test("a TLS client without a certificate is rejected", () =>
 
 test("no messages are sent to a peer that presents another node's certificate", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const logger = new Lines();
     const a = await start(1, { ...await secured(authority, 1), logger });
     const impostor = await start(3, await secured(authority, 3));
@@ -146,7 +146,7 @@ test("no messages are sent to a peer that presents another node's certificate", 
 
 test("an inbound stream with another node's certificate is rejected", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const logger = new Lines();
     const a = await start(1, { ...await secured(authority, 1), logger });
     const certificates = trusting(authority, await nodeCertificate(authority, 3));
@@ -174,7 +174,7 @@ test("an inbound stream with another node's certificate is rejected", () =>
 
 test("a rejection does not reveal the cluster name to a node of another cluster", () =>
   withTransports(async (start) => {
-    const authority = await newAuthority();
+    const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const logger = new Lines();
     const own = await issue(authority, [nodeCertificateName("bakery", 2)]);
@@ -192,13 +192,13 @@ test("a rejection does not reveal the cluster name to a node of another cluster"
   }));
 
 test("a node's own certificate must carry its name", async () => {
-  const authority = await newAuthority();
+  const authority = await createTestCa();
   const pair = await nodeCertificate(authority, 3);
   await withTransports(async (start) => {
     const wrongName = start(1, { tls: { certificates: trusting(authority, pair) } });
     await assert.rejects(wrongName, { code: "CERTIFICATE", message: /node-1\.test\.flaredb/ });
-    const noAuthority = start(3, { tls: { certificates: pair } });
-    await assert.rejects(noAuthority, { code: "CERTIFICATE", message: /CA certificate/ });
+    const withoutCa = start(3, { tls: { certificates: pair } });
+    await assert.rejects(withoutCa, { code: "CERTIFICATE", message: /CA certificate/ });
     const badName = start(3, {
       tls: { certificates: trusting(authority, pair) },
       clusterId: "no name",
@@ -236,8 +236,8 @@ class ChangingSource implements CertificateSource {
 }
 
 test("rotated certificates apply to new connections without closing existing connections", async () => {
-  const older = await newAuthority("older");
-  const newer = await newAuthority("newer");
+  const older = await createTestCa("older");
+  const newer = await createTestCa("newer");
   const sourceOf = async (nodeId: number) =>
     new ChangingSource(trusting(older, await nodeCertificate(older, nodeId)));
   const sources = [await sourceOf(1), await sourceOf(2)];
@@ -265,8 +265,8 @@ test("rotated certificates apply to new connections without closing existing con
 
 test("nodes that trust both CAs can communicate during a CA rotation", () =>
   withTransports(async (start) => {
-    const older = await newAuthority("older");
-    const newer = await newAuthority("newer");
+    const older = await createTestCa("older");
+    const newer = await createTestCa("newer");
     const ca = older.keyPair.certificate + newer.keyPair.certificate;
     const both = async (authority: CertificateAuthority, nodeId: number) => ({
       tls: { certificates: { ca, ...await nodeCertificate(authority, nodeId) } },

@@ -45,7 +45,7 @@ export function* hangAtNewTerm(context: FaultContext, leader: Replica): Script {
   const isOvertaken = (): boolean =>
     leader.written.entriesReplaced > before && (leader.peer?.commitIndex ?? 0) >= last;
   if (!(yield until(isOvertaken, 2 * context.electionTimeoutUs))) return;
-  context.reached("disks that hung between the term and the entries of a new leader");
+  context.reached("disk stalls between a new leader's term and entry writes");
   resumeTermWrite();
   yield until(() => leader.durable.state.hardState.currentTerm > term, 20_000);
   context.stall(leader, 3 * context.tickUs);

@@ -31,8 +31,8 @@ export function withReadOnlyConnection<T>(
 }
 
 /**
- * Like {@linkcode withReadOnlyConnection}, but passes `use` a path or SQLite URI to open read-only, instead
- * of a connection.
+ * Like {@linkcode withReadOnlyConnection}, but passes `use` a path or SQLite URI to open read-only,
+ * instead of a connection.
  */
 export function withReadOnlyPath<T>(
   path: string,

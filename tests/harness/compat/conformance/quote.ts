@@ -1,6 +1,6 @@
 /**
- * Quotes bytes as Go's `%q` does, the way traces print entry data: printable characters as they are,
- * all else escaped, bytes that are not valid UTF-8 as `\xNN`.
+ * Quotes bytes as Go's `%q` does, the way traces print entry data: printable characters as they
+ * are, all else escaped, bytes that are not valid UTF-8 as `\xNN`.
  *
  * @module
  */

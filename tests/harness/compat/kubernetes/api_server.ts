@@ -104,7 +104,7 @@ export class ApiServer {
       const { code, body } = await this.call("GET", "/readyz");
       if (code === 200) return;
       if (performance.now() > end) {
-        throw new Error(`kube-apiserver does not get ready: ${JSON.stringify(body)}`);
+        throw new Error(`kube-apiserver did not become ready: ${JSON.stringify(body)}`);
       }
       await setTimeout(POLL_MS);
     }

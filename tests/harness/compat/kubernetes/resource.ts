@@ -79,7 +79,7 @@ export class Resource {
     const end = performance.now() + CATCH_UP_DEADLINE_MS;
     const isBehind = (watcher: Watcher): boolean => (watcher.at(-1)?.reached ?? 0) < last;
     while (this.#watchers.some(isBehind)) {
-      if (performance.now() > end) throw new Error("a watch does not get to the last event");
+      if (performance.now() > end) throw new Error("a watch did not receive the last event");
       await setTimeout(PAUSE_MS);
     }
     this.#watching.abort();

@@ -65,7 +65,7 @@ export async function incrementConcurrently(server: ApiServer): Promise<string> 
   };
   await Promise.all(Array.from({ length: CLIENTS }, (_, index) => client(`client-${index}`)));
   equal("the counter", counted, CLIENTS * INCREMENTS);
-  return `${CLIENTS} clients counted to ${counted} in one object, over ${conflicts} conflicts`;
+  return `${CLIENTS} clients incremented a counter to ${counted} with ${conflicts} conflicts`;
 }
 
 /** Checks that Kubernetes events, which use leases, all expire and never expire early. */

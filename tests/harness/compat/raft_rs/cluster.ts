@@ -150,7 +150,7 @@ export class MixedCluster {
     await nodes[0].read();
   }
 
-  /** Proposes a unique command of at least `bytes` bytes on a node and waits until it applies it. */
+  /** Proposes a unique command of at least `bytes` bytes and waits for the node to apply it. */
   async write(id: number, bytes = 0): Promise<void> {
     const command = `${id}@${this.expected.length};`.padEnd(bytes, ".");
     this.expected += command;
