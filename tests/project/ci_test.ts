@@ -72,7 +72,7 @@ function lastLine({ standardOutput }: TestProcess): string | undefined {
 const SECONDS = 2_000;
 
 test(
-  "the last line sums up what all runners report",
+  "the last line totals the results of all runners",
   { skip },
   () =>
     withSandbox(async (sandbox) => {

@@ -24,7 +24,7 @@ test("the error code table is up to date", () => {
   );
 });
 
-test("every error code has a meaning", () => {
+test("every error code is documented", () => {
   const codes = errorCodes();
   assert.ok(codes.length > 50);
   assert.deepEqual(codes.filter(({ meaning }) => meaning === ""), []);

@@ -32,7 +32,7 @@ test("quantile() interpolates within a bucket", () => {
 
 test("Meter computes rates between reports and resets when a member restarts", () => {
   const meter = new Meter();
-  // Both reports lie in the past, a second apart.
+  // Two member status reports with past timestamps, one second apart.
   const at = (ageMs: number, latest: MemberReport) =>
     meter.read([{ nodeId: 1, ageMs, report: latest }]);
   assert.equal(at(1500, report(1, [500, 0, 0, 0])).reads.perSecond, 0);

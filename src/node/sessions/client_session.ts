@@ -182,7 +182,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
   }
 }
 
-/** Marks an expiry error as having had no effect, for a command with no attempt in doubt. */
+/** Marks a session expiry error as safe to retry. No attempt may have an unknown outcome. */
 function withoutEffect(error: RequestError): RequestError {
   if (error.code !== "SESSION_EXPIRED") return error;
   return new SessionError("SESSION_EXPIRED", error.message, false, { cause: error.cause });

@@ -43,7 +43,7 @@ test("Lock creates one key per lease under the lock name", () =>
     assert.deepEqual(await pairsOf(client, "m"), []);
   }));
 
-test("a lock without a lease gets one of 60 seconds, which outlives it", () =>
+test("a lock without a lease gets a 60-second lease that outlives the lock", () =>
   withReference(async (client) => {
     const { key } = await client.call("Lock/Lock", { name: "m" });
     const ID = String(BigInt(`0x${key.slice(2)}`));

@@ -71,7 +71,7 @@ test("nested transactions may put a key and then delete it, and not the other wa
     });
   }));
 
-test("a missing key compares as zeros and with no value, and so does a range without keys", () =>
+test("a missing key or empty range compares with zero metadata and no value", () =>
   withReference(async (client) => {
     await putAll(client, { a: "1", b: "1", c: "2" });
     const holds = async (compare: Plain): Promise<boolean> =>

@@ -39,9 +39,9 @@ export interface KeyInput {
 /** An operation's result: whether the comparison succeeded, and the key's previous state. */
 export interface KeyOutput {
   readonly succeeded: boolean;
-  /** Version of the key, or 0 if it did not exist. */
+  /** Previous value of the key, or 0 if it did not exist. */
   readonly value: number;
-  /** Creation revision of the key, or 0 if it did not exist. */
+  /** Previous version of the key, or 0 if it did not exist. */
   readonly version: number;
 }
 

@@ -215,7 +215,7 @@ test("the log matches an array model for any split of stable and unstable entrie
   );
 });
 
-test("a log matches where it has the same term, and nowhere else (Raft §5.3)", () => {
+test("a log matches at an index only if the term is equal (Raft §5.3)", () => {
   const log = logOf([1, 1, 2], 2);
   assert.equal(log.maybeAppend(2, 2, entriesFrom(3, [2]), 9), undefined);
   assert.equal(log.maybeAppend(2, 4, [], 9), undefined);

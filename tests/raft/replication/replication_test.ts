@@ -121,7 +121,7 @@ test("a leader counts its own entries only once they are durable", () => {
   assert.equal(leader.commit, 2);
 });
 
-test("a follower commits no further than the last entry the message vouches for (§5.3)", () => {
+test("a follower commits no further than the last entry of the append (§5.3)", () => {
   const follower = followerWith([1, 1, 1]);
   follower.step(message("append", { term: 1, index: 1, logTerm: 1, commit: 3 }));
   assert.equal(follower.commit, 1);
@@ -288,7 +288,7 @@ test("an empty append detects the loss of a full in-flight window", () => {
   assert.deepEqual(appendsTo(leader, 2).map(indices), [[2, 3]]);
 });
 
-test("appends are paged by size, and a single larger entry travels alone", () => {
+test("appends are paged by size, and an oversized entry is sent alone", () => {
   const leader = makeLeader(single({ maxSizePerMessage: 60 }));
   for (const size of [20, 20, 100, 20]) leader.node.propose(new Uint8Array(size));
   leader.drive();
