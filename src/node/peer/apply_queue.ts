@@ -51,7 +51,7 @@ export type ApplyConfChange = (change: ConfChange | ConfChangeV2) => ConfState;
 
 /** The applied state of a replica at startup. */
 export interface AppliedState {
-  /** The last applied index or, with `lacksState`, the index just before the log. */
+  /** Last applied index, or the index before the first log entry if the state was lost. */
   readonly lastApplied: number;
   /** Whether the state machine lost its state. Nothing is applied until a snapshot arrives. */
   readonly lacksState: boolean;

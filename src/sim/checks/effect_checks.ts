@@ -135,7 +135,9 @@ function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
     if (wasAlreadyLeader && entries[0].index !== written.lastIndex + 1) {
       violated(
         "leader-append-only",
-        `leader ${replica.name} writes index ${entries[0].index} after ${written.lastIndex}`,
+        `leader ${replica.name} writes index ${
+          entries[0].index
+        } but its log ends at ${written.lastIndex}`,
       );
     }
   }
@@ -184,7 +186,7 @@ function inspectPositions(replica: Replica, replicas: Replicas): void {
   ) {
     violated(
       "monotonicity",
-      `${replica.name} went from term ${replica.seenTerm}, commit ${replica.seenCommit}, applied ` +
+      `${replica.name} regressed from term ${replica.seenTerm}, commit ${replica.seenCommit}, applied ` +
         `${replica.seenApplied} to ${term}, ${commitIndex}, ${lastApplied}`,
     );
   }
@@ -305,7 +307,7 @@ export function inspectRead(replica: Replica, index: number, floor: number): voi
   if (index >= floor && state >= index) return;
   violated(
     "linearizability",
-    `a read on ${replica.name} is served at index ${index} and state ${state}, while ${floor} was ` +
+    `stale read on ${replica.name}: read index ${index}, applied ${state}, but ${floor} was ` +
       "committed when the read was issued",
   );
 }

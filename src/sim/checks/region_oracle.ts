@@ -205,7 +205,7 @@ export class RegionOracle {
       if (committed.entry.term === term) return false;
       violated(
         "state-machine-safety",
-        `at index ${index} the entries of terms ${committed.entry.term} and ${term} are committed`,
+        `conflicting commits at index ${index}: terms ${committed.entry.term} and ${term}`,
       );
     }
     const known = this.#find(index, term);
@@ -260,7 +260,7 @@ export class RegionOracle {
       if (command?.index !== index || command.term !== entry.term) {
         violated(
           "state-machine-safety",
-          `entry ${entry.term}/${index} is committed, ${command?.term}/${command?.index} is applied`,
+          `entry ${entry.term}/${index} was committed but ${command?.term}/${command?.index} was applied`,
         );
       }
       if (
@@ -293,7 +293,7 @@ export class RegionOracle {
         this.#sessions.retained.settle(index, results[position]);
       }
       if ((this.#results[index] ??= result) !== result) {
-        violated("equal-state", `the command at index ${index} has different results`);
+        violated("equal-state", `replicas returned different results for index ${index}`);
       }
     }
     this.checkDigest(batch.lastApplied, digest);

@@ -394,7 +394,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "this.matchIndex + 1",
     ],
     ["counts old acknowledgements in a new term", "    this.matchIndex = 0;\n", ""],
-    ["sends many probes immediately", "if (count > 0) this.appendPaused = true;", ""],
+    ["sends multiple probes concurrently", "if (count > 0) this.appendPaused = true;", ""],
     ["lets the window overflow", "this.appendPaused = this.inflights.isFull();", ""],
     [
       "resends an unchanged commit index",

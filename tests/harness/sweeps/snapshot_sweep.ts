@@ -59,7 +59,7 @@ interface CorruptedFile {
   readonly corruption: string;
 }
 
-/** Corrupts each block and footer field `kinds` times. Throws if a wrong state results. */
+/** Corrupts each snapshot block and footer field. Throws if a wrong state is restored. */
 export function snapshotSweep(kinds: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     await writeSnapshots(parent, SNAPSHOTS, false);

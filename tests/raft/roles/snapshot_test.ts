@@ -339,7 +339,7 @@ test("requestSnapshot() needs a leader, an entry of the term and no pending requ
       (error: unknown) =>
         error instanceof SnapshotRequestDroppedError && reason.test(error.message),
     );
-  dropped(makeLeader(single()), /leads/);
+  dropped(makeLeader(single()), /is the leader/);
   dropped(single(), /no leader/);
   const member = followerWith([1], 1);
   member.step(message("heartbeat", { term: 2 }));

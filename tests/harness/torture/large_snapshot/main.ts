@@ -18,7 +18,12 @@ const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("torture 
   .option("--cuts <n>", "dropped connections", integer(0, 1000), 3)
   .option("--writers <n>", "concurrent writers", integer(0, 1000), 8)
   .option("--before-ms <n>", "duration of the initial load and each control load", integer(1), 5000)
-  .option("--loads <n>", "maximum control loads until memory is stable", integer(1), 6)
+  .option(
+    "--loads <n>",
+    "maximum baseline load runs while waiting for memory usage to stabilize",
+    integer(1),
+    6,
+  )
   .option("--json", "print only a one-line report; check the follower's data but no bounds")
   .parse().opts();
 const options = { bytes: mib * 1024 * 1024, valueBytes, cuts, writers, beforeMs, loads };
