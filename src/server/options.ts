@@ -42,9 +42,15 @@ export interface ServerOptions extends SecurityOptions {
    * @default {false}
    */
   readonly join?: boolean;
-  /** Peer listen address, `host:port`. Defaults to this node's address in `members`. */
+  /**
+   * Peer listen address, `host:port`.
+   * @default this node's address in `members`
+   */
   readonly peerListen?: string;
-  /** Client listen address. Defaults to this node's address in `members`, or 127.0.0.1:2379. */
+  /**
+   * Client listen address.
+   * @default this node's address in `members`, or 127.0.0.1:2379
+   */
   readonly clientListen?: string;
   /**
    * Raft tick interval in milliseconds.
@@ -70,7 +76,10 @@ export interface ServerOptions extends SecurityOptions {
    * @default {"auto"}
    */
   readonly storageWriter?: WriterOption;
-  /** Raft log compaction thresholds. Defaults to those of `Node`. */
+  /**
+   * Raft log compaction thresholds.
+   * @default those of `Node`
+   */
   readonly compaction?: CompactionOptions;
   /**
    * Maximum size of a write request in bytes, identical on all members.

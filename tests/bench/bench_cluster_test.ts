@@ -103,7 +103,7 @@ test("a key whose write failed is neither read nor written again", () => {
   work.forget(0);
   for (let at = 0; at < 20; at++) assert.equal(work.keyToWrite(), 1);
   assert.equal(work.keyToRead(), -1);
-  assert.throws(() => work.forget(1), /every key is uncertain/);
+  assert.throws(() => work.forget(1), /every key has a write of unknown outcome/);
 });
 
 test("percentile() returns the requested quantile, or NaN without values", () => {

@@ -39,9 +39,9 @@ export const CompareTarget = { version: 0, create: 1, mod: 2, value: 3, lease: 4
  * revisions and lease compare as 0, and every value comparison fails.
  */
 export interface Compare {
-  /** One of {@linkcode CompareResult}. */
+  /** Comparison operator: one of {@linkcode CompareResult}. */
   readonly result: number;
-  /** One of {@linkcode CompareTarget}. */
+  /** Field to compare: one of {@linkcode CompareTarget}. */
   readonly target: number;
   /** Key to compare, or the start of the range. Must not be empty. */
   readonly key: Uint8Array;

@@ -393,9 +393,9 @@ export interface Outcome {
   readonly txn?: TxnOutcome;
   /** `flaredb.kv.Outcome.none`. */
   readonly none?: NoOutcome;
-  /** Never inside a transaction. */
+  /** Top-level outcome only, never in a transaction. */
   readonly failure?: FailureOutcome;
-  /** Never inside a transaction. */
+  /** Top-level outcome only, never in a transaction. */
   readonly done?: DoneOutcome;
   /** Name of the field that is set. Ignored when encoding. */
   readonly kind?: "put" | "deleteRange" | "range" | "txn" | "none" | "failure" | "done";
@@ -973,7 +973,7 @@ export interface LeaseGrantResponse {
   readonly id: bigint;
   /** Granted TTL in seconds, at least the server's minimum. */
   readonly ttl: number;
-  /** Always empty. */
+  /** Unused; always empty. */
   readonly error: string;
 }
 /** @ignore */
@@ -1675,7 +1675,7 @@ export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionRes
 
 /** One version of a key. */
 export interface KeyValue {
-  /** At least 1 byte. */
+  /** Key name; never empty. */
   readonly key: Uint8Array;
   /** Revision at which the key was last created. */
   readonly createRevision: number;
@@ -1683,7 +1683,7 @@ export interface KeyValue {
   readonly modRevision: number;
   /** 1 at creation, incremented by each put. */
   readonly version: number;
-  /** Empty if only keys were requested. */
+  /** Value; empty if only keys were requested. */
   readonly value: Uint8Array;
   /** ID of the attached lease; 0 for none. */
   readonly lease: bigint;
@@ -1829,7 +1829,7 @@ export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3l
 
 /** `grpc.health.v1.HealthCheckRequest`. */
 export interface HealthCheckRequest {
-  /** Empty for the whole server. */
+  /** Service name; empty for the whole server. */
   readonly service: string;
 }
 /** @ignore */

@@ -306,7 +306,7 @@ export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ cod
 export interface MemberChangeRequest {
   /** `flaredb.raft.v1.MemberChangeRequest.region_id`. */
   readonly regionId: number;
-  /** At least 1. */
+  /** Timeout in milliseconds; at least 1. */
   readonly timeoutMs: number;
   /** `flaredb.raft.v1.MemberChangeRequest.add_learner`. */
   readonly addLearner?: Member;
@@ -724,7 +724,7 @@ export const SessionCommand: Codec<SessionCommand> = /* @__PURE__ */ codec(".fla
 
 /** A session, stored in the state machine under the key `session/<index>`. */
 export interface SessionRecord {
-  /** Always 1. */
+  /** Format version; always 1. */
   readonly version: number;
   /** `flaredb.raft.v1.SessionRecord.nonce`. */
   readonly nonce: number;

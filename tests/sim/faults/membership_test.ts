@@ -56,7 +56,7 @@ async function find<T>({ world }: Cluster, probe: () => T | undefined | false): 
   const end = world.steps + STEPS_MAX;
   let found: T | undefined | false;
   await world.run(() => (found = probe()) !== undefined && found !== false || world.steps >= end);
-  return found || assert.fail(`not within ${STEPS_MAX} steps: ${probe}`);
+  return found || assert.fail(`condition not met within ${STEPS_MAX} steps: ${probe}`);
 }
 
 test("a replaced voter keeps running until its vote is no longer needed", async () => {

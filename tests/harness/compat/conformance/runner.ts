@@ -33,7 +33,7 @@ export interface BlockFailure {
 export interface FileResult {
   readonly file: string;
   readonly blocks: number;
-  /** Empty when the file passed. */
+  /** Failed blocks. Empty if the file passed. */
   readonly failures: readonly BlockFailure[];
 }
 
