@@ -59,7 +59,7 @@ test("queued passwords are hashed in LIFO order", async () => {
   const busy = Array.from({ length: CONCURRENT_HASHES_MAX }, (_, at) => check(-at));
   const [first, ...others] = [1, 2, 3, 4, 5].map((number) => check(number));
   await Promise.all([...busy, first, ...others]);
-  // The first queued job starts last, so only jobs that run beside it can finish later.
+  // In LIFO order the first queued hash starts last; only concurrent hashes can finish after it.
   const before = ended.slice(0, ended.indexOf(1)).filter((number) => number > 1).length;
   assert.ok(before > others.length - CONCURRENT_HASHES_MAX, `completion order: ${ended}`);
 });

@@ -141,8 +141,8 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("sim/cluster/replicated_state.ts", [
     [
       "the state machine does not commit session state",
-      "this.updateRows(batch.sessionChanges?.(results) ?? []);",
-      "batch.sessionChanges?.(results) ?? [];",
+      "this.updateRows(sessionChanges?.(results) ?? []);",
+      "sessionChanges?.(results) ?? [];",
     ],
   ]),
 ];
