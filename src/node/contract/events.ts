@@ -148,6 +148,8 @@ export class MemberChangeRequest {
 export type PeerEvent =
   /** Advances the logical clock by one tick. */
   | { readonly type: "tick" }
+  /** The time requested in `PeerEffects.wakeAt` has been reached. */
+  | { readonly type: "wake" }
   /** Messages arrived from other peers. */
   | { readonly type: "messages"; readonly messages: readonly Message[] }
   /** Local callers proposed commands. */
@@ -282,6 +284,11 @@ export interface PeerEffects {
   readonly changed: AppliedMemberChange[];
   /** Failed proposals, reads and membership changes. */
   readonly rejected: RejectedRequest[];
+  /**
+   * Monotonic time in milliseconds at which the driver should send a `wake` event, or `Infinity`.
+   * Never earlier than a time requested before. A late or missing event only delays reads.
+   */
+  wakeAt: number;
   /** Leader, role or term, when one of them changed. */
   leaderState: LeaderState | undefined;
   /**
@@ -305,6 +312,7 @@ export function createPeerEffects(): PeerEffects {
     readable: [],
     changed: [],
     rejected: [],
+    wakeAt: Infinity,
     leaderState: undefined,
     failure: undefined,
     messageErrors: [],

@@ -60,6 +60,8 @@ export class PeerCounters {
   reads = 0;
   /** ReadIndex rounds started. */
   readRounds = 0;
+  /** ReadIndex rounds started while an earlier round was in flight, excluding retries. */
+  readRoundsPipelined = 0;
   /** ReadIndex rounds retried after a timeout or leader change. */
   readRoundsRetried = 0;
   /** Messages received from other peers. */

@@ -213,7 +213,7 @@ export class Peer {
         if (this.#stopped) this.#rejectLate(events[position], effects);
         else this.#handleEvent(events[position], now, effects);
       }
-      if (!this.#stopped) this.#advance(effects);
+      if (!this.#stopped) this.#advance(now, effects);
     } catch (error) {
       this.#fail(error, events.slice(position + 1), effects);
     }
@@ -221,14 +221,14 @@ export class Peer {
   }
 
   /** Submits queued proposals and reads, and collects the core's output as effects. */
-  #advance(effects: PeerEffects): void {
+  #advance(now: number, effects: PeerEffects): void {
     this.#refresh();
     // Delay proposals until the replica has state. Otherwise its first snapshot could cover them,
     // and their results would be lost.
     if (this.lastApplied > 0) this.#submitProposals();
     this.#output.takeReady(effects);
     this.#refresh();
-    this.#beginReads(effects);
+    this.#beginReads(now, effects);
     this.#changes.settleRejected(effects);
     effects.apply = this.#applies.next((change) => {
       this.#commitNotifier.flushAll(effects.messages);
@@ -264,11 +264,11 @@ export class Peer {
   }
 
   /** Starts a ReadIndex round. Runs after incoming confirmations, which end the previous round. */
-  #beginReads(effects: PeerEffects): void {
+  #beginReads(now: number, effects: PeerEffects): void {
     if (this.leader !== NO_PEER) {
-      const confirms = this.#input.hasAcknowledgedLeader;
-      const readIndex = (context: Uint8Array) => this.#core.readIndex(context, confirms);
-      this.#reads.beginRound(this.leader, this.term, readIndex);
+      const context = this.#reads.beginRound(this.leader, this.term, now);
+      if (context !== undefined) this.#core.readIndex(context, this.#input.hasAcknowledgedLeader);
+      effects.wakeAt = this.#reads.nextRoundAt;
     }
     this.#output.takeReady(effects);
     this.#refresh();
@@ -364,6 +364,8 @@ export class Peer {
         return this.#changes.add(event.request, effects);
       case "tick":
         return this.#tick(now, effects);
+      case "wake":
+        return;
       case "messages":
         for (const message of event.messages) {
           if (!this.lacksState || this.#stateRequest.admits(message)) {

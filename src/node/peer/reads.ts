@@ -1,16 +1,18 @@
 /**
- * Batches linearizable reads into ReadIndex rounds (thesis §6.4). One round is in flight at a time,
- * and new reads wait for the next. A confirmed read completes once the local state machine has
- * applied its read index.
+ * Batches linearizable reads into ReadIndex rounds (thesis §6.4). A round confirms every read that
+ * arrived before the round started, including the reads of earlier rounds. A confirmed read
+ * completes once the local state machine has applied its read index.
  *
- * A round is lost silently if there is no leader or its messages are dropped. It is retried,
- * together with newly queued reads, after `ROUND_TICKS` ticks or as soon as the leader or term
- * changes. Late responses to an abandoned round are ignored.
+ * New reads wait until the latest round is confirmed, or for at most `ROUND_INTERVAL_MS`. On a LAN,
+ * one round is therefore in flight at a time. Between distant members, rounds are pipelined.
+ *
+ * A round is lost silently if there is no leader or its messages are dropped. The latest round is
+ * retried after `ROUND_TICKS` ticks, or as soon as the leader or term changes.
  *
  * @module
  */
 
-import type { PeerId, ReadState } from "../../raft/mod.ts";
+import { NO_PEER, type PeerId, type ReadState } from "../../raft/mod.ts";
 import { decodeReadRound, encodeReadRound } from "../common/envelope.ts";
 import {
   CancelledError,
@@ -25,13 +27,25 @@ import type { PeerCounters } from "../contract/status.ts";
 /** Ticks without a response before a ReadIndex round is retried. */
 export const ROUND_TICKS = 3;
 
-/** An in-flight ReadIndex round. */
+/** Minimum time between the start of an unconfirmed round and the start of the next. */
+export const ROUND_INTERVAL_MS = 10;
+
+/** Number of unconfirmed rounds at which pipelining pauses. Retries continue. */
+export const PIPELINE_DEPTH = 32;
+
+/** A started ReadIndex round. */
 interface Round {
   readonly number: number;
-  readonly reads: ReadRequest[];
   readonly leader: PeerId;
   readonly term: number;
+  readonly startedAt: number;
   ticks: number;
+}
+
+/** Reads that the round numbered `round`, or any later round, confirms. */
+interface ReadBatch {
+  readonly round: number;
+  readonly reads: ReadRequest[];
 }
 
 /** A confirmed round waiting for the state machine to reach its read index. */
@@ -46,9 +60,11 @@ export class ReadQueue {
   readonly #limits: CheckedLimits;
   readonly #counters: PeerCounters;
   #waiting: ReadRequest[] = [];
-  #round: Round | undefined;
+  #unconfirmed: ReadBatch[] = [];
   #confirmed: ConfirmedRound[] = [];
-  #roundNumber = 0;
+  #latest: Round = { number: 0, leader: NO_PEER, term: 0, startedAt: 0, ticks: 0 };
+  /** The highest confirmed round number. */
+  #confirmedNumber = 0;
   #count = 0;
   #earliestDeadline = Infinity;
 
@@ -77,38 +93,45 @@ export class ReadQueue {
     this.#waiting.push(read);
   }
 
-  /** Advances the retry timer of the in-flight round. */
+  /** Advances the retry timer of the latest round. */
   tick(): void {
-    if (this.#round !== undefined) this.#round.ticks++;
+    this.#latest.ticks++;
   }
 
-  /** Starts a round for queued reads if none is in flight or the current one appears lost. */
-  beginRound(leader: PeerId, term: number, readIndex: (context: Uint8Array) => void): void {
-    this.#abandonLostRound(leader, term);
-    if (this.#round !== undefined || this.#waiting.length === 0) return;
+  /** Time at which queued reads are due for a pipelined round, or `Infinity` if none is planned. */
+  get nextRoundAt(): number {
+    if (this.#waiting.length === 0 || this.#roundsInFlight >= PIPELINE_DEPTH) return Infinity;
+    return this.#latest.startedAt + ROUND_INTERVAL_MS;
+  }
+
+  get #roundsInFlight(): number {
+    return this.#latest.number - this.#confirmedNumber;
+  }
+
+  /** Starts a round if one is due, and returns the context for its ReadIndex request. */
+  beginRound(leader: PeerId, term: number, now: number): Uint8Array | undefined {
+    if (this.#waiting.length === 0 && this.#unconfirmed.length === 0) return undefined;
+    if (this.#roundsInFlight > 0) {
+      if (appearsLost(this.#latest, leader, term)) this.#counters.readRoundsRetried++;
+      else if (now >= this.nextRoundAt) this.#counters.readRoundsPipelined++;
+      else return undefined;
+    }
     this.#counters.readRounds++;
-    this.#roundNumber++;
-    this.#round = { number: this.#roundNumber, reads: this.#waiting, leader, term, ticks: 0 };
+    const number = this.#latest.number + 1;
+    this.#latest = { number, leader, term, startedAt: now, ticks: 0 };
+    if (this.#waiting.length > 0) this.#unconfirmed.push({ round: number, reads: this.#waiting });
     this.#waiting = [];
-    readIndex(encodeReadRound(this.#epoch, this.#roundNumber));
-  }
-
-  #abandonLostRound(leader: PeerId, term: number): void {
-    const round = this.#round;
-    if (round === undefined) return;
-    if (round.leader === leader && round.term === term && round.ticks < ROUND_TICKS) return;
-    const open = round.reads.filter((read) => !read.settled);
-    this.#waiting = open.concat(this.#waiting);
-    this.#round = undefined;
-    this.#counters.readRoundsRetried++;
+    return encodeReadRound(this.#epoch, number);
   }
 
   /** Records the read index that the core confirmed for a round. */
-  confirm(state: ReadState): void {
-    const round = this.#round;
-    if (round === undefined || decodeReadRound(state.context, this.#epoch) !== round.number) return;
-    this.#round = undefined;
-    this.#confirmed.push({ index: state.index, reads: round.reads });
+  confirm({ index, context }: ReadState): void {
+    const number = decodeReadRound(context, this.#epoch);
+    if (number <= this.#confirmedNumber || number > this.#latest.number) return;
+    this.#confirmedNumber = number;
+    while (this.#unconfirmed.length > 0 && this.#unconfirmed[0].round <= number) {
+      this.#confirmed.push({ index, reads: this.#unconfirmed.shift()!.reads });
+    }
   }
 
   /** Completes confirmed reads whose read index has been applied. */
@@ -163,14 +186,22 @@ export class ReadQueue {
   }
 
   #open(): ReadRequest[] {
-    const confirmed = this.#confirmed.flatMap((round) => round.reads);
-    return [...this.#waiting, ...(this.#round?.reads ?? []), ...confirmed]
-      .filter((read) => !read.settled);
+    const started = [...this.#unconfirmed, ...this.#confirmed].flatMap(({ reads }) => reads);
+    return [...this.#waiting, ...started].filter(isOpen);
   }
 
-  /** Drops finished reads. Those in the in-flight round are dropped when it ends. */
+  /** Drops finished reads from the queue, and batches in which every read has finished. */
   #removeSettled(): void {
-    this.#waiting = this.#waiting.filter((read) => !read.settled);
-    this.#confirmed = this.#confirmed.filter((round) => round.reads.some((read) => !read.settled));
+    this.#waiting = this.#waiting.filter(isOpen);
+    this.#unconfirmed = this.#unconfirmed.filter(({ reads }) => reads.some(isOpen));
+    this.#confirmed = this.#confirmed.filter(({ reads }) => reads.some(isOpen));
   }
+}
+
+function isOpen(read: ReadRequest): boolean {
+  return !read.settled;
+}
+
+function appearsLost(round: Round, leader: PeerId, term: number): boolean {
+  return round.leader !== leader || round.term !== term || round.ticks >= ROUND_TICKS;
 }

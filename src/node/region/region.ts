@@ -84,6 +84,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   #writeBarrier: Promise<void> | undefined;
   /** Resolves when the snapshot that was being written at shutdown has ended. */
   #retentionStopped: Promise<void> | undefined;
+  /** Cancels the pending `wake` event, if there is one. */
+  #cancelWake: (() => void) | undefined;
   #stopped = false;
 
   constructor(deps: RegionDeps) {
@@ -188,7 +190,16 @@ export class Region implements ReceivingRegion, SendingRegion {
     const received = this.#received;
     const effects = this.peer.handle(this.inbox.take(), now);
     if (received !== undefined) this.#settleReceived(received, effects);
+    if (effects.wakeAt !== Infinity) this.#scheduleWake(effects.wakeAt - now);
     return effects;
+  }
+
+  /** Schedules a `wake` event. If one is pending, the peer repeats its request when that fires. */
+  #scheduleWake(delayMs: number): void {
+    this.#cancelWake ??= this.#clock.after(Math.ceil(delayMs), () => {
+      this.#cancelWake = undefined;
+      this.inbox.push({ type: "wake" });
+    });
   }
 
   /** Schedules the install of a received snapshot, or deletes it if the core ignored it. */
@@ -205,6 +216,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Stops the peer. The returned effects reject all pending requests. */
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
+    this.#cancelWake?.();
     this.#retentionStopped = this.retention?.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
     return this.peer.handle([{ type: "stop", cause }, ...requests], now);

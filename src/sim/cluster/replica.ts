@@ -150,8 +150,10 @@ export class Replica {
   /** Adds the peer's counters to the run's coverage. Called when the peer or the run stops. */
   count(): void {
     if (this.peer === undefined) return;
-    const { readRoundsRetried, proposalsRetried, diskStalls } = this.peer.counters;
+    const { readRoundsPipelined, readRoundsRetried, proposalsRetried, diskStalls } =
+      this.peer.counters;
     const { coverage } = this.world;
+    coverage.add("read rounds pipelined", readRoundsPipelined);
     coverage.add("read rounds repeated", readRoundsRetried);
     coverage.add("proposals repeated", proposalsRetried);
     coverage.add("disk stalls", diskStalls);

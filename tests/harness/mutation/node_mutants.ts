@@ -138,21 +138,34 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "accepts the response to an abandoned round",
-      "if (round === undefined || decodeReadRound(state.context, this.#epoch) !== round.number) return;",
-      "if (round === undefined) return;",
+      "takes any response for that of the latest read round",
+      "const number = decodeReadRound(context, this.#epoch);",
+      "const number = this.#latest.number;",
+    ],
+    [
+      "a read round also confirms the next round",
+      "this.#unconfirmed[0].round <= number",
+      "this.#unconfirmed[0].round <= number + 1",
     ],
     [
       "adds new reads to the round in flight",
-      "if (this.#round !== undefined || this.#waiting.length === 0) return;",
-      "if (this.#round !== undefined) this.#round.reads.push(...this.#waiting.splice(0));\n    if (this.#round !== undefined || this.#waiting.length === 0) return;",
+      "else return undefined;",
+      "else return void this.#unconfirmed.at(-1)?.reads.push(...this.#waiting.splice(0));",
     ],
-  ]),
-  ...mutantsOf("node/peer/reads.ts", [
+    [
+      "a pipelined read round reuses the previous number",
+      "const number = this.#latest.number + 1;",
+      "const number = this.#latest.number + (this.#roundsInFlight > 0 && !appearsLost(this.#latest, leader, term) ? 0 : 1);",
+    ],
+    [
+      "a lost read round blocks all later rounds",
+      "this.#unconfirmed[0].round <= number",
+      "this.#unconfirmed[0].round === number",
+    ],
     [
       "never retries a lost read round",
-      "if (round.leader === leader && round.term === term && round.ticks < ROUND_TICKS) return;",
-      "if (round.ticks >= 0) return;",
+      "return round.leader !== leader || round.term !== term || round.ticks >= ROUND_TICKS;",
+      "return false;",
     ],
   ]),
   ...mutantsOf("node/peer/peer.ts", [

@@ -3,6 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type PeerEffects, ReadRequest } from "../../../src/node/mod.ts";
+import { encodeReadRound } from "../../../src/node/common/envelope.ts";
+import { PIPELINE_DEPTH, ROUND_INTERVAL_MS, ROUND_TICKS } from "../../../src/node/peer/reads.ts";
+import { createEntry } from "../../../src/raft/mod.ts";
+import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { ScriptedLeader } from "../support/scripted_leader.ts";
 
 function readEvent() {
@@ -62,4 +66,81 @@ test("a leader starts the next read round as soon as the previous one is confirm
   );
   const last = leader.receive({ type: "heartbeat-response", from: 3, context: heartbeat.context });
   assert.equal(last.readable.length, 1);
+});
+
+/** Returns a follower with `count` rounds in flight, each for one read. */
+function pipeliningFollower(count: number) {
+  const follower = new ScriptedLeader();
+  follower.finish(follower.receive({ type: "heartbeat", from: 2, term: 2 }));
+  const reads = Array.from({ length: count }, () => {
+    const event = readEvent();
+    assert.equal(follower.handle(event).messages.length, 1);
+    follower.now += ROUND_INTERVAL_MS;
+    return event.reads[0];
+  });
+  /** Responds to a round and returns the numbers of the reads that complete, counted from 1. */
+  const confirm = (round: number, epoch = 1): number[] => {
+    const entries = [createEntry({ index: 0, term: 0, command: encodeReadRound(epoch, round) })];
+    return follower.receive({ type: "read-index-response", from: 2, term: 2, index: 2, entries })
+      .readable.map(({ read }) => reads.indexOf(read) + 1);
+  };
+  return { follower, confirm, counters: follower.peer.counters };
+}
+
+test("a response confirms its own and earlier read rounds, but no later round", () => {
+  const { confirm } = pipeliningFollower(4);
+  assert.deepEqual(confirm(1), [1]);
+  assert.deepEqual(confirm(3), [2, 3]);
+  assert.deepEqual([...confirm(2), ...confirm(3)], []);
+  assert.deepEqual(confirm(4), [4]);
+});
+
+test("a response to a round that this process never started confirms nothing", () => {
+  const { confirm } = pipeliningFollower(2);
+  assert.deepEqual([...confirm(3), ...confirm(2, 7)], []);
+  assert.deepEqual(confirm(2), [1, 2]);
+});
+
+test("a read completes when the round trip is longer than the retry timeout", () => {
+  const { follower, confirm, counters } = pipeliningFollower(1);
+  for (let tick = 0; tick < ROUND_TICKS; tick++) follower.handle({ type: "tick" });
+  assert.equal(counters.readRoundsRetried, 1);
+  assert.deepEqual(confirm(1), [1]);
+});
+
+test("a full pipeline starts no read round until one is confirmed or retried", () => {
+  const { follower, confirm, counters } = pipeliningFollower(PIPELINE_DEPTH);
+  const { messages, wakeAt } = follower.handle(readEvent());
+  assert.deepEqual([messages, wakeAt], [[], Infinity]);
+  confirm(1);
+  assert.equal(counters.readRounds, PIPELINE_DEPTH + 1);
+  for (let tick = 0; tick < ROUND_TICKS; tick++) follower.handle({ type: "tick" });
+  assert.equal(counters.readRounds, PIPELINE_DEPTH + 2);
+});
+
+test("on every member, reads behind a slow round share a round that a timer starts", async () => {
+  for (const id of [1, 2, 3]) {
+    await withResource(await TestCluster.open(), async (cluster) => {
+      await cluster.leader();
+      const node = cluster.node(id);
+      await cluster.complete(node.read());
+      const before = node.status().counters.readRounds;
+      const rounds = () => node.status().counters.readRounds - before;
+      cluster.network.setDeliveryPolicy(() => []);
+      const reads = [node.read()];
+      await settle();
+      for (let started = 1; started <= 2; started++) {
+        for (let ms = 0; ms < ROUND_INTERVAL_MS; ms++) {
+          reads.push(node.read());
+          await settle();
+          assert.equal(rounds(), started);
+          cluster.clock.advance(1);
+        }
+        await settle();
+        assert.equal(rounds(), started + 1);
+      }
+      cluster.network.setDeliveryPolicy(() => [0]);
+      await cluster.complete(Promise.all(reads));
+    });
+  }
 });

@@ -25,7 +25,8 @@ export class ScriptedLeader {
     random: () => 0,
     electionTick: ELECTION_TICK,
   });
-  #now = 0;
+  /** Time of the next `handle` call, in milliseconds. Each call adds 1. */
+  now = 0;
 
   constructor() {
     this.finish(this.handle({ type: "campaign" }));
@@ -37,7 +38,7 @@ export class ScriptedLeader {
   }
 
   handle(...events: PeerEvent[]): PeerEffects {
-    const effects = this.peer.handle(events, this.#now++);
+    const effects = this.peer.handle(events, this.now++);
     assert.equal(effects.failure, undefined);
     for (const { write } of effects.appends) void this.storage.append(write);
     return effects;
