@@ -25,6 +25,7 @@ fullTest(
     assert.ok(report.answered > 50, `only ${report.answered} operations completed`);
     assert.ok(report.elections > 1, `only ${report.elections} elections`);
     assert.ok(report.snapshotsToNew > 0, "no snapshots");
+    assert.ok(report.readRoundsPipelined > 0, "no pipelined ReadIndex rounds");
     for (const kind of FAULT_KINDS) assert.ok(report.faults[kind] > 0, `no ${kind}`);
   },
 );

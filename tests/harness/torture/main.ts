@@ -55,6 +55,7 @@ function describe(report: TortureReport): string {
     `  ${report.elections} elections, ${report.appliedIndex} entries applied`,
     `  snapshots: ${report.snapshotsToLagging} to members too far behind, ` +
     `${report.snapshotsToNew} to new members, ${report.snapshotsResumed} resumed after a kill`,
+    `  at least ${report.readRoundsPipelined} pipelined ReadIndex rounds`,
     `  ${report.membersChanged} members changed`,
     `  longest unavailability ${report.longestSilenceMs.toFixed(0)} ms, longest recovery ` +
     `after the faults ${report.longestRecoveryMs.toFixed(0)} ms`,

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { historyToJson } from "../../../src/sim/mod.ts";
 import { TortureCluster } from "./cluster.ts";
 import { storageProblems, untilAllServe, untilEqual, type Wait } from "./convergence.ts";
+import { countDuring } from "./counters.ts";
 import type { FaultKind } from "./faults.ts";
 import { settleMembers } from "./membership.ts";
 import type { KeyOperation } from "./model.ts";
@@ -62,6 +63,8 @@ export interface TortureReport {
   unknown: number;
   failed: number;
   elections: number;
+  /** Lower bound on the ReadIndex rounds that were pipelined during faults. */
+  readRoundsPipelined: number;
   /** Snapshots installed by new members. */
   snapshotsToNew: number;
   /** Snapshots installed by lagging members. */
@@ -146,6 +149,7 @@ class Run {
       unknown: 0,
       failed: 0,
       elections: 0,
+      readRoundsPipelined: 0,
       snapshotsToNew: 0,
       snapshotsToLagging: 0,
       snapshotsResumed: 0,
@@ -208,7 +212,11 @@ class Run {
     let recoveryMs = 0;
     try {
       const start = performance.now();
-      await nemesis.run(seconds * 1000);
+      this.report.readRoundsPipelined += await countDuring(
+        endpoints,
+        "peer.readRoundsPipelined",
+        nemesis.run(seconds * 1000),
+      );
       this.report.faultMs += performance.now() - start;
       this.#note("all faults healed");
       recoveryMs = await untilAllServe(waitFor(cluster));
