@@ -47,8 +47,17 @@ export function machineSeconds(): number {
 
 /** Returns the resident memory of a process, or NaN without /proc. */
 export function residentMib(pid: number): number {
+  return statusMib(pid, /VmRSS:\s+(\d+)/);
+}
+
+/** Returns the peak resident memory of a process since it started, or NaN without /proc. */
+export function peakResidentMib(pid: number): number {
+  return statusMib(pid, /VmHWM:\s+(\d+)/);
+}
+
+function statusMib(pid: number, field: RegExp): number {
   try {
-    const kibibytes = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+    const kibibytes = field.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
     return Number(kibibytes) / 1_024;
   } catch {
     return NaN;

@@ -1,7 +1,7 @@
 /**
- * `deno task bench noisy-clients`: measures how expensive but valid requests affect other clients
- * of a three-process cluster. Reports every ten seconds. Exits with 1 if p99 put latency reaches
- * one second or the term changes.
+ * `deno task bench noisy-clients`: measures how misbehaving clients affect the other clients of a
+ * three-process cluster with authentication enabled. Exits with 1 if a member exits or a criterion
+ * of `violationsOf` fails.
  *
  * @module
  */
@@ -9,47 +9,99 @@
 import { tmpdir } from "node:os";
 import process from "node:process";
 import { Option } from "commander";
+import { EtcdClient } from "../../../src/etcd/mod.ts";
+import { withClient } from "../../../tests/harness/process_cluster.ts";
 import { integer, subset, task } from "../../options.ts";
-import { startCluster } from "../cluster/cluster.ts";
+import { type Cluster, startCluster } from "../cluster/cluster.ts";
+import { peakResidentMib, residentMib } from "../cluster/measurements.ts";
 import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
 import { findSystems } from "../cluster/systems.ts";
 import { NOISES, startNoise } from "./noise.ts";
-import { fill, type Observation, observe } from "./observe.ts";
+import { holdLock, observe } from "./observe.ts";
+import { describeLatencies, describeReport, type Report, violationsOf } from "./report.ts";
+import { BULK_PREFIX, enableAuth, fill, ROOT } from "./setup.ts";
 
-function describe({ second, puts, failed, p50, p99, longest, term, memoryMib }: Observation) {
-  return `${String(second).padStart(4)} s: ${puts} puts, ${failed} failed, ` +
-    `p50 ${p50.toFixed(0)} ms, p99 ${p99.toFixed(0)} ms, longest ${longest.toFixed(0)} ms; ` +
-    `term ${term}; RSS ${memoryMib.map((mib) => mib.toFixed(0)).join(", ")} MiB`;
+const CALM_SECONDS_MAX = 30;
+const PATIENT = { deadlineMs: 60_000 };
+
+interface RunOptions {
+  readonly seconds: number;
+  readonly keys: number;
+  readonly bulkKeys: number;
+  readonly only: readonly string[];
+}
+
+async function highestTerm(clients: readonly EtcdClient[]): Promise<number> {
+  const statuses = await Promise.all(clients.map((client) => client.status(PATIENT)));
+  return Math.max(...statuses.map(({ raftTerm }) => raftTerm));
+}
+
+/** Preloads the cluster, then observes it without noise and with noise. */
+async function measure({ endpoints, members }: Cluster, options: RunOptions): Promise<Report> {
+  const { seconds, keys, bulkKeys, only: names } = options;
+  await withClient(endpoints, async (client) => {
+    await fill(client, "key-", keys, 2_048);
+    if (names.includes("deletions")) await fill(client, BULK_PREFIX, bulkKeys);
+    await enableAuth(client);
+  }, PATIENT);
+  const clients = endpoints.map((endpoint) =>
+    new EtcdClient({ endpoints: [endpoint], credentials: ROOT })
+  );
+  let noise: ReturnType<typeof startNoise> | undefined;
+  try {
+    // Wait until every member has applied the preload.
+    await Promise.all(clients.map((client) => client.get("key-0", PATIENT)));
+    const firstTerm = await highestTerm(clients);
+    const releases = await Promise.all(clients.map((client, at) => holdLock(client, `lock-${at}`)));
+    const calm = await observe(clients, Math.min(seconds, CALM_SECONDS_MAX));
+    const { child, outcomes } = noise = startNoise({ endpoints, names, bulkKeys });
+    const noisy = await observe(clients, seconds, (second, recent) => {
+      members.checkRunning();
+      const rss = members.pids.map(residentMib).map(Math.round).join(", ");
+      console.log(`${String(second).padStart(4)} s: ${describeLatencies(recent)}; RSS ${rss} MiB`);
+    });
+    const exit = child.exitCode ?? child.signalCode;
+    if (exit !== null) throw new Error(`the noisy clients exited early with ${exit}`);
+    child.kill();
+    members.checkRunning();
+    const lost = await Promise.all(releases.map((release) => release()));
+    return {
+      calm,
+      noisy,
+      outcomes,
+      elections: await highestTerm(clients) - firstTerm,
+      locksLost: lost.filter(Boolean).length,
+      peakMib: members.pids.map(peakResidentMib),
+      boundMib: 1112,
+    };
+  } finally {
+    noise?.child.kill();
+    for (const client of clients) client.close();
+  }
 }
 
 async function main(): Promise<void> {
   const names = Object.keys(NOISES);
   const parseNames = (text: string) => text === "none" ? [] : subset(names)(text);
-  const { seconds, runtime, keys, only } = task("bench noisy-clients")
-    .option("--seconds <n>", "duration", integer(1), 300)
+  const { seconds, runtime, keys, bulkKeys, only } = task("bench noisy-clients")
+    .option("--seconds <n>", "duration of the noise", integer(1), 300)
     .addOption(
       new Option("--runtime <name>", "member runtime").choices(RUNTIME_NAMES).default("node"),
     )
     .option("--keys <n>", "preloaded keys of 2 KiB", integer(1), 8000)
+    .option("--bulk-keys <n>", "keys per mass deletion", integer(1), 300_000)
     .option("--only <list>", "noisy clients to run, or `none`", parseNames, names)
     .parse().opts();
   const [system] = findSystems({ runtimes: [runtime], runtimeFlags: [], etcd: "never" });
   if (system === undefined) throw new Error(`runtime ${runtime} is not available`);
   const cluster = await startCluster(system, tmpdir());
   console.log(`${system.name}: ${keys} keys; ${only.join(", ") || "no noise"}`);
-  let noise: ReturnType<typeof startNoise> | undefined;
   try {
-    await fill(cluster.endpoints, keys);
-    noise = startNoise(cluster.endpoints, only);
-    const report = (observation: Observation) => console.log(describe(observation));
-    const { first, all } = await observe(cluster, seconds, report);
-    console.log(`total: ${describe(all).trim()}`);
-    if (all.term !== first.term) throw new Error(`the term rose from ${first.term} to ${all.term}`);
-    if (!(all.p99 < 1_000)) {
-      throw new Error(`p99 put latency is ${all.p99.toFixed(0)} ms; it must be below 1000 ms`);
-    }
+    const report = await measure(cluster, { seconds, keys, bulkKeys, only });
+    console.log(describeReport(report));
+    const violations = violationsOf(report);
+    if (violations.length > 0) throw new Error(violations.join("\nfailed: "));
   } finally {
-    noise?.kill();
     await cluster.stop();
   }
 }
