@@ -4,8 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOISES } from "../../scripts/bench/noisy_clients/noise.ts";
 import { holdLock } from "../../scripts/bench/noisy_clients/observe.ts";
-import { type Report, violationsOf } from "../../scripts/bench/noisy_clients/report.ts";
+import {
+  documentedMib,
+  type Report,
+  violationsOf,
+} from "../../scripts/bench/noisy_clients/report.ts";
 import { BULK_PREFIX, enableAuth, fill, ROOT } from "../../scripts/bench/noisy_clients/setup.ts";
+import { readSource } from "../../scripts/project_files.ts";
 import { EtcdError } from "../../src/etcd/mod.ts";
 import { withServer } from "../etcd/support.ts";
 import { withClient } from "../harness/process_cluster.ts";
@@ -76,6 +81,11 @@ test("holdLock() reports a lock whose key is gone", () =>
     await client.delete("lock", { prefix: true });
     assert.equal(await release(), true);
   }));
+
+test("documentedMib() sums the tuning guide's memory list", () => {
+  assert.equal(documentedMib("- 1,000 MiB for clients\n- 8 MiB for each slow peer\n"), 1_016);
+  assert.ok(documentedMib(readSource("docs/operations/tuning.md")) > 0);
+});
 
 test("violationsOf() reports each failed criterion", () => {
   assert.deepEqual(violationsOf(PASSED), []);

@@ -12,13 +12,20 @@ import { Option } from "commander";
 import { EtcdClient } from "../../../src/etcd/mod.ts";
 import { withClient } from "../../../tests/harness/process_cluster.ts";
 import { integer, subset, task } from "../../options.ts";
+import { readSource } from "../../project_files.ts";
 import { type Cluster, startCluster } from "../cluster/cluster.ts";
 import { peakResidentMib, residentMib } from "../cluster/measurements.ts";
 import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
 import { findSystems } from "../cluster/systems.ts";
 import { NOISES, startNoise } from "./noise.ts";
 import { holdLock, observe } from "./observe.ts";
-import { describeLatencies, describeReport, type Report, violationsOf } from "./report.ts";
+import {
+  describeLatencies,
+  describeReport,
+  documentedMib,
+  type Report,
+  violationsOf,
+} from "./report.ts";
 import { BULK_PREFIX, enableAuth, fill, ROOT } from "./setup.ts";
 
 const CALM_SECONDS_MAX = 30;
@@ -39,6 +46,8 @@ async function highestTerm(clients: readonly EtcdClient[]): Promise<number> {
 /** Preloads the cluster, then observes it without noise and with noise. */
 async function measure({ endpoints, members }: Cluster, options: RunOptions): Promise<Report> {
   const { seconds, keys, bulkKeys, only: names } = options;
+  const runtimeMib = Math.round(Math.min(...members.pids.map(residentMib)));
+  const boundMib = runtimeMib + documentedMib(readSource("docs/operations/tuning.md"));
   await withClient(endpoints, async (client) => {
     await fill(client, "key-", keys, 2_048);
     if (names.includes("deletions")) await fill(client, BULK_PREFIX, bulkKeys);
@@ -72,7 +81,7 @@ async function measure({ endpoints, members }: Cluster, options: RunOptions): Pr
       elections: await highestTerm(clients) - firstTerm,
       locksLost: lost.filter(Boolean).length,
       peakMib: members.pids.map(peakResidentMib),
-      boundMib: 1112,
+      boundMib,
     };
   } finally {
     noise?.child.kill();

@@ -26,8 +26,20 @@ export interface Report {
   readonly locksLost: number;
   /** Peak RSS of each member. */
   readonly peakMib: readonly number[];
+  /** RSS of an idle, empty member plus the documented memory use. */
   readonly boundMib: number;
   readonly outcomes: Outcomes;
+}
+
+/** Sums the memory list of the tuning guide for a member with two peers. Excludes the runtime. */
+export function documentedMib(guide: string): number {
+  const items = [...guide.matchAll(/^- ([\d,]+) MiB (.*)$/gm)];
+  if (items.length === 0) throw new Error('the tuning guide has no "- N MiB" list of memory use');
+  return items.reduce(
+    (total, [, mib, use]) =>
+      total + Number(mib.replaceAll(",", "")) * (/each.*peer/.test(use) ? 2 : 1),
+    0,
+  );
 }
 
 /** Formats request statistics on one line. */
