@@ -7,6 +7,7 @@ import { encodeReadRound } from "../../../src/node/common/envelope.ts";
 import { PIPELINE_DEPTH, ROUND_INTERVAL_MS, ROUND_TICKS } from "../../../src/node/peer/reads.ts";
 import { createEntry } from "../../../src/raft/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
+import { command } from "../support/machines.ts";
 import { ScriptedLeader } from "../support/scripted_leader.ts";
 
 function readEvent() {
@@ -142,5 +143,51 @@ test("on every member, reads behind a slow round share a round that a timer star
       cluster.network.setDeliveryPolicy(() => [0]);
       await cluster.complete(Promise.all(reads));
     });
+  }
+});
+
+/**
+ * Issues a read on each member every virtual millisecond, with concurrent writes. Returns each
+ * member's longest read and the number of reads per round.
+ */
+async function measureReads(roundTripMs: number) {
+  const results: { longestMs: number; readsPerRound: number }[] = [];
+  await withResource(await TestCluster.open(), async (cluster) => {
+    const { clock } = cluster;
+    const leader = cluster.node(await cluster.leader());
+    await cluster.ticks(2);
+    cluster.delayMs = roundTripMs / 2;
+    const members = [...cluster.nodes.values()].map((node) => ({ node, times: [] as number[] }));
+    const count = 160;
+    for (let ms = 0; ms < count + 3 * roundTripMs; ms++) {
+      const start = clock.now();
+      if (ms < count) {
+        if (ms % 25 === 0) void leader.propose(command("write"));
+        for (const { node, times } of members) {
+          void node.read().then(() => times.push(clock.now() - start));
+        }
+      }
+      await settle(8);
+      clock.advance(1);
+    }
+    for (const { node, times } of members) {
+      assert.equal(times.length, count);
+      const readsPerRound = count / node.status().counters.readRounds;
+      results.push({ longestMs: Math.max(...times), readsPerRound });
+    }
+  });
+  return results;
+}
+
+test("at 80 ms between members, concurrent reads take one round trip on every member", async () => {
+  for (const { longestMs, readsPerRound } of await measureReads(80)) {
+    assert.ok(longestMs >= 80 && longestMs <= 90, `${longestMs} ms`);
+    assert.ok(readsPerRound > 9, `${readsPerRound} reads per round`);
+  }
+});
+
+test("at 4 ms between members, all reads of one round trip share a round", async () => {
+  for (const { readsPerRound } of await measureReads(4)) {
+    assert.ok(readsPerRound > 3.8, `${readsPerRound} reads per round`);
   }
 });

@@ -132,6 +132,8 @@ export class TestCluster implements AsyncDisposable {
   readonly network = new MemoryNetwork();
   /** Batches that nodes handed to their transports. */
   batches: { from: number; to: number; batch: readonly RegionMessage[] }[] = [];
+  /** One-way message delay on the manual clock. */
+  delayMs = 0;
   readonly logger = new RecordingLogger();
   /** Running nodes by ID. */
   readonly nodes = new Map<number, Node>();
@@ -293,7 +295,8 @@ export class TestCluster implements AsyncDisposable {
     const send = transport.send.bind(transport);
     transport.send = (to, batch) => {
       this.batches.push({ from: nodeId, to, batch });
-      send(to, batch);
+      if (this.delayMs === 0) send(to, batch);
+      else this.clock.after(this.delayMs, () => send(to, batch));
     };
     return transport;
   }
