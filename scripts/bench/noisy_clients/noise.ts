@@ -89,7 +89,10 @@ export const NOISES: Readonly<Record<string, Noise>> = {
   abandoned: (context) => leaveUnread(context, [rangeCall(pb.KVService.Range)]),
   unread: (context) => {
     const method = pb.KVService.RangeStream;
-    return leaveUnread(context, [rangeCall(method), rangeCall(method, byValue)]);
+    return leaveUnread(context, [
+      rangeCall(method),
+      rangeCall(method, { sortTarget: SortTarget.value }),
+    ]);
   },
   // Half of the watchers replay the whole history, and half wait for new events.
   frozen: (context) => leaveUnread(context, [watchCall("\0", 1), watchCall("\0", 0)]),

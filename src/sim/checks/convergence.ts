@@ -43,13 +43,21 @@ export async function converge(
   }
 }
 
-/** Checks that every member serves a linearizable read. */
+/** Checks that every member serves a linearizable read, even if a ReadIndex request is lost. */
 async function serveReads(cluster: Cluster, region: SimRegion, end: number): Promise<void> {
-  for (const replica of membersOf(region)) {
-    let read = cluster.probe(region, replica);
+  const members = membersOf(region);
+  const leader = members.find(({ peer }) => peer!.state === "leader")!;
+  const follower = members.find((replica) => replica !== leader);
+  if (follower !== undefined && cluster.world.environment.lossPerMille > 0) {
+    let requests = 0;
+    cluster.network.link(follower.nodeId, leader.nodeId).allows = ({ type }) =>
+      type !== "read-index" || requests++ > 0;
+  }
+  for (const replica of members) {
+    let read = cluster.probe(region, replica, Infinity);
     await waitFor(cluster, end, () => {
       // The pending-read limit may stay exhausted until earlier client reads time out.
-      if (read.isRejected) read = cluster.probe(region, replica);
+      if (read.isRejected) read = cluster.probe(region, replica, Infinity);
       return read.isServed ? undefined : `${replica.name} does not serve reads`;
     });
   }

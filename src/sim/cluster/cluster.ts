@@ -128,9 +128,9 @@ export class Cluster implements HostHandler, NetworkHandler {
   }
 
   /** Issues a linearizable read that is not recorded in the client history. */
-  probe(region: SimRegion, replica: Replica): ProbeRead {
+  probe(region: SimRegion, replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
     const host = this.hostOf(replica);
-    const deadline = host.clock.nowMs + PROBE_TIMEOUT_MS;
+    const deadline = host.clock.nowMs + timeoutMs;
     const probe = new ProbeRead(replica, region.oracle.commitIndex, deadline);
     host.read(region.regionId, probe.request);
     return probe;
