@@ -19,8 +19,11 @@ import {
   recordChecksum,
 } from "../sqlite/row_checksum.ts";
 
-/** Rows per query. Kept small because values can be large. */
+/** Maximum rows per query. */
 const PAGE_ROWS = 64;
+
+/** Total key and value size at which a query ends. */
+const PAGE_BYTES = 1024 * 1024;
 
 const NUMBERS = ["integer", "integer", "integer", "integer", "integer", "integer"] as const;
 
@@ -50,9 +53,8 @@ export async function hashVersions(
   const numbers = new Float64Array(PAGE_ROWS * ROW_NUMBERS);
   let [hash, last, sliceEnd] = [0, 0, clock.now() + SLICE_MS];
   for (;;) {
-    const rows = page.all(last);
-    let count = 0;
-    for (const row of rows) {
+    let [count, pageBytes] = [0, 0];
+    for (const row of page.iterate(last)) {
       const [sequence, revision, createRevision, version, checksum, valid, ...bytes] = row;
       const [key, lease, value] = bytes;
       if (valid !== 1 || historyChecksum(keyChecksum(key), revision, lease, value) !== checksum) {
@@ -61,9 +63,11 @@ export async function hashVersions(
       if (revision > revisionMax) break;
       numbers.set([revision, createRevision, version, checksum], count++ * ROW_NUMBERS);
       last = sequence;
+      pageBytes += key.length + value.length;
+      if (pageBytes >= PAGE_BYTES) break;
     }
     hash = crc32(new Uint8Array(numbers.buffer, 0, count * ROW_NUMBERS * 8), hash);
-    if (count < PAGE_ROWS) return hash;
+    if (count < PAGE_ROWS && pageBytes < PAGE_BYTES) return hash;
     if (clock.now() < sliceEnd) continue;
     await new Promise<void>((resolve) => void clock.after(0, resolve));
     sliceEnd = clock.now() + SLICE_MS;

@@ -168,6 +168,19 @@ test("pages that end early at long keys lose no key and leave no query open", ()
     assert.equal(view.range(rangeRequest(ALL)).count, 0);
   }));
 
+test("a hash covers the versions after a page that ends early at a large value", async () => {
+  const hashWith = (last: string) =>
+    withStore(async (store) => {
+      await apply(
+        store,
+        [new Uint8Array(1024 * 1024), bytes(last)].flatMap((value) => putsOf([ALL.key], { value }))
+          .map(encode),
+      );
+      return await store.as(MEMBER).hash();
+    });
+  assert.notEqual(await hashWith("1"), await hashWith("2"));
+});
+
 test("kept values and early commits count towards the next checkpoint", async () => {
   for (const command of [keeping[0], deletion].map(encode)) {
     await withStore(async (store) => {
