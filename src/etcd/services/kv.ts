@@ -16,6 +16,7 @@ import {
   isPlainRange,
   isReadOnly,
   KvAccessError,
+  type KvOutcome,
   KvReadError,
   type KvResult,
   type PutRequest,
@@ -30,7 +31,7 @@ import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
 import { knowsLeader } from "../member/leader_lookup.ts";
-import { measureRange } from "./large_range.ts";
+import { type LargeResponse, measureDeletion, measureRange } from "./large_range.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../api/messages.ts";
 import { Quota } from "../member/quota.ts";
@@ -91,8 +92,8 @@ export class EtcdHandlers {
       const view = store.as(this.authenticator.of(call));
       const onResult: Respond<Encoded> = isSingle ? respond : (error, encoded) => {
         const isTooLong = error === EtcdStatus.responseTooLarge;
-        if (isTooLong && isPlainRange(request)) this.#readLarge(request, view, call, respond);
-        else respond(error, encoded);
+        if (!isTooLong || !isPlainRange(request)) return respond(error, encoded);
+        this.#readLarge(measureRange(request, view, () => this.header()), call, respond);
       };
       this.#read(view.readRange(request, responseBytesMax), isSingle, call, onResult);
     };
@@ -102,13 +103,11 @@ export class EtcdHandlers {
 
   /** Sends a range that is too large for memory in chunks, if the transport supports that. */
   #readLarge(
-    request: RangeRequest,
-    store: StoreView,
+    reading: IncrementalRead<LargeResponse>,
     call: Call,
     respond: Respond<Encoded>,
   ): void {
     if (call.sendChunks === undefined) return respond(EtcdStatus.responseTooLarge);
-    const reading = measureRange(request, store, () => this.header());
     this.reads.read(reading, call, call.deadline, false, (error, response) => {
       if (error !== null) return respond(this.statusOf(error));
       // A gRPC message has a 32-bit length prefix.
@@ -301,7 +300,7 @@ export class EtcdHandlers {
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
   ): void {
-    const { node, store, responseBytesMax } = this.#options;
+    const { node, store } = this.#options;
     const caller = this.authenticator.of(call);
     const called = withCaller(command, caller);
     const propose = (deadlineMs: number) =>
@@ -310,16 +309,34 @@ export class EtcdHandlers {
         () => node.propose(called, { deadlineMs, session }),
       );
     (isCostly(write) ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
-      ({ term, result }) => {
-        const isSingle = result.kind !== "txn" && result.kind !== "delete-range";
-        const reading = store.as(caller).readResult(result, responseBytesMax);
-        this.#read(reading, isSingle, call, respond, term);
-      },
+      ({ term, result }) => this.#readOutcome(result, term, store.as(caller), call, respond),
       (error) => {
         if (!(error instanceof CallRejection)) this.proposalsFailed++;
         respond(this.statusOf(error));
       },
     );
+  }
+
+  /** Responds to an applied write. Deleted pairs that do not fit in memory are streamed. */
+  #readOutcome(
+    outcome: KvOutcome,
+    term: number,
+    view: StoreView,
+    call: Call,
+    respond: Respond<Encoded>,
+  ): void {
+    const reading = view.readResult(outcome, this.#options.responseBytesMax);
+    if (outcome.kind !== "delete-range") {
+      return this.#read(reading, outcome.kind !== "txn", call, respond, term);
+    }
+    const { previous, revision, deleted } = outcome;
+    this.#read(reading, false, call, (error, encoded) => {
+      if (error === null || previous === undefined) return respond(error, encoded);
+      const range = { ...previous.request, revision: previous.base };
+      const large = measureDeletion(range, view, { header: this.header(term, revision), deleted });
+      // If streaming fails too, keep the first status, which accounts for the applied write.
+      this.#readLarge(large, call, (failure, rest) => respond(failure && error, rest));
+    }, term);
   }
 
   /** Proposes a costly write once a slot is free, unless its call has ended by then. */

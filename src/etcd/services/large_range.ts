@@ -1,6 +1,6 @@
 /**
- * `KV.Range` responses that are too large for memory. gRPC sends a message's length first, so the
- * range is read twice at the same revision: once to measure it, and once while sending it.
+ * `KV.Range` and `KV.DeleteRange` responses that are too large for memory. gRPC sends a message's
+ * length first, so the range is read twice at the same revision: to measure it, and to send it.
  *
  * @module
  */
@@ -35,18 +35,42 @@ export function* measureRange(
 ): IncrementalRead<LargeResponse> {
   const header = currentHeader();
   const pinned = { ...request, revision: request.revision || header.revision };
-  let bytes = 0;
+  let bytes: number;
   try {
-    for (const part of encodedParts(pinned, store, header)) {
-      bytes += part.length;
-      yield;
-    }
+    bytes = yield* totalBytes(encodedParts(pinned, store, header));
   } catch (error) {
     const isCompacted = error instanceof KvReadError && error.code === "KV_COMPACTED";
     // If a compaction interrupts a read of the latest revision, the client can retry.
     throw isCompacted && request.revision === 0 ? new KvReadError("KV_READ_INTERRUPTED") : error;
   }
   return { bytes, parts: encodedParts(pinned, store, header) };
+}
+
+/**
+ * Measures the response to a deletion with `prev_kv` and returns it as a lazily generated response.
+ *
+ * @param previous the deleted range at the revision before the deletion.
+ */
+export function* measureDeletion(
+  previous: RangeRequest,
+  store: StoreView,
+  summary: { header: ResponseHeader; deleted: number },
+): IncrementalRead<LargeResponse> {
+  function* parts(): Generator<Uint8Array> {
+    const chunks = store.rangeChunks(previous);
+    while (!chunks.isDone) yield pb.DeleteRangeResponse.encode({ prevKvs: chunks.next(Infinity) });
+    yield pb.DeleteRangeResponse.encode(summary);
+  }
+  return { bytes: yield* totalBytes(parts()), parts: parts() };
+}
+
+function* totalBytes(parts: Iterable<Uint8Array>): IncrementalRead<number> {
+  let bytes = 0;
+  for (const part of parts) {
+    bytes += part.length;
+    yield;
+  }
+  return bytes;
 }
 
 function* encodedParts(

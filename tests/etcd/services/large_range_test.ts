@@ -51,6 +51,17 @@ test("a large range returns a single revision despite concurrent writes", () =>
     assert.ok(kvs.reduce((sum, { value }) => sum + value.length, 0) > 3_000_000);
   }));
 
+test("a large deletion returns all previous pairs", () =>
+  withKeys(async ({ client }) => {
+    const { kvs, header: before } = await client.range(keys());
+    const { prevKvs, deleted, header } = await client.delete("key-", {
+      prefix: true,
+      prevKv: true,
+    });
+    assert.deepEqual([deleted, header.revision], [KEYS, before.revision + 1]);
+    assert.deepEqual(prevKvs, kvs);
+  }));
+
 test("a large range honors its limit and counts the remaining keys", () =>
   withKeys(async ({ client }) => {
     const { kvs, count, more } = await client.range(keys({ limit: 50 }));
