@@ -48,6 +48,7 @@ const MODULES = {
     ],
   },
   embed: { imports: ["raft", "storage", "tls", "transport", "node"], portable: true },
+  sqlite: { imports: ["raft", "base", "node"] },
   sim: {
     imports: ["raft", "proto", "wire", "storage", "transport", "node"],
     packages: ["tinyqueue"],

@@ -134,7 +134,7 @@ const abandoned: DatabaseSync[] = [];
  * Closes a connection without a checkpoint, by letting a read-only connection close last. If that
  * fails, the connection stays open until the process exits.
  */
-function closeBeforeReader(connection: DatabaseSync, path: string | URL): void {
+export function closeBeforeReader(connection: DatabaseSync, path: string | URL): void {
   let reader: DatabaseSync | undefined;
   try {
     reader = new DatabaseSync(path, { readOnly: true });
@@ -243,7 +243,7 @@ function prepare(connection: DatabaseSync, sql: string): Statement {
 }
 
 /** An empty view of a non-empty buffer. Node 22 binds a view of an empty buffer as NULL. */
-const EMPTY_BLOB = new Uint8Array(1).subarray(0, 0);
+export const EMPTY_BLOB: Uint8Array = new Uint8Array(1).subarray(0, 0);
 
 function bindable(parameters: SqlParameter[]): SqlParameter[] {
   for (let at = 0; at < parameters.length; at++) {

@@ -78,9 +78,10 @@ export interface OpenOptions<Command = Uint8Array, Result = unknown> extends Ope
 }
 
 /** Options for `open` with a state machine that persists its own state. */
-export interface OpenDurableOptions<Result = unknown> extends OpenNodeOptions {
+export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
+  extends OpenNodeOptions {
   /** The state machine to replicate. */
-  readonly machine: DurableStateMachine<Result>;
+  readonly machine: DurableStateMachine<Result, Command>;
 }
 
 /**
@@ -118,9 +119,9 @@ export function open<Command = Uint8Array, Result = unknown>(
   options: OpenOptions<Command, Result>,
 ): Promise<Node<Command, Result>>;
 /** Opens one node of a cluster whose state machine persists its own state. */
-export function open<Result>(
-  options: OpenDurableOptions<Result>,
-): Promise<Node<Uint8Array, Result>>;
+export function open<Result, Command = Uint8Array>(
+  options: OpenDurableOptions<Result, Command>,
+): Promise<Node<Command, Result>>;
 export async function open(
   options: OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
     readonly machine: RegionOptions["stateMachine"];

@@ -33,6 +33,7 @@ export * from "./contract/clock.ts";
 export type { CompactionOptions } from "./log_compaction/policy.ts";
 export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
+export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
 export { restoredBootstrap, soleBootstrap } from "./bootstrap/codec.ts";

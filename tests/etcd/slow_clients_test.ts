@@ -31,7 +31,12 @@ class Fixture {
     const { store } = this.served;
     const commands = Array.from({ length: count }, (_, i) => {
       const request = putRequest({ key: Buffer.from(`k${1e4 + i}`), value: Buffer.alloc(bytes) });
-      return { index: store.lastApplied() + 1 + i, term: 3, bytes: encodeCommand("put", request) };
+      return {
+        index: store.lastApplied() + 1 + i,
+        term: 3,
+        timeMs: 0,
+        bytes: encodeCommand("put", request),
+      };
     });
     await store.apply({ commands, lastApplied: commands.at(-1)!.index });
   }

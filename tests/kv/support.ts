@@ -60,7 +60,12 @@ export function withStore<T>(
 export function applyAll(store: KvStore, ...commands: Uint8Array[]): KvResult[] {
   const before = store.lastApplied();
   const results = store.apply({
-    commands: commands.map((command, i) => ({ index: before + 1 + i, term: 1, bytes: command })),
+    commands: commands.map((command, i) => ({
+      index: before + 1 + i,
+      term: 1,
+      timeMs: 0,
+      bytes: command,
+    })),
     lastApplied: before + Math.max(commands.length, 1),
   });
   if (!Array.isArray(results)) {

@@ -247,6 +247,7 @@ async function measureCheckpoint(directory: string, mib: number): Promise<void> 
       return {
         index: puts,
         term: 1,
+        timeMs: 0,
         bytes: encodeCommand("put", putRequest({ key, value })),
       };
     });

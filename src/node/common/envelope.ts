@@ -2,7 +2,7 @@
  * Envelopes stored in the Raft core's opaque `context` fields: a proposal ID for a log entry, and a
  * round ID for a ReadIndex request. Both start with a version byte.
  *
- * Entry context, version 1 (27 bytes, little-endian):
+ * Entry context, version 1 (33 bytes, little-endian):
  *
  * | bytes | field | meaning |
  * |---|---|---|
@@ -11,6 +11,7 @@
  * | 8-13 | epoch | random for each start of that peer, so IDs are never reused |
  * | 14-19 | sequence | proposal counter within the epoch, from 1 |
  * | 20-26 | term | term of the leader that the proposal was sent to |
+ * | 27-32 | time | Unix milliseconds, set by the leader when it appends the entry |
  *
  * The term binds a proposal to one leader, which appends it at most once and only in that term (see
  * `../peer/forwarded_proposals.ts`).
@@ -46,7 +47,9 @@ const MUST_UNDERSTAND = 0x80;
 const SESSION_VERSION = 128;
 
 /** Size of a version 1 entry context, which is also the prefix of version 128. */
-const PROPOSAL_BYTES = 27;
+const PROPOSAL_BYTES = 33;
+const TIME_OFFSET = 27;
+const TIME_MS_MAX = 2 ** 48 - 1;
 const READ_BYTES = 13;
 
 /**
@@ -75,15 +78,30 @@ export function encodeProposalId(
  * Decodes the proposal ID of an entry context. Returns undefined if absent or of unknown version.
  */
 export function decodeProposalId(context: Uint8Array | undefined): ProposalId | undefined {
-  if (context === undefined || context.length < PROPOSAL_BYTES) return undefined;
-  const isPlain = context[0] === VERSION && context.length === PROPOSAL_BYTES;
-  if (!isPlain && context[0] !== SESSION_VERSION) return undefined;
+  if (!isProposal(context)) return undefined;
   return {
     origin: read56(context, 1),
     epoch: read48(context, 8),
     sequence: read48(context, 14),
     term: read56(context, 20),
   };
+}
+
+function isProposal(context: Uint8Array | undefined): context is Uint8Array {
+  if (context === undefined || context.length < PROPOSAL_BYTES) return false;
+  const isPlain = context[0] === VERSION && context.length === PROPOSAL_BYTES;
+  return isPlain || context[0] === SESSION_VERSION;
+}
+
+/** Sets the time of an entry context in place. Ignores a context without a proposal ID. */
+export function setTime(context: Uint8Array | undefined, timeMs: number): void {
+  if (!isProposal(context)) return;
+  write48(context, TIME_OFFSET, Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX));
+}
+
+/** Returns the time of an entry context, or 0 if it has none. */
+export function timeOf(context: Uint8Array | undefined): number {
+  return isProposal(context) ? read48(context, TIME_OFFSET) : 0;
 }
 
 /**

@@ -6,10 +6,15 @@
 
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 
-/** A monotonic clock with timers. Unrelated to wall-clock time. */
+/** A monotonic clock with timers. */
 export interface Clock {
   /** Returns milliseconds since an arbitrary fixed point, possibly fractional. */
   now(): number;
+  /**
+   * Returns milliseconds since the Unix epoch. Used only for `LogCommand.timeMs`, and may jump.
+   * @default `now`
+   */
+  wallMs?(): number;
   /**
    * Calls `run` about every `intervalMs` and returns a cancel function. Missed calls are skipped: a
    * burst of ticks after a process pause would trigger a spurious election.
@@ -25,6 +30,7 @@ export interface Clock {
 /** The system clock: `performance.now`, `setInterval`, `setTimeout` and `setImmediate`. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => performance.now(),
+  wallMs: () => Date.now(),
   every(intervalMs, run) {
     const timer = setInterval(run, intervalMs);
     return () => clearInterval(timer);

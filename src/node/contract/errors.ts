@@ -113,9 +113,9 @@ export class StoppedError extends RequestError {
 }
 
 /**
- * The state machine's `apply` threw for this command, as it does on every member. Changes made
- * before the exception are not rolled back. `cause` is the exception, if this member applied the
- * command.
+ * The state machine's `apply` threw for this command, as it does on every member. A
+ * `SqliteMachine` rolls the command back; an in-memory state machine keeps its partial changes.
+ * `cause` is the exception, if this member applied the command.
  */
 export class ApplyError extends RequestError {
   /** Creates an error with code `APPLY`. */

@@ -57,6 +57,11 @@ export interface PeerOptions {
    * @default () => false
    */
   readonly isWatched?: () => boolean;
+  /**
+   * Returns the time that this peer, as leader, records in entries, in Unix milliseconds.
+   * @default () => 0
+   */
+  readonly wallMs?: () => number;
   /** Backpressure and batching limits. */
   readonly limits?: PeerLimits;
   /**

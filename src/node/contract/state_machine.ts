@@ -15,6 +15,12 @@ export interface LogCommand {
   readonly index: number;
   /** Term of the command's log entry. */
   readonly term: number;
+  /**
+   * The leader's clock when it appended the command, in milliseconds since the Unix epoch. Equal on
+   * all members and on every replay, and never less than the previous command's. A durable state
+   * machine must implement `lastTimeMs` for the latter.
+   */
+  readonly timeMs: number;
   /** The bytes that were proposed. */
   readonly bytes: Uint8Array;
   /** Encoded client session operation. For use by the node only. */
@@ -110,8 +116,9 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> {
  * one.
  *
  * @typeParam Result Result of a command, returned to the proposer.
+ * @typeParam Command Value type of `commandCodec`.
  */
-export interface DurableStateMachine<Result = unknown> {
+export interface DurableStateMachine<Result = unknown, Command = unknown> {
   /**
    * Applies a batch and records its `lastApplied` atomically. The write need not be durable on
    * return: after a crash, the log is replayed from `lastApplied()`.
@@ -123,6 +130,11 @@ export interface DurableStateMachine<Result = unknown> {
   apply(batch: ApplyBatch): Result[] | Promise<Result[]>;
   /** Returns the index of the last applied entry, initially 0. */
   lastApplied(): number;
+  /**
+   * Returns the `timeMs` of the last applied command, initially 0. Store it with `lastApplied` and
+   * in snapshots. Required if `apply` uses `timeMs`, which could otherwise decrease.
+   */
+  lastTimeMs?(): number;
   /** Returns the last applied index that would survive a crash. Log compaction never passes it. */
   durableIndex(): number;
   /**
@@ -150,6 +162,8 @@ export interface DurableStateMachine<Result = unknown> {
    * promise resolves. After a failure or crash, the old state must remain.
    */
   restore(chunks: SnapshotChunks, lastApplied: number): Promise<void>;
+  /** Codec with which `Node.propose` encodes commands. If omitted, commands are raw bytes. */
+  readonly commandCodec?: Codec<Command> | undefined;
   /**
    * Codec for cached results. Setting it enables client sessions, and obliges `apply` to commit the
    * rows returned by `ApplyBatch.sessionChanges`.

@@ -20,7 +20,7 @@ import {
   type SnapshotMetadata,
   toConfChangeV2,
 } from "../../raft/mod.ts";
-import { sessionPartOf } from "../common/envelope.ts";
+import { sessionPartOf, timeOf } from "../common/envelope.ts";
 import { EnvelopeError, resultCountError } from "../contract/errors.ts";
 import type { ApplyWork } from "../contract/events.ts";
 import { afterChange } from "../common/member_list.ts";
@@ -199,8 +199,9 @@ export class ApplyQueue {
    */
   #commandOf({ index, term, command: bytes, context }: RaftLogEntry): LogCommand {
     const session = sessionPartOf(index, context);
-    if (session === undefined) return { index, term, bytes };
-    if (this.#servesSessions) return { index, term, bytes, session };
+    const timeMs = timeOf(context);
+    if (session === undefined) return { index, term, timeMs, bytes };
+    if (this.#servesSessions) return { index, term, timeMs, bytes, session };
     throw new EnvelopeError(
       `entry ${index} uses client sessions, which the state machine of this replica does not ` +
         "support: set a resultCodec on every member or on none",

@@ -31,6 +31,7 @@ import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
 import type { LogLossDetector } from "./log_loss.ts";
+import { setTime } from "../common/envelope.ts";
 import { reusedId } from "../common/member_list.ts";
 import type { PeerStorage } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
@@ -60,6 +61,7 @@ export interface CoreInputDeps {
   readonly counters: PeerCounters;
   readonly lostLog: LogLossDetector;
   readonly commitNotifier: CommitNotifier;
+  readonly wallMs: () => number;
 }
 
 /** Validates incoming messages and passes them to the Raft core. */
@@ -95,6 +97,13 @@ export class CoreInput {
     // A replica without a log must not count toward a ReadIndex quorum.
     const isSilenced = !this.#hasLog && message.type === "heartbeat";
     this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);
+  }
+
+  /** Timestamps and proposes local commands. Throws if the core drops them. */
+  propose(entries: { command: Uint8Array; context: Uint8Array }[]): void {
+    const timeMs = this.#deps.wallMs();
+    for (const { context } of entries) setTime(context, timeMs);
+    this.#deps.core.proposeBatch(entries);
   }
 
   /** Handles a snapshot message once its data has fully arrived. */
@@ -178,7 +187,19 @@ export class CoreInput {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
       this.reject(new MessageRejectedError("STALE_PROPOSAL", text), effects);
     }
-    if (fresh !== undefined) this.step(fresh, effects);
+    if (fresh !== undefined) this.step(this.#withLocalTime(fresh), effects);
+  }
+
+  /** Replaces the timestamps of forwarded proposals, so that only the leader's clock counts. */
+  #withLocalTime(message: Message): Message {
+    const timeMs = this.#deps.wallMs();
+    const entries = message.entries.map((entry) => {
+      if (entry.type !== "normal" || entry.context === undefined) return entry;
+      const context = new Uint8Array(entry.context);
+      setTime(context, timeMs);
+      return { ...entry, context };
+    });
+    return createMessage({ ...message, entries });
   }
 }
 

@@ -150,6 +150,7 @@ export class Peer {
       counters,
       lostLog: this.#lostLog,
       commitNotifier: this.#commitNotifier,
+      wallMs: options.wallMs ?? (() => 0),
     });
     this.#output = new CoreOutput({
       id: options.id,
@@ -256,7 +257,7 @@ export class Peer {
     const isTransferring = this.#basic.leadTransferee !== NO_PEER;
     if (leader === NO_PEER || isTransferring || this.#isSilent()) return;
     try {
-      this.#proposals.submit(this.term, (entries) => this.#core.proposeBatch(entries));
+      this.#proposals.submit(this.term, (entries) => this.#input.propose(entries));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
       this.#logger.debug(`${this.#name} proposals are delayed: ${error.reason}`);

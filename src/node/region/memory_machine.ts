@@ -3,14 +3,13 @@
  * commands, separates application errors from fatal ones, and stores client session rows. It pauses
  * applies while a snapshot is read, so that the snapshot matches one log index.
  *
- * Snapshots start with the session rows; see `sessions/rows.ts`.
+ * Snapshots start with the session rows and the last timestamp; see `sessions/rows.ts`.
  *
  * @module
  */
 
-import { constants } from "node:os";
-import { RaftError } from "../../raft/mod.ts";
-import { ApplyError, StateMachineError } from "../contract/errors.ts";
+import { codecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
+import { StateMachineError } from "../contract/errors.ts";
 import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
   ApplyBatch,
@@ -22,7 +21,6 @@ import type {
   StateMachine,
 } from "../contract/state_machine.ts";
 import { joinBytes } from "../../base/join_bytes.ts";
-import { errorMessage } from "../../base/error_message.ts";
 
 /** Snapshot chunk size. The application's output is split or merged to this size. */
 const CHUNK_BYTES = 256 * 1024;
@@ -34,6 +32,7 @@ export class MemoryMachine implements DurableStateMachine {
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
   #lastApplied = 0;
+  #timeMs = 0;
   #rows = new Map<string, Uint8Array>();
   /** Resolves when the snapshot that is being read has ended. */
   #reading: Promise<void> | undefined;
@@ -55,6 +54,11 @@ export class MemoryMachine implements DurableStateMachine {
     return this.#lastApplied;
   }
 
+  /** Returns the timestamp of the last applied command. */
+  lastTimeMs(): number {
+    return this.#timeMs;
+  }
+
   /** Always 0: durability comes from the snapshots that the node stores. */
   durableIndex(): number {
     return 0;
@@ -74,6 +78,7 @@ export class MemoryMachine implements DurableStateMachine {
       else this.#rows.set(key, value);
     }
     this.#lastApplied = batch.lastApplied;
+    this.#timeMs = batch.commands.at(-1)?.timeMs ?? this.#timeMs;
     return results;
   }
 
@@ -86,7 +91,7 @@ export class MemoryMachine implements DurableStateMachine {
         resolve();
       };
     });
-    const rows = encodeRows(this.#rows);
+    const rows = encodeRows(this.#rows, this.#timeMs);
     const chunks = this.#chunks(rows, ended);
     return {
       [Symbol.asyncIterator]: () => ({
@@ -103,7 +108,7 @@ export class MemoryMachine implements DurableStateMachine {
   /** Replaces the whole state. */
   async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
     await this.#reading;
-    const { rows, state } = await takeRows(chunks);
+    const { rows, timeMs, state } = await takeRows(chunks);
     if (this.#machine.restoreChunks !== undefined) await this.#machine.restoreChunks(state);
     else {
       const parts: Uint8Array[] = [];
@@ -111,6 +116,7 @@ export class MemoryMachine implements DurableStateMachine {
       await this.#machine.restore(joinBytes(parts));
     }
     this.#rows = rows;
+    this.#timeMs = timeMs;
     this.#lastApplied = lastApplied;
   }
 
@@ -132,89 +138,20 @@ export class MemoryMachine implements DurableStateMachine {
     }
   }
 
-  /**
-   * Decodes a command. Failure is fatal: skipping a command that newer members apply would make the
-   * replicas diverge.
-   */
-  #decode(bytes: Uint8Array, index: number): unknown {
-    try {
-      return this.#commands === undefined ? bytes : this.#commands.decode(bytes);
-    } catch (cause) {
-      throw new StateMachineError(
-        `cannot decode the command at index ${index}: ${errorMessage(cause)}; ` +
-          "run an application version whose codec supports it",
-        { cause },
-      );
-    }
-  }
-
   #applyOne({ bytes: shared, ...position }: LogCommand): unknown {
     // Copy the bytes: they are shared, and their offset in the buffer differs between members.
     const bytes = new Uint8Array(shared);
-    const command = this.#decode(bytes, position.index);
+    const command = this.#commands ? decodeCommand(this.#commands, bytes, position.index) : bytes;
     let result: unknown;
     try {
       result = this.#machine.apply(command, { ...position, bytes });
     } catch (error) {
-      if (isLocalFailure(error)) throw error;
-      const text = `the state machine rejected the command: ${errorMessage(error)}`;
-      return new ApplyError(text, { cause: error });
+      return toApplyError(error);
     }
     if (!(result instanceof Promise)) return result;
     result.catch(() => {});
     throw new StateMachineError("apply() must be synchronous, but it returned a promise");
   }
-}
-
-/** `RangeError` messages of JavaScript engines for stack or memory exhaustion. */
-const RESOURCE_EXHAUSTED =
-  /^(Maximum call stack size exceeded\.?|Array buffer allocation failed|Out of memory)$/;
-
-/**
- * Returns whether an error is specific to this member: stack, memory, disk or a library bug.
- * Deterministic application errors must not match, or every member would crash on every replay.
- */
-function isLocalFailure(error: unknown): boolean {
-  if (error instanceof RaftError) return !(error instanceof ApplyError);
-  if (!(error instanceof Error)) return false;
-  const code = String((error as { code?: unknown }).code);
-  // System errors such as ENOSPC, and SQLite errors.
-  if (Object.hasOwn(constants.errno, code) || code === "ERR_SQLITE_ERROR") return true;
-  return error instanceof RangeError && RESOURCE_EXHAUSTED.test(error.message);
-}
-
-/**
- * Extends a result codec to cache `ApplyError`s, so that a retry fails the same way. A result that
- * cannot be encoded is cached as an error too; throwing would crash every member on every replay.
- */
-function codecWithErrors(codec: Codec): Codec {
-  const [isResult, isError] = [0, 1];
-  const write = (kind: number, body: Uint8Array): Uint8Array => {
-    const bytes = new Uint8Array(1 + body.length);
-    bytes[0] = kind;
-    bytes.set(body, 1);
-    return bytes;
-  };
-  const writeError = (text: string) => write(isError, new TextEncoder().encode(text));
-  return {
-    encode(value) {
-      if (value instanceof ApplyError) return writeError(value.message);
-      try {
-        return write(isResult, codec.encode(value));
-      } catch (error) {
-        if (isLocalFailure(error)) throw error;
-        return writeError(
-          `the command took effect, but its result cannot be encoded: ${errorMessage(error)}`,
-        );
-      }
-    },
-    decode(bytes) {
-      const body = bytes.subarray(1);
-      return bytes[0] === isError
-        ? new ApplyError(new TextDecoder().decode(body))
-        : codec.decode(body);
-    },
-  };
 }
 
 /** Splits and merges a byte stream into chunks of `CHUNK_BYTES`. */

@@ -75,6 +75,7 @@ export async function hostRegion(
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
     isWatched: () => stateMachine.isWatched?.() ?? false,
+    wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
     nodeOf: (peer) => directory.nodeOf(regionId, peer),
     logger,

@@ -33,6 +33,7 @@ import type {
   DurableStateMachine,
   SnapshotChunks,
 } from "../contract/state_machine.ts";
+import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
 /** Dependencies of a `Region`. */
@@ -336,7 +337,9 @@ export class Region implements ReceivingRegion, SendingRegion {
   #applyBatch(batch: ApplyBatch): void {
     try {
       const start = this.#clock.now();
-      const results = (this.sessions ?? this.stateMachine).apply(batch);
+      const results = this.sessions === undefined
+        ? applyInTimeOrder(this.stateMachine, batch)
+        : this.sessions.apply(batch);
       const blockedMs = this.#clock.now() - start;
       if (Array.isArray(results)) return this.#applied(batch, results, blockedMs);
       this.#applying = Promise.resolve(results)

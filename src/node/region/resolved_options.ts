@@ -164,7 +164,7 @@ function checkRegion(
     regionId,
     peerId,
     stateMachine: isDurable ? stateMachine : new MemoryMachine(stateMachine, commands, results),
-    commands,
+    commands: isDurable ? stateMachine.commandCodec : commands,
     members,
     join,
   };

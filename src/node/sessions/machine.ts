@@ -10,6 +10,7 @@
  * @module
  */
 
+import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
 import type {
@@ -25,7 +26,7 @@ import type { CachedResult } from "./session.ts";
 import { type SessionOutcome, type SessionRejection, SessionTable } from "./table.ts";
 
 /** The state machine methods that sessions use. */
-export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "sessionRows">;
+export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "lastTimeMs" | "sessionRows">;
 
 /** Options for a `SessionMachine`. */
 export interface SessionMachineOptions {
@@ -108,7 +109,7 @@ export class SessionMachine {
    */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     const hasSessionEntries = batch.commands.some(({ session }) => session !== undefined);
-    return hasSessionEntries ? this.#applyOnce(batch) : this.#machine.apply(batch);
+    return hasSessionEntries ? this.#applyOnce(batch) : applyInTimeOrder(this.#machine, batch);
   }
 
   /**
@@ -158,7 +159,11 @@ export class SessionMachine {
         outcome.type === "apply" ? results[next++] : this.#resultOf(outcome)
       );
     };
-    const results = this.#machine.apply({ commands: applied, lastApplied, sessionChanges });
+    const results = applyInTimeOrder(this.#machine, {
+      commands: applied,
+      lastApplied,
+      sessionChanges,
+    });
     return Array.isArray(results) ? resultsOf(results) : results.then(resultsOf);
   }
 

@@ -10,9 +10,9 @@ import * as pb from "../../proto/generated/raft.ts";
 const LENGTH_BYTES = 4;
 const ROWS = pb.SessionRows.with({ strict: true, rejectUnknown: true, copyBytes: true });
 
-/** Encodes the rows with their length prefix. */
-export function encodeRows(rows: ReadonlyMap<string, Uint8Array>): Uint8Array {
-  const encoded = ROWS.encode({ rows: [...rows].map(([key, value]) => ({ key, value })) });
+/** Encodes the rows and the last timestamp with their length prefix. */
+export function encodeRows(rows: ReadonlyMap<string, Uint8Array>, timeMs = 0): Uint8Array {
+  const encoded = ROWS.encode({ rows: [...rows].map(([key, value]) => ({ key, value })), timeMs });
   const bytes = new Uint8Array(LENGTH_BYTES + encoded.length);
   new DataView(bytes.buffer).setUint32(0, encoded.length, true);
   bytes.set(encoded, LENGTH_BYTES);
@@ -26,7 +26,7 @@ export function encodeRows(rows: ReadonlyMap<string, Uint8Array>): Uint8Array {
  */
 export async function takeRows(
   chunks: AsyncIterable<Uint8Array>,
-): Promise<{ rows: Map<string, Uint8Array>; state: AsyncIterable<Uint8Array> }> {
+): Promise<{ rows: Map<string, Uint8Array>; timeMs: number; state: AsyncIterable<Uint8Array> }> {
   const iterator = chunks[Symbol.asyncIterator]();
   let head: Uint8Array = new Uint8Array(0);
   const fill = async (length: number): Promise<void> => {
@@ -47,6 +47,6 @@ export async function takeRows(
     if (rest.length > 0) yield rest;
     yield* { [Symbol.asyncIterator]: () => iterator };
   }
-  const { rows } = ROWS.decode(head.subarray(LENGTH_BYTES, end));
-  return { rows: new Map(rows.map(({ key, value }) => [key, value])), state: state() };
+  const { rows, timeMs } = ROWS.decode(head.subarray(LENGTH_BYTES, end));
+  return { rows: new Map(rows.map(({ key, value }) => [key, value])), timeMs, state: state() };
 }

@@ -62,7 +62,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.SessionCommand": {"fields":{"session":{"id":1,"type":".flaredb.raft.v1.SessionKey","options":{"always":true}},"sequence":{"id":2,"type":"uint64"},"acknowledged":{"id":3,"type":"uint64"}}},
   "flaredb.raft.v1.SessionRecord": {"fields":{"version":{"id":1,"type":"uint32"},"nonce":{"id":2,"type":"uint64"},"timeoutMs":{"id":3,"type":"uint64","options":{"protoName":"timeout_ms"}},"owner":{"id":4,"type":"uint64"},"usedIndex":{"id":5,"type":"uint64","options":{"protoName":"used_index"}},"usedMs":{"id":6,"type":"uint64","options":{"protoName":"used_ms"}},"acknowledged":{"id":7,"type":"uint64"},"results":{"id":8,"type":".flaredb.raft.v1.SessionResult","rule":"repeated"}}},
   "flaredb.raft.v1.SessionResult": {"fields":{"sequence":{"id":1,"type":"uint64"},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"isKept":{"id":4,"type":"bool","options":{"protoName":"is_kept"}},"bytes":{"id":5,"type":"bytes"}}},
-  "flaredb.raft.v1.SessionRows": {"fields":{"rows":{"id":1,"type":".flaredb.raft.v1.SessionRow","rule":"repeated"}}},
+  "flaredb.raft.v1.SessionRows": {"fields":{"rows":{"id":1,"type":".flaredb.raft.v1.SessionRow","rule":"repeated"},"timeMs":{"id":2,"type":"uint64","options":{"protoName":"time_ms"}}}},
   "flaredb.raft.v1.SessionRow": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
 }));
 
@@ -764,6 +764,8 @@ export const SessionResult: Codec<SessionResult> = /* @__PURE__ */ codec(".flare
 export interface SessionRows {
   /** `flaredb.raft.v1.SessionRows.rows`. */
   readonly rows: readonly SessionRow[];
+  /** Timestamp of the last applied command, in Unix milliseconds. */
+  readonly timeMs: number;
 }
 /** @ignore */
 export const SessionRows: Codec<SessionRows> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRows");

@@ -39,7 +39,7 @@ interface KnownSession {
 }
 
 /** Offset of the session operation in an entry's context. */
-const OPERATION_BYTE = 27;
+const OPERATION_BYTE = 33;
 const SESSION_ENVELOPE = 128;
 const APPLIED: SessionOutcome = { type: "applied" };
 const DONE: SessionOutcome = { type: "done" };

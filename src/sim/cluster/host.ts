@@ -214,6 +214,7 @@ export class Host {
     const world = this.#world;
     return {
       now: () => this.clock.nowMs,
+      wallMs: () => world.now / 1000,
       every: (intervalMs, run) => {
         let isCanceled = false;
         const wait = (delayUs: number): void =>

@@ -54,9 +54,10 @@ export class ReplicatedState {
   /** Applies a batch and returns one result per command. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     const { lastApplied, sessionChanges } = batch;
-    const commands = batch.commands.map(({ index, term, bytes }) => ({
+    const commands = batch.commands.map(({ index, term, timeMs, bytes }) => ({
       index,
       term,
+      timeMs,
       bytes: bytes.slice(MARK_BYTES),
     }));
     const results = this.machine.apply({ commands, lastApplied, sessionChanges });

@@ -331,6 +331,7 @@ test("a watch on a partitioned member starts at the local revision and misses no
     const commands = [1, 2, 3].map((index) => ({
       index: store.lastApplied() + index,
       term: 3,
+      timeMs: 0,
       bytes: encodeCommand(
         "put",
         putRequest({ key: Buffer.from("a"), value: Buffer.from(`${index}`) }),

@@ -73,7 +73,9 @@ export async function writeSnapshots(
     const commands = [];
     for (let index = store.lastApplied() + 1; index <= lastApplied; index++) {
       const term = termOf(index);
-      if (hasCommand(index)) commands.push({ index, term, bytes: commandOf(index, term, large) });
+      if (hasCommand(index)) {
+        commands.push({ index, term, timeMs: 0, bytes: commandOf(index, term, large) });
+      }
     }
     await store.apply({ commands, lastApplied });
     const chunks: Uint8Array[] = [];

@@ -86,7 +86,12 @@ async function applyInSlices(
 ): Promise<{ outcomes: KvOutcome[]; slices: number }> {
   const first = store.lastApplied() + 1;
   const results = store.apply({
-    commands: commands.map((command, at) => ({ index: first + at, term: 1, bytes: command })),
+    commands: commands.map((command, at) => ({
+      index: first + at,
+      term: 1,
+      timeMs: 0,
+      bytes: command,
+    })),
     lastApplied: first + commands.length - 1,
   });
   let outcomes: KvOutcome[] | undefined;
@@ -244,7 +249,7 @@ test("a hash requested mid-batch waits for the batch and its compaction", () => 
       applyAll(other, commands[0]!);
       await other.compacted();
       await other.apply({
-        commands: [{ index: other.lastApplied() + 1, term: 1, bytes: deletion }],
+        commands: [{ index: other.lastApplied() + 1, term: 1, timeMs: 0, bytes: deletion }],
         lastApplied: other.lastApplied() + 1,
       });
       assert.deepEqual(hash, await other.as(MEMBER).hashKv());
@@ -259,7 +264,7 @@ test("closing the store mid-batch rolls the batch back, and it can be reapplied"
     fill(store);
     const { revision } = store;
     const index = store.lastApplied();
-    const batch = { commands: [{ index: index + 1, term: 1, bytes: deletion }] };
+    const batch = { commands: [{ index: index + 1, term: 1, timeMs: 0, bytes: deletion }] };
     const applied = store.apply({ ...batch, lastApplied: index + 1 });
     const rejected = assert.rejects(Promise.resolve(applied), /as the store is closed/);
     for (let count = 0; count < 5; count++) await clock.next();

@@ -9,6 +9,7 @@ import {
   encodeProposalId,
   encodeReadRound,
   sessionPartOf,
+  setTime,
 } from "../../../src/node/common/envelope.ts";
 import { EnvelopeError, EPOCH_BOUND, Random, unpredictableSeed } from "../../../src/node/mod.ts";
 import { ConfigError } from "../../../src/raft/mod.ts";
@@ -25,9 +26,11 @@ test("proposal IDs round-trip", async () => {
 
 test("the proposal ID encoding is stable", () => {
   const bytes = encodeProposalId(0x01020304050607, 0x111213141516, 0x212223242526, 0x0a);
+  setTime(bytes, 0x313233343536);
   assert.equal(
     [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join(" "),
-    "01 07 06 05 04 03 02 01 16 15 14 13 12 11 26 25 24 23 22 21 0a 00 00 00 00 00 00",
+    "01 07 06 05 04 03 02 01 16 15 14 13 12 11 26 25 24 23 22 21 0a 00 00 00 00 00 00 " +
+      "36 35 34 33 32 31",
   );
 });
 

@@ -478,7 +478,12 @@ test("a batch without session entries reaches the state machine unchanged", () =
   const seen: ApplyBatch[] = [];
   const keeper = { apply: (batch: ApplyBatch) => (seen.push(batch), ["first", "second"]) };
   const machine = new SessionMachine(keeper, { resultCodec: NUMBER_CODEC });
-  const commands = [1, 2].map((index) => ({ index, term: 1, bytes: Uint8Array.of(index) }));
+  const commands = [1, 2].map((index) => ({
+    index,
+    term: 1,
+    timeMs: 0,
+    bytes: Uint8Array.of(index),
+  }));
   const batch = { commands, lastApplied: 2 };
   assert.deepEqual(machine.apply(batch), ["first", "second"]);
   assert.equal(seen[0], batch);

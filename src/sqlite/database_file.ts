@@ -1,0 +1,237 @@
+/**
+ * The database file: connections, checkpoints and snapshots.
+ *
+ * A snapshot is streamed from the live files, because the driver's `backup` blocks the event loop
+ * on Deno and Bun and needs space for a copy. A read transaction that starts on an empty WAL blocks
+ * all checkpoints, so the main file is immutable and the WAL append-only until it ends. A snapshot
+ * that starts while another is open also includes the WAL frames committed so far.
+ *
+ * Format: `SQL1`, the sizes of the main file and the WAL (8 bytes each, big-endian), then both.
+ *
+ * @module
+ */
+
+import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
+import { dirname } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import {
+  createPrivateDatabase,
+  createPrivateFile,
+  rewriteFile,
+  syncDirectory,
+} from "../base/files.ts";
+import {
+  checkJournal,
+  closeBeforeReader,
+  journalSql,
+  PAGE_BYTES,
+  writeSettings,
+} from "../base/sqlite.ts";
+import { type SnapshotChunks, StateMachineError } from "../node/mod.ts";
+
+const MAGIC = 0x53514c31;
+const HEADER_BYTES = 20;
+const CHUNK_BYTES = 256 * 1024;
+const CACHE_BYTES = 16 * 1024 * 1024;
+/** WAL size that triggers a checkpoint. */
+const WAL_BYTES_MAX = 8 * 1024 * 1024;
+const WAL_HEADER_BYTES = 32;
+const WAL_FRAME_BYTES = 24 + PAGE_BYTES;
+/** Bytes of a received snapshot between syncs. One large sync would stall the Raft log's. */
+const SYNC_BYTES = 16 * 1024 * 1024;
+
+/** An open database in WAL mode. The caller must be its only writer. */
+export class DatabaseFile {
+  readonly writer: DatabaseSync;
+  readonly reader: DatabaseSync;
+  readonly #path: string;
+  /** Holds the read transaction while snapshots are open. */
+  readonly #pin: DatabaseSync;
+  /** Closed last, because closing a descriptor releases the process's POSIX locks on the file. */
+  readonly #main: number;
+  readonly #wal: number;
+  readonly #closers: (() => void)[] = [];
+  #snapshots = 0;
+  #keepsWal = false;
+
+  /** Opens or creates the database, and makes its content durable. */
+  constructor(path: string) {
+    this.#path = path;
+    createPrivateDatabase(path);
+    if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
+    try {
+      this.#main = this.#openDescriptor(path);
+      const writer = this.writer = new DatabaseSync(path);
+      this.#closers.push(() => this.#keepsWal ? closeBeforeReader(writer, path) : writer.close());
+      this.run("PRAGMA busy_timeout = 0");
+      this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
+      checkJournal(this.run(journalSql("wal")).map(Object.values), "wal");
+      for (const sql of writeSettings({ synchronous: "normal", cacheBytes: CACHE_BYTES })) {
+        this.run(sql);
+      }
+      this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
+      this.run("SELECT count(*) FROM sqlite_schema");
+      this.#wal = this.#openDescriptor(`${path}-wal`);
+      this.reader = this.#openReader();
+      this.#pin = this.#openReader();
+      syncDirectory(dirname(path));
+    } catch (error) {
+      this.abandon();
+      throw error;
+    }
+  }
+
+  get isCheckpointDue(): boolean {
+    return fstatSync(this.#wal).size > WAL_BYTES_MAX;
+  }
+
+  /** Runs a statement on the writable connection. */
+  run(sql: string): Record<string, unknown>[] {
+    return this.writer.prepare(sql).all();
+  }
+
+  /** Returns true if all commits are now durable in the main file. A reader can prevent that. */
+  checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
+    if (this.#snapshots > 0) return false;
+    const [{ busy, log, checkpointed }] = this.run(`PRAGMA wal_checkpoint(${mode})`);
+    return busy === 0 && log === checkpointed;
+  }
+
+  /** Streams the committed state. Returns undefined if another program's reader prevents it. */
+  snapshot(): SnapshotChunks | undefined {
+    if (this.#snapshots === 0) {
+      if (!this.checkpoint("TRUNCATE")) return undefined;
+      this.#pin.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+    }
+    const frames = this.#snapshots === 0 ? 0 : Number(this.run("PRAGMA wal_checkpoint")[0].log);
+    if (frames < 0) return undefined;
+    this.#snapshots++;
+    let isOpen = true;
+    const release = (): void => {
+      if (isOpen && --this.#snapshots === 0 && this.#closers.length > 0) this.#pin.exec("COMMIT");
+      isOpen = false;
+    };
+    const spare: Uint8Array[] = [];
+    const chunks = this.#read(
+      frames && WAL_HEADER_BYTES + frames * WAL_FRAME_BYTES,
+      spare,
+      release,
+    );
+    return {
+      [Symbol.asyncIterator]: () => ({
+        next: () => chunks.next(),
+        return: () => {
+          // A generator that was never started does not run its `finally` block.
+          release();
+          return chunks.return();
+        },
+      }),
+      recycle: (chunk) => void (chunk.length === CHUNK_BYTES && spare.push(chunk)),
+    };
+  }
+
+  /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
+  close(): void {
+    while (this.#closers.length > 0) this.#closers.pop()!();
+  }
+
+  /** Closes the database after a failure, without a checkpoint. See `Connection.keepLog`. */
+  abandon(): void {
+    this.#keepsWal = true;
+    this.close();
+  }
+
+  async *#read(
+    walBytes: number,
+    spare: Uint8Array[],
+    release: () => void,
+  ): AsyncGenerator<Uint8Array, void> {
+    try {
+      this.#checkOpen();
+      const mainBytes = fstatSync(this.#main).size;
+      const header = new DataView(new ArrayBuffer(HEADER_BYTES));
+      header.setUint32(0, MAGIC);
+      header.setBigUint64(4, BigInt(mainBytes));
+      header.setBigUint64(12, BigInt(walBytes));
+      yield new Uint8Array(header.buffer);
+      for (const [file, size] of [[this.#main, mainBytes], [this.#wal, walBytes]]) {
+        for (let offset = 0; offset < size;) {
+          this.#checkOpen();
+          const chunk = spare.pop() ?? new Uint8Array(CHUNK_BYTES);
+          const read = readSync(file, chunk, 0, Math.min(CHUNK_BYTES, size - offset), offset);
+          if (read === 0) throw new StateMachineError(`${this.#path} shrank during a snapshot`);
+          offset += read;
+          yield chunk.subarray(0, read);
+        }
+      }
+    } finally {
+      release();
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#closers.length > 0) return;
+    throw new StateMachineError(`${this.#path} was closed or replaced during a snapshot`);
+  }
+
+  #openDescriptor(path: string): number {
+    const file = openSync(path, "r");
+    this.#closers.push(() => closeSync(file));
+    return file;
+  }
+
+  #openReader(): DatabaseSync {
+    const reader = new DatabaseSync(this.#path, { readOnly: true });
+    this.#closers.push(() => reader.close());
+    return reader;
+  }
+}
+
+/** Deletes a database with its WAL and shared memory file. */
+export function removeDatabase(path: string): void {
+  for (const suffix of ["-wal", "-shm", ""]) rmSync(path + suffix, { force: true });
+}
+
+/**
+ * Writes a snapshot to a new database and syncs it.
+ *
+ * @throws StateMachineError if the snapshot has the wrong format or length.
+ */
+export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promise<void> {
+  const header = new Uint8Array(HEADER_BYTES);
+  const view = new DataView(header.buffer);
+  const files: FileHandle[] = [];
+  let [offset, synced, mainEnd, end] = [0, 0, Infinity, Infinity];
+  try {
+    for (const suffix of ["", "-wal"]) files.push(await createPrivateFile(path + suffix));
+    for await (const chunk of chunks) {
+      let at = 0;
+      while (offset < HEADER_BYTES && at < chunk.length) header[offset++] = chunk[at++];
+      if (offset === HEADER_BYTES) {
+        if (view.getUint32(0) !== MAGIC) {
+          throw new StateMachineError("the snapshot was not created by a SqliteMachine");
+        }
+        mainEnd = HEADER_BYTES + Number(view.getBigUint64(4));
+        end = mainEnd + Number(view.getBigUint64(12));
+      }
+      while (at < chunk.length) {
+        const isMain = offset < mainEnd;
+        const length = Math.min(chunk.length - at, isMain ? mainEnd - offset : Infinity);
+        const { bytesWritten } = await files[isMain ? 0 : 1].write(chunk, at, length);
+        at += bytesWritten;
+        offset += bytesWritten;
+      }
+      chunks.recycle?.(chunk);
+      if (offset - synced < SYNC_BYTES) continue;
+      await files[0].sync();
+      synced = offset;
+    }
+    if (offset !== end) {
+      throw new StateMachineError(`the snapshot has the wrong length: found ${offset} bytes`);
+    }
+    for (const file of files) await file.sync();
+  } finally {
+    for (const file of files) await file.close();
+  }
+}

@@ -1,0 +1,33 @@
+/**
+ * A hash of a database's content that does not depend on its file layout.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import type { DatabaseSync } from "node:sqlite";
+import { quote } from "./queries.ts";
+
+const SCHEMA_SQL = "SELECT type, name, sql FROM sqlite_schema ORDER BY type, name";
+const TABLES_SQL = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' " +
+  "AND type IN ('table', 'shadow') AND name <> 'sqlite_schema' AND name NOT GLOB '_flaredb_*' " +
+  "ORDER BY name";
+
+/** Returns the SHA-256 of the schema and of the application's rows, including hidden rowids. */
+export function digestOf(connection: DatabaseSync): string {
+  const hash = createHash("sha256").update(JSON.stringify(connection.prepare(SCHEMA_SQL).all()));
+  for (const { name, wr } of connection.prepare(TABLES_SQL).all()) {
+    const rows = connection.prepare(
+      `SELECT ${wr ? "" : "_rowid_,"} * FROM ${quote(name)} NOT INDEXED`,
+    );
+    rows.setReadBigInts(true);
+    hash.update(quote(name));
+    for (const row of rows.iterate()) {
+      for (const value of Object.values(row)) {
+        const content = value instanceof Uint8Array ? value : String(value);
+        hash.update(`${value === null ? "null" : typeof value} ${content.length} `).update(content);
+      }
+    }
+  }
+  return hash.digest("hex");
+}

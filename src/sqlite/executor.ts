@@ -1,0 +1,156 @@
+/**
+ * Runs the application's SQL on the writable connection, with one savepoint per log entry.
+ *
+ * @module
+ */
+
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { type ApplyError, type LogCommand, toApplyError } from "../node/mod.ts";
+import { type SqlArgument, SqlError, type SqlRow, type SqlWriter } from "./contract.ts";
+import { Functions } from "./functions.ts";
+import { classify, Query, QueryCache } from "./queries.ts";
+import { RowidGuard } from "./rowid_guard.ts";
+import { checkReplicated, indexedFunctions, isDefinition, parseScript } from "./statements.ts";
+
+type Entry = Pick<LogCommand, "index" | "timeMs">;
+
+/** Executes commands and migrations inside the caller's transaction. */
+export class Executor {
+  readonly #connection: DatabaseSync;
+  readonly #functions: Functions;
+  readonly #guard: RowidGuard;
+  readonly #queries: QueryCache;
+  readonly #savepoint: StatementSync;
+  readonly #release: StatementSync;
+  readonly #rollback: StatementSync;
+  /** A statement without effect, whose `run` reports the change count of the previous write. */
+  readonly #changes: StatementSync;
+  #isActive = false;
+  /** An error that `apply` cannot suppress by catching it. Fatal unless it is a `SqlError`. */
+  #failure: unknown;
+
+  readonly #db: SqlWriter = {
+    all: <Row>(sql: string, ...args: SqlArgument[]) => this.#all(sql, args) as Row[],
+    get: <Row>(sql: string, ...args: SqlArgument[]) => this.#all(sql, args)[0] as Row | undefined,
+    run: (sql, ...args) =>
+      this.#attempt(() => {
+        const query = this.#queries.get(sql);
+        this.#execute(query, args);
+        return query.isWrite ? Number(this.#changes.run().changes) : 0;
+      }),
+  };
+
+  constructor(connection: DatabaseSync) {
+    this.#connection = connection;
+    this.#functions = new Functions(connection);
+    this.#guard = new RowidGuard(connection);
+    this.#queries = new QueryCache(connection, (statement) => {
+      checkReplicated(statement);
+      if (isDefinition(statement)) {
+        throw new SqlError("a command cannot change the schema: add a migration");
+      }
+    });
+    this.#savepoint = connection.prepare("SAVEPOINT entry");
+    this.#release = connection.prepare("RELEASE entry");
+    this.#rollback = connection.prepare("ROLLBACK TO entry");
+    this.#changes = connection.prepare("SELECT 1 WHERE 0");
+    this.#changes.setReadBigInts(true);
+    this.#loadSchema();
+  }
+
+  /** Whether a command is being applied. */
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  /** Calls `apply`, and rolls it back if it throws. Throws only errors specific to this member. */
+  command<Result>(entry: Entry, apply: (db: SqlWriter) => Result): Result | ApplyError {
+    this.#functions.enter(entry.index, entry.timeMs);
+    this.#savepoint.all();
+    this.#isActive = true;
+    let result: Result | ApplyError;
+    try {
+      result = apply(this.#db);
+      if (result instanceof Promise) {
+        result.catch(() => {});
+        throw new TypeError("apply() must be synchronous, but it returned a promise");
+      }
+      if (this.#failure !== undefined) throw this.#failure;
+    } catch (error) {
+      if (this.#failure !== undefined && !(this.#failure instanceof SqlError)) throw this.#failure;
+      result = toApplyError(this.#failure ?? error);
+      this.#failure = undefined;
+      this.#rollback.all();
+    } finally {
+      this.#isActive = false;
+    }
+    this.#release.all();
+    return result;
+  }
+
+  /** Runs a script atomically. It may change the schema. */
+  script(entry: Entry, script: string): ApplyError | undefined {
+    const error = this.command(entry, () =>
+      this.#attempt((): undefined => {
+        let isGuarded = true;
+        for (const statement of parseScript(script)) {
+          checkReplicated(statement);
+          if (isDefinition(statement)) this.#guard.remove();
+          else if (!isGuarded) this.#guard.install();
+          isGuarded = !isDefinition(statement);
+          for (const name of indexedFunctions(statement)) this.#functions.indexed.add(name);
+          this.#execute(new Query(this.#connection, statement), []);
+        }
+        // A schema that cannot be loaded must fail the script, not the member.
+        this.#loadSchema();
+      }));
+    if (error !== undefined) this.#loadSchema();
+    return error;
+  }
+
+  close(): void {
+    this.#functions.close();
+  }
+
+  #loadSchema(): void {
+    this.#queries.clear();
+    this.#guard.install();
+    const { indexed } = this.#functions;
+    indexed.clear();
+    for (const { sql } of this.#connection.prepare("SELECT sql FROM sqlite_schema").all()) {
+      for (const name of parseScript(String(sql)).flatMap(indexedFunctions)) indexed.add(name);
+    }
+  }
+
+  #all(sql: string, args: readonly SqlArgument[]): SqlRow[] {
+    return this.#attempt(() => this.#execute(this.#queries.get(sql), args));
+  }
+
+  #execute(query: Query, args: readonly SqlArgument[]): SqlRow[] {
+    try {
+      return query.all(args);
+    } finally {
+      const error = this.#functions.takeError();
+      if (error !== undefined) this.#failure ??= classify(error);
+      // A statement that fails under OR FAIL keeps its earlier rows.
+      if (query.isWrite) this.#failure ??= this.#guard.violation();
+    }
+  }
+
+  #attempt<Value>(run: () => Value): Value {
+    if (!this.#isActive) throw new SqlError("db is valid only during apply: propose a command");
+    if (this.#failure !== undefined) throw this.#failure;
+    try {
+      const value = run();
+      if (this.#failure !== undefined) throw this.#failure;
+      return value;
+    } catch (cause) {
+      const error = classify(cause);
+      if (!(error instanceof SqlError)) this.#failure = error;
+      else if (!this.#connection.isTransaction) {
+        this.#failure = new Error(`SQLite aborted the transaction: ${error.message}`, { cause });
+      }
+      throw error;
+    }
+  }
+}

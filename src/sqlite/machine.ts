@@ -1,0 +1,386 @@
+/**
+ * A `DurableStateMachine` on the application's SQLite tables. Each batch is one transaction, which
+ * becomes durable at the next checkpoint. Until then, the Raft log holds its entries.
+ *
+ * @module
+ */
+
+import { existsSync, renameSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { errorMessage } from "../base/error_message.ts";
+import { makePrivateDirectory } from "../base/files.ts";
+import { connect, type Connection, failureOf } from "../base/sqlite.ts";
+import {
+  type ApplyBatch,
+  type ApplyError,
+  type Codec,
+  codecWithErrors,
+  decodeCommand,
+  type DurableStateMachine,
+  json,
+  type LogCommand,
+  type Node,
+  type RequestOptions,
+  type SnapshotChunks,
+  StateMachineError,
+} from "../node/mod.ts";
+import { ConfigError } from "../raft/mod.ts";
+import {
+  type SqlArgument,
+  SqlError,
+  type SqliteMachineOptions,
+  type SqlReader,
+} from "./contract.ts";
+import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
+import { digestOf } from "./digest.ts";
+import { entryCodec, fingerprint, localBuild, Migration, originOf } from "./entries.ts";
+import { Executor } from "./executor.ts";
+import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
+import { classify, QueryCache } from "./queries.ts";
+import { checkQuery } from "./statements.ts";
+
+/** The components that a restore replaces. */
+interface OpenDatabase {
+  readonly file: DatabaseFile;
+  readonly executor: Executor;
+  readonly tables: MetadataTables;
+  readonly reads: QueryCache;
+}
+
+/**
+ * Replicates SQLite tables. Pass it to `open` as `machine`; the node then owns and closes it.
+ *
+ * @typeParam Command Value passed to `Node.propose`.
+ * @typeParam Result Return type of `apply`.
+ *
+ * @example
+ * ```ts
+ * import { open } from "@flaredb/raft";
+ * import { SqliteMachine } from "@flaredb/raft/sqlite";
+ *
+ * const data = Deno.makeTempDirSync();
+ * const machine = new SqliteMachine({
+ *   path: `${data}/app.db`,
+ *   schema: "CREATE TABLE users (name TEXT UNIQUE)",
+ *   apply: (db, name: string) => db.run("INSERT INTO users VALUES (?)", name),
+ * });
+ * const members = { 1: "127.0.0.1:17391" };
+ * await using node = await open({ id: 1, cluster: "users", data, members, machine });
+ * await node.propose("ada");
+ * await node.read();
+ * if (machine.db.all("SELECT * FROM users").length !== 1) throw new Error("no user");
+ * ```
+ */
+export class SqliteMachine<Command = unknown, Result = unknown>
+  implements DurableStateMachine<Result, Command> {
+  /** This runtime's SQLite version and a fingerprint of its compile options. */
+  readonly build: string = localBuild();
+  /** Read-only access to the applied state. Await `Node.read` first for a linearizable read. */
+  readonly db: SqlReader = {
+    all: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args) as Row[],
+    get: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args)[0] as Row | undefined,
+  };
+  /** Codec for log entries. */
+  readonly commandCodec: Codec<Command>;
+  /** Codec for cached results, including `ApplyError`s. */
+  readonly resultCodec: Codec<Result>;
+
+  readonly #options: SqliteMachineOptions<Command, Result>;
+  readonly #path: string;
+  /** The schema, followed by the migrations. */
+  readonly #scripts: readonly string[];
+  readonly #lock: Connection;
+  #database: OpenDatabase | undefined;
+  #metadata: Metadata;
+  #durableIndex = 0;
+  #failure: unknown;
+
+  /**
+   * Opens the database, or creates it from `schema`.
+   *
+   * @throws ConfigError if an option is invalid or `schema` fails.
+   * @throws StateMachineError if the database is in use or unreadable, or has another schema,
+   * migration history or SQLite build.
+   */
+  constructor(options: SqliteMachineOptions<Command, Result>) {
+    checkOptions(options);
+    const { schema, migrations = [], commands = json<Command>(), results = json() } = options;
+    const origin = { build: this.build, schema: fingerprint(schema) };
+    this.#options = options;
+    this.#path = resolve(options.path);
+    this.#scripts = [schema, ...migrations];
+    this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
+    this.commandCodec = entryCodec(commands, origin) as Codec<Command>;
+    this.resultCodec = codecWithErrors(results) as Codec<Result>;
+    makePrivateDirectory(dirname(this.#path));
+    this.#lock = connect(`${this.#path}-lock`);
+    try {
+      this.#lock.run("PRAGMA journal_mode = memory");
+      this.#lock.run("BEGIN EXCLUSIVE");
+      removeDatabase(`${this.#path}-restore`);
+      this.#open();
+      this.#checkCompatible(this.#metadata);
+    } catch (cause) {
+      this.close();
+      if (cause instanceof ConfigError) throw cause;
+      const reason = failureOf(cause) === "locked" ? "it is already in use" : errorMessage(cause);
+      throw new StateMachineError(`cannot open ${this.#path}: ${reason}`, { cause });
+    }
+  }
+
+  /** Number of migrations that this member has applied. */
+  get schemaVersion(): number {
+    return this.#metadata.scripts.length - 1;
+  }
+
+  /**
+   * Proposes the pending migrations in order, and makes this member's SQLite build the cluster's.
+   * Idempotent. Upgrade all members first: one that lacks a migration or the build stops.
+   *
+   * @returns The new `schemaVersion`.
+   * @throws ApplyError if a migration fails and is rolled back. See `Node.propose` for others.
+   */
+  async migrate(
+    node: Pick<Node<Command, Result>, "propose">,
+    options: RequestOptions = {},
+  ): Promise<number> {
+    const latest = this.#scripts.length - 1;
+    for (let version = Math.min(this.schemaVersion + 1, latest); version <= latest; version++) {
+      await node.propose(new Migration(version, this.#scripts[version]) as Command, options);
+    }
+    return this.schemaVersion;
+  }
+
+  /**
+   * Returns a hash of the schema and all rows, equal on members at the same `lastApplied()`. Blocks
+   * while it reads the whole database.
+   */
+  digest(): string {
+    return digestOf(this.#live.file.reader);
+  }
+
+  /** Applies a batch in one transaction. Called by the node. */
+  apply(batch: ApplyBatch): Result[] {
+    return this.#write(({ file, tables, reads }) => {
+      const next = { ...this.#metadata, lastApplied: batch.lastApplied };
+      file.writer.exec("BEGIN IMMEDIATE");
+      const results = batch.commands.map((entry) => this.#applyOne(entry, next));
+      tables.save(next, batch.sessionChanges?.(results));
+      file.writer.exec("COMMIT");
+      if (next.scripts !== this.#metadata.scripts) {
+        reads.clear();
+        // A connection notices a new schema only when it runs a statement, not when it prepares one.
+        file.reader.exec("SELECT count(*) FROM sqlite_schema");
+      }
+      this.#metadata = next;
+      if (file.isCheckpointDue) this.flush();
+      return results as Result[];
+    });
+  }
+
+  /** Returns the index of the last applied entry. */
+  lastApplied(): number {
+    return this.#metadata.lastApplied;
+  }
+
+  /** Returns the timestamp of the last applied command. */
+  lastTimeMs(): number {
+    return this.#metadata.timeMs;
+  }
+
+  /** Returns the last applied index that would survive a power failure. */
+  durableIndex(): number {
+    return this.#durableIndex;
+  }
+
+  /** Checkpoints the WAL, unless a snapshot is being read. */
+  flush(): void {
+    if (this.#write(({ file }) => file.checkpoint("PASSIVE"))) {
+      this.#durableIndex = this.lastApplied();
+    }
+  }
+
+  /** Returns the rows of the client session table. */
+  sessionRows(): ReadonlyMap<string, Uint8Array> {
+    return this.#live.tables.sessionRows();
+  }
+
+  /** Streams the database as of this call, while later batches are applied. */
+  snapshot(): SnapshotChunks {
+    const chunks = this.#write(({ file }) => file.snapshot());
+    if (chunks !== undefined) return chunks;
+    throw new StateMachineError(`another connection is reading ${this.#path}: close it`);
+  }
+
+  /** Replaces the database atomically. `db` serves the old state until then. */
+  async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
+    const staged = `${this.#path}-restore`;
+    try {
+      await writeSnapshot(staged, chunks);
+      this.#prepareRestored(staged, lastApplied);
+      this.#write(() => {
+        this.#closeDatabase();
+        // The last connection deletes the WAL. A leftover one would corrupt the new file.
+        if (existsSync(`${this.#path}-wal`)) {
+          throw new StateMachineError(
+            `cannot checkpoint ${this.#path}: close other connections to it and check the disk`,
+          );
+        }
+        renameSync(staged, this.#path);
+        this.#open();
+      });
+    } finally {
+      removeDatabase(staged);
+    }
+  }
+
+  /** Closes the database. Called by the node when it stops. Idempotent. */
+  close(): void {
+    this.#closeDatabase();
+    this.#lock.close();
+  }
+
+  get #live(): OpenDatabase {
+    if (this.#database !== undefined) return this.#database;
+    const cause = this.#failure;
+    const reason = cause === undefined ? "" : ` after a failure: ${errorMessage(cause)}`;
+    throw new StateMachineError(`${this.#path} is closed${reason}`, { cause });
+  }
+
+  /** Runs an operation whose failure closes the database, because a failed sync cannot be retried. */
+  #write<Value>(operation: (database: OpenDatabase) => Value): Value {
+    const database = this.#live;
+    try {
+      return operation(database);
+    } catch (error) {
+      this.#failure = error;
+      database.file.abandon();
+      this.#closeDatabase();
+      throw error;
+    }
+  }
+
+  #closeDatabase(): void {
+    const database = this.#database;
+    this.#database = undefined;
+    database?.file.close();
+    database?.executor.close();
+  }
+
+  #open(): void {
+    const file = new DatabaseFile(this.#path);
+    let executor: Executor | undefined;
+    try {
+      executor = new Executor(file.writer);
+      const names = file.run("SELECT name FROM sqlite_schema").map(({ name }) => name);
+      if (names.length === 0) this.#create(file, executor);
+      else if (!names.includes("_flaredb_state")) {
+        throw new StateMachineError(
+          "it was not created by a SqliteMachine; use a new path and import the rows with commands",
+        );
+      }
+      const tables = new MetadataTables(file.writer);
+      this.#metadata = tables.load();
+      this.#durableIndex = this.lastApplied();
+      this.#database = { file, executor, tables, reads: new QueryCache(file.reader, checkQuery) };
+    } catch (error) {
+      file.abandon();
+      executor?.close();
+      throw error;
+    }
+  }
+
+  #create(file: DatabaseFile, executor: Executor): void {
+    file.run("BEGIN IMMEDIATE");
+    for (const sql of METADATA_SCHEMA) file.run(sql);
+    const error = executor.script({ index: 0, timeMs: 0 }, this.#scripts[0]);
+    if (error !== undefined) throw new ConfigError(`invalid schema: ${errorMessage(error.cause)}`);
+    new MetadataTables(file.writer).save(this.#metadata);
+    file.run("COMMIT");
+  }
+
+  /** Validates a received database, sets its applied index and merges its WAL. */
+  #prepareRestored(path: string, lastApplied: number): void {
+    const file = new DatabaseFile(path);
+    try {
+      const tables = new MetadataTables(file.writer);
+      const metadata = tables.load();
+      this.#checkCompatible(metadata);
+      tables.save({ ...metadata, lastApplied });
+      if (!file.checkpoint("TRUNCATE")) throw new StateMachineError(`${path} is in use`);
+    } finally {
+      file.close();
+    }
+  }
+
+  #query(sql: string, args: readonly SqlArgument[]): unknown[] {
+    const { executor, reads } = this.#live;
+    if (executor.isActive) {
+      throw new SqlError("machine.db does not see the current batch: use the db passed to apply");
+    }
+    try {
+      return reads.get(sql).all(args);
+    } catch (error) {
+      throw classify(error);
+    }
+  }
+
+  #applyOne(entry: LogCommand, next: Metadata): unknown {
+    const { index, term, timeMs, bytes } = entry;
+    const command = decodeCommand(this.commandCodec, bytes, index);
+    next.timeMs = timeMs;
+    if (next.build === undefined) {
+      const { build, schema } = originOf(bytes);
+      this.#checkCompatible({ build, scripts: [schema] });
+      next.build = build;
+    }
+    if (command instanceof Migration) return this.#applyMigration(entry, command, next);
+    const context = { index, term, timeMs, schemaVersion: next.scripts.length - 1 };
+    return this.#live.executor.command(entry, (db) => this.#options.apply(db, command, context));
+  }
+
+  #applyMigration(entry: LogCommand, migration: Migration, next: Metadata): ApplyError | undefined {
+    // Check the build first, because it can decide whether the script succeeds.
+    next.build = originOf(entry.bytes).build;
+    this.#checkCompatible(next);
+    if (migration.version !== next.scripts.length) return;
+    const error = this.#live.executor.script(entry, migration.script);
+    if (error !== undefined) return error;
+    next.scripts = [...next.scripts, fingerprint(migration.script)];
+    this.#checkCompatible(next);
+  }
+
+  /** Throws if this member could apply commands differently from the rest of the cluster. */
+  #checkCompatible({ build = this.build, scripts }: Pick<Metadata, "build" | "scripts">): void {
+    if (build !== this.build && !this.#options.compatibleBuilds?.includes(build)) {
+      throw new StateMachineError(
+        `the cluster uses SQLite build ${build}, but this runtime has ${this.build}: run the ` +
+          `same runtime version on all members, or add "${build}" to compatibleBuilds to upgrade`,
+      );
+    }
+    for (const [version, applied] of scripts.entries()) {
+      const script = this.#scripts[version];
+      if (script === undefined) {
+        throw new StateMachineError(`migration ${version} is unknown: upgrade this application`);
+      }
+      if (fingerprint(script) === applied) continue;
+      throw new StateMachineError(
+        `${version === 0 ? "the schema" : `migration ${version}`} differs from the one that was ` +
+          "applied: restore its text, and make changes in a new migration",
+      );
+    }
+  }
+}
+
+function checkOptions(options: object): void {
+  const { path, schema, apply, migrations = [] } = options as Record<string, unknown>;
+  const check = (isValid: boolean, rule: string, value: unknown): void => {
+    if (!isValid) throw new ConfigError(`${rule}: current value is ${String(value)}`);
+  };
+  const isText = (value: unknown) => typeof value === "string";
+  check(isText(path) && path !== "" && path !== ":memory:", "path must name a file", path);
+  check(isText(schema), "schema must be a string", schema);
+  check(typeof apply === "function", "apply must be a function", apply);
+  const isList = Array.isArray(migrations) && migrations.every(isText);
+  check(isList, "migrations must be an array of strings", migrations);
+}

@@ -1,0 +1,17 @@
+/**
+ * A replicated state machine whose state is the application's own SQLite tables. See
+ * `docs/guides/sqlite.md`.
+ *
+ * @module
+ */
+
+export { SqliteMachine } from "./machine.ts";
+export {
+  type SqlArgument,
+  SqlError,
+  type SqliteEntry,
+  type SqliteMachineOptions,
+  type SqlReader,
+  type SqlRow,
+  type SqlWriter,
+} from "./contract.ts";

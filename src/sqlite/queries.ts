@@ -1,0 +1,103 @@
+/**
+ * Statement execution with the same argument types, row types and errors on every runtime.
+ *
+ * @module
+ */
+
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { EMPTY_BLOB, type SqlParameter } from "../base/sqlite.ts";
+import { type SqlArgument, SqlError, type SqlRow } from "./contract.ts";
+import { isWrite, parameterCount, type ParsedStatement, parseScript } from "./statements.ts";
+
+const CACHED_STATEMENTS_MAX = 512;
+
+/** Result codes that depend only on statement and data: ERROR, TOOBIG, CONSTRAINT, MISMATCH. */
+const DETERMINISTIC_CODES = new Set([1, 18, 19, 20]);
+
+/** A prepared statement. */
+export class Query {
+  readonly isWrite: boolean;
+  readonly #parameters: number;
+  readonly #statement: StatementSync;
+
+  constructor(connection: DatabaseSync, parsed: ParsedStatement) {
+    this.isWrite = isWrite(parsed);
+    this.#parameters = parameterCount(parsed);
+    this.#statement = connection.prepare(parsed.sql);
+    this.#statement.setReadBigInts(true);
+  }
+
+  /** Runs to completion. The driver's `get` and `run` can miss an error after the first row. */
+  all(args: readonly SqlArgument[]): SqlRow[] {
+    if (args.length !== this.#parameters) {
+      throw new SqlError(`the statement takes ${this.#parameters} arguments: found ${args.length}`);
+    }
+    return (this.#statement.all(...args.map(toParameter)) as SqlRow[]).map(toRow);
+  }
+}
+
+/** The prepared statements of a connection. */
+export class QueryCache {
+  readonly #connection: DatabaseSync;
+  readonly #check: (statement: ParsedStatement) => void;
+  readonly #queries = new Map<string, Query>();
+
+  constructor(connection: DatabaseSync, check: (statement: ParsedStatement) => void) {
+    this.#connection = connection;
+    this.#check = check;
+  }
+
+  get(sql: string): Query {
+    const cached = this.#queries.get(sql);
+    if (cached !== undefined) return cached;
+    const statements = typeof sql === "string" ? parseScript(sql) : [];
+    if (statements.length !== 1) {
+      throw new SqlError(`each call takes one SQL statement: found ${statements.length}`);
+    }
+    this.#check(statements[0]);
+    const query = new Query(this.#connection, statements[0]);
+    if (this.#queries.size === CACHED_STATEMENTS_MAX) this.clear();
+    this.#queries.set(sql, query);
+    return query;
+  }
+
+  /** Drops all statements. After a schema change, Deno would report their old column names. */
+  clear(): void {
+    this.#queries.clear();
+  }
+}
+
+/** Converts a deterministic driver error to a `SqlError`. Returns other errors unchanged. */
+export function classify(error: unknown): unknown {
+  const { errcode = 0, message } = error as { errcode?: number; message: string };
+  if (error instanceof SqlError || !DETERMINISTIC_CODES.has(errcode & 0xff)) return error;
+  return new SqlError(message, errcode);
+}
+
+/** Quotes an identifier. */
+export function quote(name: unknown): string {
+  return `"${String(name).replaceAll('"', '""')}"`;
+}
+
+function toParameter(value: SqlArgument, at: number): SqlParameter {
+  if (typeof value === "string" || value === null) return value;
+  // The drivers bind every number as REAL.
+  if (typeof value === "boolean" || Number.isSafeInteger(value)) return BigInt(value as number);
+  if (typeof value === "number" && !Number.isNaN(value)) return value;
+  if (typeof value === "bigint" && BigInt.asIntN(64, value) === value) return value;
+  if (value instanceof Uint8Array) return value.length === 0 ? EMPTY_BLOB : value;
+  const found = typeof value === "object" ? "an object" : String(value);
+  throw new SqlError(
+    `argument ${at + 1} must be a number, 64-bit bigint, string, boolean, Uint8Array or null: ` +
+      `current value is ${found}`,
+  );
+}
+
+function toRow(found: SqlRow): SqlRow {
+  const row = { ...found };
+  for (const name in row) {
+    const value = row[name];
+    if (typeof value === "bigint" && Number.isSafeInteger(Number(value))) row[name] = Number(value);
+  }
+  return row;
+}

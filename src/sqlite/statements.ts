@@ -1,0 +1,132 @@
+/**
+ * Splits SQL into statements and rejects those that could make replicas diverge. The checks are
+ * lexical because SQLite's authorizer is missing on Node 22 and reports different calls on Bun.
+ * They guard against mistakes and are not a sandbox for untrusted SQL.
+ *
+ * @module
+ */
+
+import { SqlError } from "./contract.ts";
+
+/** One SQL statement. */
+export interface ParsedStatement {
+  readonly sql: string;
+  /** Tokens in lower case, with their quotes and without comments. */
+  readonly tokens: readonly string[];
+}
+
+const TOKEN = new RegExp(
+  [
+    /--[^\n]*|\/\*[^]*?(?:\*\/|$)/,
+    /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]/,
+    /\?\d*|(?!\ufeff)[\w$\u0080-\uffff]+|\S/,
+  ].map(({ source }) => source).join("|"),
+  "g",
+);
+
+const QUERIES = new Set(["select", "values", "with"]);
+const WRITES = new Set(["insert", "update", "delete"]);
+const DEFINITIONS = new Set(["create", "alter", "drop"]);
+
+/** Tables and functions that expose the file layout, the connection or the adapter's state. */
+const RESERVED_NAME = /^(?:(?:sqlite|pragma|_flaredb)_\w+|dbstat|fts3_tokenizer|_rowid_)$/;
+
+/** Splits a script at the semicolons outside of quotes, comments and trigger bodies. */
+export function parseScript(script: string): ParsedStatement[] {
+  if (script.includes("\0")) throw new SqlError("SQL contains a NUL character: use a parameter");
+  const statements: ParsedStatement[] = [];
+  let tokens: string[] = [];
+  let [start, end] = [0, 0];
+  const finish = (): void => {
+    if (tokens.length > 0) statements.push({ sql: script.slice(start, end), tokens });
+    tokens = [];
+  };
+  for (const { 0: token, index } of script.matchAll(TOKEN)) {
+    if (token.startsWith("--") || token.startsWith("/*")) continue;
+    if (token === ";" && !isOpenTrigger(tokens)) finish();
+    else {
+      if (tokens.length === 0) start = index;
+      end = index + token.length;
+      tokens.push(token.toLowerCase());
+    }
+  }
+  finish();
+  return statements;
+}
+
+function isOpenTrigger(tokens: readonly string[]): boolean {
+  if (tokens[0] !== "create" || tokens[1] !== "trigger") return false;
+  return tokens.at(-2) !== ";" || tokens.at(-1) !== "end";
+}
+
+function unquote(token: string): string {
+  return /^['"`[]/.test(token) ? token.slice(1, -1) : token;
+}
+
+/** Returns whether a statement changes the schema. */
+export function isDefinition({ tokens }: ParsedStatement): boolean {
+  return DEFINITIONS.has(tokens[0]);
+}
+
+/** Returns whether a statement is an INSERT, REPLACE, UPDATE or DELETE. */
+export function isWrite({ tokens }: ParsedStatement): boolean {
+  if (tokens[0] !== "with") return WRITES.has(tokens[0]) || tokens[0] === "replace";
+  return tokens.some((token) => WRITES.has(token) || token === "into");
+}
+
+/** Returns the number of arguments that a statement takes. */
+export function parameterCount({ tokens }: ParsedStatement): number {
+  // The drivers disagree on how to bind named and numbered parameters.
+  if (tokens.some((token) => /^([$:@#]|\?\d)/.test(token))) {
+    throw new SqlError("named and numbered parameters are not supported: use ?");
+  }
+  return tokens.filter((token) => token === "?").length;
+}
+
+/** Returns the functions that a definition calls in an index or a generated column. */
+export function indexedFunctions({ tokens }: ParsedStatement): string[] {
+  const isIndex = tokens.slice(1, 3).includes("index");
+  if (!isIndex && tokens[1] !== "table") return [];
+  let depth = 0;
+  return tokens.filter((token, at) => {
+    if (token === "(" && (isIndex || depth > 0 || tokens[at - 1] === "as")) depth++;
+    else if (token === ")" && depth > 0) depth--;
+    else if (token === "where" && isIndex) depth++;
+    return depth > 0 && tokens[at + 1] === "(";
+  }).map(unquote);
+}
+
+/** Rejects anything but a query. An open transaction, for example, would make reads stale. */
+export function checkQuery(statement: ParsedStatement): void {
+  const { tokens } = statement;
+  if (QUERIES.has(tokens[0]) && !isWrite(statement)) return;
+  if (tokens.slice(0, 3).join(" ") === "explain query plan" && QUERIES.has(tokens[3])) return;
+  throw new SqlError("this connection is read-only: propose a command to change the database");
+}
+
+/** Rejects a statement whose effect could depend on the member or on how entries are batched. */
+export function checkReplicated(statement: ParsedStatement): void {
+  const { tokens } = statement;
+  const reject = (subject: string, fix: string): never => {
+    throw new SqlError(`${subject} is not allowed in a replicated database: ${fix}`);
+  };
+  const defines = isDefinition(statement);
+  if (!QUERIES.has(tokens[0]) && !isWrite(statement) && !defines) {
+    reject(tokens[0].toUpperCase(), "use SELECT, INSERT, UPDATE or DELETE");
+  }
+  for (const [at, token] of tokens.entries()) {
+    // SQLite also accepts a string literal as a name.
+    const name = unquote(token);
+    const [previous, next] = [tokens[at - 1], tokens[at + 1]];
+    if (RESERVED_NAME.test(name)) {
+      reject(`the name ${name}`, "use another name, or pass text as a parameter");
+    }
+    if (token === "rollback") reject("ROLLBACK", "use ABORT, or throw from apply");
+    if (previous === "initially" && token === "deferred") {
+      reject("a deferred foreign key", "remove INITIALLY DEFERRED and write the parent row first");
+    }
+    if (defines && /^temp(orary)?$/.test(name) && (previous === "create" || next === ".")) {
+      reject("a temporary object", "use an ordinary one");
+    }
+  }
+}
