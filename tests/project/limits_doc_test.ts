@@ -51,7 +51,7 @@ test("the documented client memory total matches the default limits", () => {
   const [connections, streams, requests, responses, reserve, watches, reads] = SUMS;
   assert.equal(connections![0], limits.connectionsMax);
   assert.equal(streams![0], limits.streamsMax);
-  assert.equal(requests![2], limits.requestsBytesMax / 2 ** 20);
+  assert.equal(requests![2], 2 * limits.requestsBytesMax / 2 ** 20);
   assert.equal(responses![2], limits.responsesBytesMax / 2 ** 20);
   assert.equal(reserve![2], responses![2]! * RESERVE_FRACTION);
   assert.equal(watches![2], limits.watchesBytesMax / 2 ** 20);

@@ -23,7 +23,9 @@ export const LONG_READS_MAX = 4;
 
 /** A scheduled read and the call that waits for it. */
 interface ScheduledRead {
-  readonly reading: IncrementalRead<unknown>;
+  reading: IncrementalRead<unknown>;
+  /** Creates the read again, if it can start over. */
+  readonly restart?: () => IncrementalRead<unknown>;
   readonly call: ReadingCall;
   readonly settle: (error: unknown, result?: unknown) => void;
   /** Deadline on the `Date.now()` clock. */
@@ -54,18 +56,21 @@ export class ReadScheduler {
   /**
    * Runs a read and passes its result or error to `settle`.
    *
+   * @param reading the read, or a function that creates it. With a function, a read that has to wait
+   * discards its first chunk and starts over later, so that waiting reads hold no memory.
    * @param deadline a time on the `Date.now()` clock.
    * @param isSingle whether the read covers at most one key. Such reads bypass the queue.
    */
   read<Result>(
-    reading: IncrementalRead<Result>,
+    reading: IncrementalRead<Result> | (() => IncrementalRead<Result>),
     call: ReadingCall,
     deadline: number,
     isSingle: boolean,
     settle: (error: unknown, result?: Result) => void,
   ): void {
     const waiting = {
-      reading,
+      reading: typeof reading === "function" ? reading() : reading,
+      restart: typeof reading === "function" ? reading : undefined,
       call,
       deadline,
       isSingle,
@@ -114,10 +119,14 @@ export class ReadScheduler {
     if (this.#begunInTick === BEGUN_PER_TICK_MAX && !waiting.isSingle) this.#new.push(waiting);
     else if (readChunk(waiting)) return;
     else {
-      this.#begun.push(waiting);
+      this.#awaitSlot(waiting);
       this.#begunInTick++;
     }
     this.#requestTick();
+  }
+
+  #awaitSlot(waiting: ScheduledRead): void {
+    if (this.#begun.push(waiting) > LONG_READS_MAX) discardProgress(waiting);
   }
 
   /** Schedules the next tick, after leaving the event loop to other work for `pauseMs`. */
@@ -152,7 +161,7 @@ export class ReadScheduler {
     let isSynchronous = true;
     waiting?.call.whenCapacity(() => {
       if (!isSynchronous) this.#begin(waiting);
-      else if (!readChunk(waiting)) this.#begun.push(waiting);
+      else if (!readChunk(waiting)) this.#awaitSlot(waiting);
     }, true);
     isSynchronous = false;
   }
@@ -170,6 +179,7 @@ export class ReadScheduler {
       }
     });
     isSynchronous = false;
+    if (this.#long.at(-1) !== waiting) discardProgress(waiting);
   }
 
   #advanceNext(): void {
@@ -177,6 +187,12 @@ export class ReadScheduler {
     this.#next = (this.#next + 1) % this.#long.length;
     if (readChunk(this.#long[this.#next])) this.#long.splice(this.#next, 1);
   }
+}
+
+function discardProgress(read: ScheduledRead): void {
+  if (read.restart === undefined) return;
+  read.reading.return(undefined);
+  read.reading = read.restart();
 }
 
 /** Reads one chunk. Returns true if the read has completed, failed or been cancelled. */

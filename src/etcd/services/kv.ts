@@ -95,7 +95,7 @@ export class EtcdHandlers {
         if (!isTooLong || !isPlainRange(request)) return respond(error, encoded);
         this.#readLarge(measureRange(request, view, () => this.header()), call, respond);
       };
-      this.#read(view.readRange(request, responseBytesMax), isSingle, call, onResult);
+      this.#read(() => view.readRange(request, responseBytesMax), isSingle, call, onResult);
     };
     if (this.isLocal(request)) read();
     else this.#afterBarrier(call, respond, read);
@@ -170,10 +170,8 @@ export class EtcdHandlers {
   #readTransaction(request: TxnRequest, call: Call, respond: Respond<Encoded>): void {
     const { store, responseBytesMax } = this.#options;
     this.#afterBarrier(call, respond, () => {
-      const reading = store.as(this.authenticator.of(call)).readTransaction(
-        request,
-        responseBytesMax,
-      );
+      const view = store.as(this.authenticator.of(call));
+      const reading = () => view.readTransaction(request, responseBytesMax);
       this.#read(reading, false, call, respond);
     });
   }
@@ -212,13 +210,13 @@ export class EtcdHandlers {
    * @param writtenTerm the term of the write, if this is the result of a write.
    */
   #read(
-    reading: IncrementalRead<KvResult>,
+    reading: () => IncrementalRead<KvResult>,
     isSingle: boolean,
     call: Call,
     respond: Respond<Encoded>,
     writtenTerm?: number,
   ): void {
-    const encoding = this.#encode(reading, writtenTerm);
+    const encoding = () => this.#encode(reading(), writtenTerm);
     this.reads.read(encoding, call, call.deadline, isSingle, (error, encoded) => {
       if (error === null) respond(null, encoded);
       else {respond(
@@ -325,7 +323,7 @@ export class EtcdHandlers {
     call: Call,
     respond: Respond<Encoded>,
   ): void {
-    const reading = view.readResult(outcome, this.#options.responseBytesMax);
+    const reading = () => view.readResult(outcome, this.#options.responseBytesMax);
     if (outcome.kind !== "delete-range") {
       return this.#read(reading, outcome.kind !== "txn", call, respond, term);
     }

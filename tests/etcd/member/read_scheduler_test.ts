@@ -125,3 +125,20 @@ test("a single-key read bypasses queued long reads", () => {
   assert.ok(isSettled);
   long.chunks = Infinity;
 });
+
+test("queued reads do not keep their first chunk", async () => {
+  const scheduler = new ReadScheduler();
+  let [holding, peak] = [0, 0];
+  function* reading(): IncrementalRead<number> {
+    peak = Math.max(peak, ++holding);
+    try {
+      return yield* chunkedRead(100, { chunks: 0 });
+    } finally {
+      holding--;
+    }
+  }
+  const read = () =>
+    new Promise((resolve) => scheduler.read(reading, CALL, LATER, false, (_, n) => resolve(n)));
+  assert.deepEqual(await Promise.all(Array.from({ length: 50 }, read)), Array(50).fill(100));
+  assert.ok(peak <= 2 * LONG_READS_MAX + 1, `${peak} reads held chunks`);
+});
