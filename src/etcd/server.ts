@@ -20,7 +20,7 @@ import {
 import { EtcdHandlers } from "./services/kv.ts";
 import { HEALTH_METHODS } from "./services/health.ts";
 import { httpHandler, isHostName } from "./http/routes.ts";
-import { Lessor } from "./member/lease_expiry.ts";
+import { Lessor } from "./member/lessor.ts";
 import { METHODS } from "./api/methods.ts";
 import { AsyncMethods } from "./member/async_methods.ts";
 import {

@@ -5,6 +5,7 @@
  */
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
+import { ApplicationRequests } from "./region/application_requests.ts";
 import { Calls } from "./region/calls.ts";
 import type { CheckedNodeOptions } from "./region/resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
@@ -42,6 +43,7 @@ export interface NodeComponents extends NodeContext {
   readonly forwarding: MemberForwarding;
   readonly monitor: MemberMonitor;
   readonly calls: Calls;
+  readonly requests: ApplicationRequests;
   readonly sessions: ClientSessions;
   readonly snapshots: SnapshotStore;
   readonly receiver: SnapshotReceiver;
@@ -91,10 +93,14 @@ export function createComponents(
     roundTicks: electionTick,
     begin,
   });
+  const requests = new ApplicationRequests(shared);
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
     const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
-    if (bootstrap.isComplete) return await forwarding.respond(fromNodeId, request);
+    if (bootstrap.isComplete) {
+      return await (requests.respond(fromNodeId, request) ??
+        forwarding.respond(fromNodeId, request));
+    }
     throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
   };
   const refreshMembers = monitor.refreshMembers.bind(monitor);
@@ -110,6 +116,7 @@ export function createComponents(
     forwarding,
     monitor,
     calls,
+    requests,
     sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs),
     snapshots,
     receiver,

@@ -11,14 +11,14 @@
  * @module
  */
 
-import type { RaftError } from "../raft/mod.ts";
+import type { RaftError, RaftLogEntry } from "../raft/mod.ts";
 import { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
 import type { ProposalResult, ReadResult } from "./contract/events.ts";
 import { Membership } from "./membership/membership.ts";
 import type {
   NodeOptions,
   ProposalOptions,
-  RequestOptions,
+  ReadOptions,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,
@@ -175,7 +175,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * if (sum !== 1) throw new Error(`found ${sum}`);
    * ```
    */
-  read(options: RequestOptions = {}): Promise<ReadResult> {
+  read(options: ReadOptions = {}): Promise<ReadResult> {
     return this.#components.calls.read(options);
   }
 
@@ -270,6 +270,65 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    */
   status(regionId?: number): NodeStatus {
     return statusOf(this.#components, this.#components.calls.region(regionId));
+  }
+
+  /**
+   * Returns the retained entries of a region's local log from `index` on, within `bytesMax` but at
+   * least one if any exists. They may be uncommitted, and must not be modified. See `status` for
+   * errors.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * const { index } = await node.propose(Uint8Array.of(5));
+   * if (node.logEntries(index, 1024)[0].command[0] !== 5) throw new Error("wrong command");
+   * ```
+   */
+  logEntries(index: number, bytesMax: number, regionId?: number): readonly RaftLogEntry[] {
+    return this.#components.calls.region(regionId).peer.logEntries(index, bytesMax);
+  }
+
+  /**
+   * Sends a request to another member's `serveRequests` handler, outside the Raft log. Request and
+   * response are limited to 63 KiB each.
+   *
+   * @throws NoResponseError if the request fails or takes more than `deadlineMs` milliseconds.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * for (const { nodeId } of node.members()) {
+   *   if (nodeId !== node.nodeId) await node.request(nodeId, Uint8Array.of(5), 1_000);
+   * }
+   * ```
+   */
+  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+    return this.#components.requests.send(nodeId, request, deadlineMs);
+  }
+
+  /**
+   * Sets the handler for other members' `request` calls, replacing any earlier one.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * node.serveRequests((request) => Promise.resolve(request));
+   * ```
+   */
+  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
+    this.#components.requests.handler = handler;
   }
 
   /**

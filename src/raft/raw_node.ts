@@ -374,6 +374,15 @@ export class RawNode {
     this.#raft.randomizedElectionTimeout = ticks;
   }
 
+  /**
+   * Returns the retained log entries from `index` on, committed or not, within `bytesMax` but at
+   * least one if any exists. They must not be modified.
+   */
+  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[] {
+    const { log } = this.#raft;
+    return log.entries(Math.max(index, log.firstIndex()), bytesMax);
+  }
+
   /** Returns the role, term and log indexes. Cheaper than `status`. */
   basicStatus(): BasicStatus {
     return basicStatus(this.#raft);

@@ -307,14 +307,7 @@ async function openApi(
   const { clientCertificates, clientNames, hostNames } = options.tls;
   const etcd = new EtcdServer({
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
-    node: {
-      propose: (command, call) => node.propose<KvOutcome>(command, call),
-      read: (call) => node.read(call),
-      transferLeader: (nodeId, call) => node.transferLeader(nodeId, call),
-      status: () => node.status(),
-      openSessionId: (call) => node.openSessionId(call),
-      closeSessionId: (id, call) => node.closeSessionId(id, call),
-    },
+    node: node as Node<Uint8Array, KvOutcome>,
     store,
     counters: () => countersOf(components, certificates, space),
     durations: () => ({

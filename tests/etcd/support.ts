@@ -58,6 +58,16 @@ export class SingleNode implements ReplicatedNode {
     return this.failure === undefined ? Promise.resolve() : Promise.reject(this.failure);
   }
 
+  logEntries(): [] {
+    return [];
+  }
+
+  request(): Promise<Uint8Array> {
+    return Promise.reject(new Error("no other member is running"));
+  }
+
+  serveRequests(): void {}
+
   status(): ReplicatedNodeStatus {
     return {
       nodeId: 2,
@@ -65,6 +75,7 @@ export class SingleNode implements ReplicatedNode {
       leaderNodeId: this.leaderNodeId,
       term: 3,
       commitIndex: this.#store.lastApplied() + 1,
+      lastIndex: this.#store.lastApplied(),
       lastApplied: this.#store.lastApplied(),
       learners: [],
     };

@@ -24,6 +24,7 @@ fullTest(
     const report = await torture({ seed: 5, seconds: 30, roundSeconds: 30, clients: 10, keys: 6 });
     assert.ok(report.answered > 50, `only ${report.answered} operations completed`);
     assert.ok(report.elections > 1, `only ${report.elections} elections`);
+    assert.ok(report.leaseRenewals > 0, "no lease was renewed");
     assert.ok(report.snapshotsToNew > 0, "no snapshots");
     assert.ok(report.readRoundsPipelined > 0, "no pipelined ReadIndex rounds");
     for (const kind of FAULT_KINDS) assert.ok(report.faults[kind] > 0, `no ${kind}`);

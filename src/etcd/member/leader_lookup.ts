@@ -17,11 +17,16 @@ export function termAsLeader(node: ReplicatedNode): number {
   }
 }
 
+/** Returns the leader's node ID, or 0 if it is unknown. */
+export function leaderOf(node: ReplicatedNode): number {
+  try {
+    return node.status().leaderNodeId;
+  } catch {
+    return 0;
+  }
+}
+
 /** Whether this member knows a leader. */
 export function knowsLeader(node: ReplicatedNode): boolean {
-  try {
-    return node.status().leaderNodeId !== 0;
-  } catch {
-    return false;
-  }
+  return leaderOf(node) !== 0;
 }

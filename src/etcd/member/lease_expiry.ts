@@ -1,21 +1,20 @@
 /**
- * Lease expiry and renewal. Each member times a lease from the moment it applies the grant or
- * renewal. Only the leader proposes expiries, which reach all members through the Raft log.
+ * Lease expiry. The leader times each lease on its own monotonic clock, from the grant or the last
+ * renewal, and proposes expiries, which reach all members through the Raft log.
  *
  * A lease never expires early:
  * - A new leader restarts every lease with its full TTL.
  * - Process pauses do not count, because keep-alives may have arrived during the pause.
- * - A renewal overrides an expiry in flight; see `lease-expire` in `src/kv/model/types.ts`.
+ * - A lease cannot be renewed while its expiry is in flight, and an expiry is valid only in the
+ *   term that proposed it; see `lease-expire` in `src/kv/model/types.ts`.
  *
  * Leases are bucketed by expiry tick, so idle leases cost no CPU time.
  *
  * @module
  */
 
-import { CallRejection } from "../../grpc/mod.ts";
 import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
-import { type Clock, SYSTEM_CLOCK } from "../../node/mod.ts";
-import { EtcdStatus } from "../api/statuses.ts";
+import type { Clock } from "../../node/mod.ts";
 import { termAsLeader } from "./leader_lookup.ts";
 import type { ReadableStore, ReplicatedNode } from "./options.ts";
 
@@ -31,35 +30,19 @@ const GRACE_MS = 1_000;
 /** Maximum number of concurrent lease expiry proposals. */
 const EXPIRY_BATCH_SIZE = 100;
 
-/** Maximum number of leases renewed by one log entry. */
-const RENEWAL_BATCH_SIZE = 10_000;
-
 /** Number of leases processed between yields when listing leases. */
 const LIST_CHUNK_SIZE = 1_000;
 
-/** Maximum number of queued keep-alives per member. Further keep-alives are rejected. */
-export const RENEWALS_MAX = 100_000;
-
-/** Timeout of lease expiry and renewal proposals. */
+/** Timeout of lease expiry proposals. */
 const DEADLINE_MS = 7_000;
 
-/**
- * Maximum time that a renewal batch waits for the previous batch. The previous proposal may have
- * been lost, and clients abandon a lease after one TTL without a response.
- */
-const BATCH_WAIT_MS_MAX = 500;
+/** The part of the store that holds leases. */
+export type LeaseStore = Pick<ReadableStore, "leases" | "lastApplied" | "onLeaseChange">;
 
-/** A queued keep-alive request. */
-interface Renewal {
-  readonly id: bigint;
-  readonly resolve: (ttl: number) => void;
-  readonly reject: (error: unknown) => void;
-}
-
-/** Tracks lease deadlines on one member, batches renewals and proposes expiries. */
-export class Lessor {
+/** Tracks lease deadlines on one member and proposes expiries. */
+export class LeaseExpiry {
   readonly #node: ReplicatedNode;
-  readonly #store: Pick<ReadableStore, "leases" | "lastApplied" | "onLeaseChange">;
+  readonly #store: LeaseStore;
   /** Expiry time of each lease on the `#now()` clock. */
   readonly #deadlines = new Map<bigint, number>();
   /** Lease IDs, bucketed by the tick in which they expire. */
@@ -68,23 +51,22 @@ export class Lessor {
   #lastTick = 0;
   /** Leases that have expired but are not yet revoked. */
   readonly #expired = new Set<bigint>();
+  /** Expired leases whose expiry was proposed in this term and may still take effect. */
+  readonly #proposed = new Set<bigint>();
   #isExpiring = false;
+  #isRunning = false;
   /** The term in which this member was leader at the last check, or 0 if it was not leader. */
   #leaderTerm = 0;
   #clockMs = 0;
   #tickedAt: number;
   /** Cancels the tick timer. Undefined while the timer is not running. */
   #cancelTimer: (() => void) | undefined;
-  #renewals: Renewal[] = [];
-  /** Resolves when the next renewal batch may be proposed. */
-  #renewing = Promise.resolve();
-
   readonly #clock: Clock;
 
   constructor(
     node: ReplicatedNode,
-    store: Pick<ReadableStore, "leases" | "lastApplied" | "onLeaseChange">,
-    clock: Clock = SYSTEM_CLOCK,
+    store: LeaseStore,
+    clock: Clock,
   ) {
     this.#node = node;
     this.#store = store;
@@ -94,6 +76,7 @@ export class Lessor {
 
   /** Starts tracking lease deadlines. */
   start(): void {
+    this.#isRunning = true;
     this.#store.onLeaseChange = (id) =>
       id === undefined ? this.#resetDeadlines(0) : this.#resetDeadline(id, 0);
     this.#resetDeadlines(0);
@@ -101,6 +84,7 @@ export class Lessor {
 
   /** Stops tracking lease deadlines. */
   stop(): void {
+    this.#isRunning = false;
     this.#store.onLeaseChange = undefined;
     this.#stopTimer();
   }
@@ -131,27 +115,21 @@ export class Lessor {
     return end === undefined ? undefined : Math.max(0, Math.floor((end - this.#now()) / 1000));
   }
 
-  /**
-   * Renews a lease and resolves with its TTL in seconds, or with 0 if it does not exist. Concurrent
-   * renewals share a log entry.
-   *
-   * @throws the node's error if the proposal fails. The lease may still have been renewed.
-   */
-  renew(id: bigint): Promise<number> {
-    if (this.#renewals.length === RENEWALS_MAX) {
-      return Promise.reject(new CallRejection(EtcdStatus.tooManyRequests));
+  /** Restarts a lease's TTL if it exists. Returns false instead if its expiry is in flight. */
+  renew(id: bigint): boolean {
+    if (this.#proposed.has(id)) return false;
+    this.#resetDeadline(id, 0);
+    return true;
+  }
+
+  /** Restarts all TTLs if this member has become leader. Returns its term as leader, or 0. */
+  observeLeadership(): number {
+    const leaderTerm = termAsLeader(this.#node);
+    if (leaderTerm !== this.#leaderTerm) {
+      this.#leaderTerm = leaderTerm;
+      if (leaderTerm !== 0) this.#resetDeadlines(GRACE_MS);
     }
-    return new Promise((resolve, reject) => {
-      const count = this.#renewals.push({ id, resolve, reject });
-      // The first renewal of a batch schedules the proposal, which thus joins that call's trace.
-      if (count % RENEWAL_BATCH_SIZE !== 1) return;
-      this.#renewing = this.#renewing.then(() =>
-        new Promise((resolve) => {
-          const cancel = this.#clock.after(BATCH_WAIT_MS_MAX, resolve);
-          void this.#renewWaiting().then(cancel).then(resolve);
-        })
-      );
-    });
+    return leaderTerm;
   }
 
   /** Checks for expired leases. A timer calls this twice a second while any lease exists. */
@@ -161,27 +139,10 @@ export class Lessor {
     if (this.#deadlines.size === 0) {
       return this.#stopTimer();
     }
-    const leaderTerm = termAsLeader(this.#node);
-    if (leaderTerm !== this.#leaderTerm) {
-      this.#leaderTerm = leaderTerm;
-      if (leaderTerm !== 0) this.#resetDeadlines(GRACE_MS);
-    }
+    const leaderTerm = this.observeLeadership();
     this.#collect();
     if (leaderTerm !== 0 && this.#expired.size > 0 && !this.#isExpiring) {
       void this.#proposeExpiries();
-    }
-  }
-
-  async #renewWaiting(): Promise<void> {
-    await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
-    const renewals = this.#renewals.splice(0, RENEWAL_BATCH_SIZE);
-    const ids = new Set(renewals.map(({ id }) => id));
-    try {
-      const command = encodeCommand("lease-renew", { ids: [...ids] });
-      await this.#node.propose(command, { deadlineMs: DEADLINE_MS });
-      for (const { id, resolve } of renewals) resolve(this.#store.leases.get(id)?.ttl ?? 0);
-    } catch (error) {
-      for (const { reject } of renewals) reject(error);
     }
   }
 
@@ -199,6 +160,7 @@ export class Lessor {
     this.#deadlines.clear();
     this.#ticks.clear();
     this.#expired.clear();
+    this.#proposed.clear();
     for (const id of this.#store.leases.keys()) this.#resetDeadline(id, graceMs);
   }
 
@@ -207,7 +169,7 @@ export class Lessor {
     this.#forget(id);
     const lease = this.#store.leases.get(id);
     if (lease === undefined) return;
-    if (this.#cancelTimer === undefined) {
+    if (this.#cancelTimer === undefined && this.#isRunning) {
       this.#tickedAt = this.#clock.now();
       this.#leaderTerm = termAsLeader(this.#node);
       this.#cancelTimer = this.#clock.every(TICK_MS, () => this.tick());
@@ -225,6 +187,7 @@ export class Lessor {
     if (end === undefined) return;
     this.#deadlines.delete(id);
     this.#expired.delete(id);
+    this.#proposed.delete(id);
     const bucket = this.#ticks.get(tickOf(end));
     bucket?.delete(id);
     if (bucket?.size === 0) this.#ticks.delete(tickOf(end));
@@ -248,9 +211,12 @@ export class Lessor {
       // Skip leases that have been renewed in the meantime.
       const ending = ids.slice(at, at + EXPIRY_BATCH_SIZE).filter((id) => this.#expired.has(id));
       // Failed expiries are retried on the next tick.
-      await Promise.allSettled(ending.map((id) => {
+      await Promise.allSettled(ending.map(async (id) => {
         const command = encodeCommand("lease-expire", { id, term, index });
-        return this.#node.propose(command, { deadlineMs: DEADLINE_MS });
+        this.#proposed.add(id);
+        await this.#node.propose(command, { deadlineMs: DEADLINE_MS });
+        // Earlier attempts precede this one in the log. An alarm may have blocked them all.
+        this.#proposed.delete(id);
       }));
     }
     this.#isExpiring = false;

@@ -9,7 +9,13 @@ import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import type { KvOutcome, KvStore } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
-import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
+import {
+  checkInteger,
+  ConfigError,
+  type Logger,
+  type RaftLogEntry,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
 import type { RequestLatency } from "./request_latency.ts";
 import type { Counters } from "../api/messages.ts";
 import type { JwtOptions } from "../auth/jwt.ts";
@@ -31,6 +37,8 @@ export interface ReplicatedNodeStatus {
   readonly term: number;
   /** Highest log index known to be committed. */
   readonly commitIndex: number;
+  /** Index of the last entry in the local log. */
+  readonly lastIndex: number;
   /** Last log index applied to the store. */
   readonly lastApplied: number;
   /** Peer IDs of the learners. */
@@ -52,8 +60,17 @@ export interface ReplicatedNode {
     command: Uint8Array,
     options?: ReplicatedNodeCall & { readonly session?: SessionPosition },
   ): Promise<{ readonly index?: number; readonly term: number; readonly result: KvOutcome }>;
-  /** Resolves once the local store has applied all writes acknowledged before this call. */
-  read(options?: ReplicatedNodeCall): Promise<unknown>;
+  /**
+   * Resolves once the local store has applied all writes acknowledged before this call or, if
+   * `waitForApply` is false, once a quorum has confirmed the leader.
+   */
+  read(options?: ReplicatedNodeCall & { readonly waitForApply?: boolean }): Promise<unknown>;
+  /** Returns log entries from `index` on, within `bytesMax` but at least one if any exists. */
+  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[];
+  /** Sends a request to another member's `serveRequests` handler. */
+  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array>;
+  /** Sets the handler for the requests of other members. The server calls this when it starts. */
+  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void;
   /**
    * Transfers leadership and resolves once this node sees the target as leader. If absent,
    * `Maintenance.MoveLeader` returns `UNIMPLEMENTED`.

@@ -1,6 +1,6 @@
 /**
- * The Lease service. Grants, revocations and renewals all go through the Raft log; the pending
- * renewals of a member share one entry.
+ * The Lease service. Grants and revocations go through the Raft log. Renewals and TTL queries are
+ * served from the leader's memory.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import type { Encoded } from "../api/codec.ts";
 import { ENCODED, readStreamed } from "../member/grpc_methods.ts";
 import type { LeaseGrantResponse } from "../api/messages.ts";
-import type { Lessor } from "../member/lease_expiry.ts";
+import type { Lessor } from "../member/lessor.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
@@ -28,7 +28,6 @@ const LEASES_PER_CHUNK = 1_000;
 /** Registers the unary Lease methods. TTLs below `ttlMin` seconds are raised to it. */
 export function addLeaseMethods(
   methods: AsyncMethods,
-  store: ReadableStore,
   lessor: Lessor,
   ttlMin: number,
 ): void {
@@ -41,10 +40,9 @@ export function addLeaseMethods(
     };
   });
   methods.add(METHODS.leaseTimeToLive, async ({ id, keys }, call) => {
-    await methods.barrier(call);
+    if (keys) await methods.barrier(call);
     const attached = keys ? await methods.read(methods.storeOf(call).keysOfLease(id), call) : [];
-    const ttl = lessor.remaining(id) ?? -1;
-    const grantedTtl = store.leases.get(id)?.ttl ?? 0;
+    const { ttl, grantedTtl } = await lessor.timeToLive(id, methods.handlers.remaining(call));
     return { header: methods.handlers.header(), id, ttl, grantedTtl, keys: attached };
   });
   methods.add({ ...METHODS.leases, response: ENCODED }, async (_request, call) => {
@@ -55,7 +53,7 @@ export function addLeaseMethods(
 
 function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): IncrementalRead<Encoded> {
   const header = methods.handlers.header();
-  const ids = yield* lessor.inOrder();
+  const ids = yield* lessor.expiry.inOrder();
   // As in etcd, listing leases requires read permission on every attached key.
   yield* methods.storeOf(call).requireAttachedKeys();
   const chunks = [pb.LeaseLeasesResponse.encode({ header })];

@@ -10,7 +10,7 @@ import { duplexMethod } from "../member/grpc_methods.ts";
 import { LeaderGuard } from "../member/require_leader.ts";
 import { knowsLeader } from "../member/leader_lookup.ts";
 import { addLeaseMethods, serveKeepAlive } from "./lease.ts";
-import type { Lessor } from "../member/lease_expiry.ts";
+import type { Lessor } from "../member/lessor.ts";
 import { LargeRevisionSender } from "./large_revision.ts";
 import { LockHandlers } from "./lock.ts";
 import { addMaintenanceMethods } from "./maintenance.ts";
@@ -31,7 +31,7 @@ export function registerServices(
   const { node, store, requestBytesMax, watchProgressMs, leaseTtlMin } = options;
   addMaintenanceMethods(methods, options);
   addAuthMethods(methods, options);
-  addLeaseMethods(methods, store, lessor, leaseTtlMin);
+  addLeaseMethods(methods, lessor, leaseTtlMin);
   served.set("/etcdserverpb.KV/RangeStream", rangeStreamMethod(methods, options));
   new LockHandlers(methods, store).addTo(served);
   const watches = new WatchHandlers({

@@ -171,7 +171,6 @@ export class Access {
         return this.requireRoot(caller);
       // Internal commands: only members propose them, so they need no authorization.
       case "lease-expire":
-      case "lease-renew":
       case "hash":
       case "login":
         return;

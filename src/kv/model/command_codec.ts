@@ -31,7 +31,6 @@ const FIELDS: Readonly<Record<Exclude<keyof KvRequests, "auth">, RequestField>> 
   "lease-revoke": "leaseRevoke",
   "alarm": "alarm",
   "lease-expire": "leaseExpiry",
-  "lease-renew": "leaseRenewal",
   "hash": "hash",
   "login": "login",
 };
@@ -107,6 +106,17 @@ export function decodeCommand(bytes: Uint8Array): CommandWithCaller | CommandRej
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return { kind: "rejected", reason: "malformed-command", message: error.message };
+  }
+}
+
+/** Returns the lease that a command grants, revokes or expires, without decoding other requests. */
+export function leaseChangedBy(bytes: Uint8Array): bigint | undefined {
+  try {
+    const { leaseGrant, leaseRevoke, leaseExpiry } = pb.LeaseCommand.decode(bytes);
+    return (leaseGrant ?? leaseRevoke ?? leaseExpiry)?.id;
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
   }
 }
 

@@ -81,8 +81,8 @@ export const AlarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
 export interface Lease {
   /** Time to live, in seconds. */
   readonly ttl: number;
-  /** Index of the log entry that granted or last renewed the lease. */
-  readonly renewedIndex: number;
+  /** Index of the log entry that granted the lease. */
+  readonly grantedIndex: number;
 }
 
 /** Request type of each command kind. */
@@ -99,11 +99,9 @@ export interface KvRequests {
   readonly "lease-grant": { readonly id: bigint; readonly ttl: number };
   /** Revokes a lease and deletes its attached keys. */
   readonly "lease-revoke": { readonly id: bigint };
-  /** Restarts the TTL of the given leases. Unknown IDs are ignored. */
-  readonly "lease-renew": { readonly ids: readonly bigint[] };
   /**
    * Expires a lease, as decided by the leader of `term` at applied index `index`. Ignored if the
-   * lease was renewed after `index`, or if the log entry has another term, because a new leader
+   * lease was granted after `index`, or if the log entry has another term, because a new leader
    * restarts all TTLs.
    */
   readonly "lease-expire": { readonly id: bigint; readonly term: number; readonly index: number };

@@ -27,7 +27,7 @@ export class LeaseTable {
   readonly #onChange: (id: bigint) => void;
 
   /**
-   * @param onChange Called when a lease is granted, renewed, revoked or expires.
+   * @param onChange Called when a lease is granted, revoked or expires.
    * @throws KvCorruptError if a row is corrupt.
    */
   constructor(database: Database, onChange: (id: bigint) => void = () => {}) {
@@ -56,8 +56,8 @@ export class LeaseTable {
   }
 }
 
-function leaseRow(id: bigint, { ttl, renewedIndex }: Lease): [bigint, number, number, number] {
-  return [id, ttl, renewedIndex, integersChecksum(id, ttl, renewedIndex)];
+function leaseRow(id: bigint, { ttl, grantedIndex }: Lease): [bigint, number, number, number] {
+  return [id, ttl, grantedIndex, integersChecksum(id, ttl, grantedIndex)];
 }
 
 /**
@@ -67,12 +67,12 @@ function leaseRow(id: bigint, { ttl, renewedIndex }: Lease): [bigint, number, nu
  */
 export function readLeases(database: Database): Map<bigint, Lease> {
   // Read IDs as text, because a 64-bit ID may not fit in a JavaScript number.
-  const sql = "SELECT CAST(id AS TEXT), ttl, renewed_index, checksum FROM lease";
+  const sql = "SELECT CAST(id AS TEXT), ttl, granted_index, checksum FROM lease";
   return new Map(
     database.query(sql, ["long", "integer", "integer", "integer"]).all().map((row) => {
-      const [text, ttl, renewedIndex, checksum] = row;
+      const [text, ttl, grantedIndex, checksum] = row;
       const id = BigInt(text);
-      const lease = { ttl, renewedIndex };
+      const lease = { ttl, grantedIndex };
       if (leaseRow(id, lease)[3] === checksum) return [id, lease];
       throw new KvCorruptError(database.path, `the row of lease ${id} fails its checksum`);
     }),
@@ -126,7 +126,6 @@ export class AlarmTable {
 
 /** Commands that are still applied while the CORRUPT alarm is active, as in etcd. */
 const ALLOWED_WHEN_CORRUPT: ReadonlySet<KvCommand["kind"]> = new Set<KvCommand["kind"]>([
-  "lease-renew",
   "hash",
   "alarm",
   "auth",

@@ -51,7 +51,7 @@ export const TABLES: readonly string[] = [
   `CREATE TABLE lease (
     id INTEGER PRIMARY KEY,
     ttl INTEGER NOT NULL,
-    renewed_index INTEGER NOT NULL,
+    granted_index INTEGER NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT, WITHOUT ROWID`,
   `CREATE TABLE alarm (

@@ -136,8 +136,6 @@ export class Executor {
         return yield* this.#revokeLease(command.request.id);
       case "lease-expire":
         return yield* this.#expireLease(command.request, entry.term);
-      case "lease-renew":
-        return yield* this.#renewLeases(command.request.ids, entry.index);
       case "hash":
         this.#onHash(command.request);
         return this.#done();
@@ -175,21 +173,11 @@ export class Executor {
     return this.#done();
   }
 
-  #grantLease({ id, ttl }: KvRequests["lease-grant"], renewedIndex: number): KvOutcome {
+  #grantLease({ id, ttl }: KvRequests["lease-grant"], grantedIndex: number): KvOutcome {
     if (this.#leases.all.has(id)) {
       return this.#failure("lease-exists", `Cannot grant lease ${id}: it already exists`);
     }
-    this.#leases.write(id, { ttl, renewedIndex });
-    return this.#done();
-  }
-
-  *#renewLeases(ids: readonly bigint[], renewedIndex: number): Execution {
-    for (let at = 0; at < ids.length; at++) {
-      const lease = this.#leases.all.get(ids[at]);
-      if (lease !== undefined) this.#leases.write(ids[at], { ...lease, renewedIndex });
-      this.#meter.add(1);
-      if (this.#meter.isSpent) yield;
-    }
+    this.#leases.write(id, { ttl, grantedIndex });
     return this.#done();
   }
 
@@ -198,8 +186,8 @@ export class Executor {
     entryTerm: number,
   ): Execution {
     if (term !== entryTerm) return this.#done();
-    const { renewedIndex = 0 } = this.#leases.all.get(id) ?? {};
-    return renewedIndex > index ? this.#done() : yield* this.#revokeLease(id);
+    const { grantedIndex = 0 } = this.#leases.all.get(id) ?? {};
+    return grantedIndex > index ? this.#done() : yield* this.#revokeLease(id);
   }
 
   *#revokeLease(id: bigint): Execution {

@@ -57,7 +57,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Codec for the command outcomes that client sessions cache. */
   readonly resultCodec: ResultCodec<KvOutcome> = RESULT_CODEC;
   /**
-   * Called with the lease ID when a grant, renewal, revocation or expiry is applied, or with
+   * Called with the lease ID when a grant, revocation or expiry is applied, or with
    * undefined after a snapshot restore. Must not throw.
    */
   onLeaseChange: ((id: bigint | undefined) => void) | undefined;

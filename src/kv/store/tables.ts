@@ -26,7 +26,7 @@ import { CommitPolicy } from "./commit_policy.ts";
 
 /** Listener for applied changes. Its methods must not throw. */
 export interface StoreListener extends AccessListener {
-  /** Called when a lease is granted, renewed, revoked or expires. */
+  /** Called when a lease is granted, revoked or expires. */
   leaseChanged(id: bigint): void;
   /** Called with the leader's key history hash when a `hash` command is applied. */
   hashed(expected: KvHash): void;

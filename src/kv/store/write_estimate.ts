@@ -67,8 +67,6 @@ export class BatchEstimate {
       case "lease-revoke":
       case "lease-expire":
         return this.#addScan();
-      case "lease-renew":
-        this.#bytesLeft -= command.request.ids.length * ROW_BYTES;
     }
   }
 

@@ -99,11 +99,18 @@ export class ReadRequest {
   readonly deadline: number;
   /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<ReadResult>;
+  /** See `ReadOptions.waitForApply`. */
+  readonly waitForApply: boolean;
   /** Whether the read has completed or failed. Set by the peer. */
   settled = false;
 
   /** Creates a read that times out at `deadline`. */
-  constructor(deadline: number, caller: WaitingCaller<ReadResult> = NO_CALLER) {
+  constructor(
+    deadline: number,
+    caller: WaitingCaller<ReadResult> = NO_CALLER,
+    waitForApply = true,
+  ) {
+    this.waitForApply = waitForApply;
     this.deadline = deadline;
     this.caller = caller;
   }

@@ -185,6 +185,17 @@ export interface RequestOptions {
   readonly deadlineMs?: number | undefined;
 }
 
+/** Options of `Node.read`. */
+export interface ReadOptions extends RequestOptions {
+  /**
+   * If false, the call resolves as soon as a quorum has confirmed the read index, and the local
+   * state machine may still be stale. Such calls are admitted up to twice `pendingReadsMax`, so
+   * that reads waiting for a slow state machine cannot starve them.
+   * @default true
+   */
+  readonly waitForApply?: boolean;
+}
+
 /** A command's position in a client session, for services that proxy remote clients. */
 export interface SessionPosition {
   /** Session ID, from `ClientSession.id` or `Node.openSessionId`. */

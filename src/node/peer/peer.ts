@@ -20,6 +20,7 @@ import {
   type PeerId,
   ProposalDroppedError,
   RaftError,
+  type RaftLogEntry,
   type RawNode,
   type Role,
   SILENT_LOGGER,
@@ -285,6 +286,11 @@ export class Peer {
       return undefined;
     }
     return describeSnapshot(this.#storage, index, this.#core.status().confState, this.members);
+  }
+
+  /** See `RawNode.logEntries`. */
+  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[] {
+    return this.#core.logEntries(index, bytesMax);
   }
 
   /** The replicated member list. Every change creates a new object. */

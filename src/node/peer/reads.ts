@@ -52,6 +52,8 @@ interface ReadBatch {
 interface ConfirmedRound {
   readonly index: number;
   readonly reads: ReadRequest[];
+  /** Set once the reads that do not wait for the state machine have completed. */
+  isReported?: true;
 }
 
 /** The pending linearizable reads of a replica. */
@@ -81,8 +83,9 @@ export class ReadQueue {
 
   /** Queues a read, or rejects it if too many are pending. */
   add(read: ReadRequest, effects: PeerEffects): void {
-    if (this.#count >= this.#limits.pendingReadsMax) {
-      const error = new OverloadedError("reads", this.#limits.pendingReadsMax, this.#count);
+    const countMax = this.#limits.pendingReadsMax * (read.waitForApply ? 1 : 2);
+    if (this.#count >= countMax) {
+      const error = new OverloadedError("reads", countMax, this.#count);
       read.settled = true;
       effects.rejected.push({ request: read, error });
       return;
@@ -137,6 +140,7 @@ export class ReadQueue {
   /** Completes confirmed reads whose read index has been applied. */
   settleApplied(lastApplied: number, effects: PeerEffects): void {
     if (this.#confirmed.length === 0) return;
+    this.#settleConfirmed(effects);
     const ahead = this.#confirmed.filter((round) => round.index > lastApplied);
     for (const { index, reads } of this.#confirmed) {
       if (index > lastApplied) continue;
@@ -145,6 +149,18 @@ export class ReadQueue {
       }
     }
     this.#confirmed = ahead;
+  }
+
+  /** Completes newly confirmed reads that do not wait for the state machine. */
+  #settleConfirmed(effects: PeerEffects): void {
+    for (const round of this.#confirmed) {
+      if (round.isReported) continue;
+      round.isReported = true;
+      const { index, reads } = round;
+      for (const read of reads) {
+        if (!read.waitForApply && this.#settle(read)) effects.readable.push({ read, index });
+      }
+    }
   }
 
   /** Rejects reads whose deadline has passed. */

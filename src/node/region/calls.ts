@@ -21,7 +21,7 @@ import {
   type ReadResult,
   type WaitingCaller,
 } from "../contract/events.ts";
-import type { RequestOptions } from "../contract/options.ts";
+import type { ReadOptions, RequestOptions } from "../contract/options.ts";
 import type { Region } from "./region.ts";
 import {
   encodeSessionOperation,
@@ -124,13 +124,13 @@ export class Calls {
   }
 
   /** Resolves once the local state machine can serve a linearizable read. */
-  read(options: RequestOptions): Promise<ReadResult> {
+  read(options: ReadOptions): Promise<ReadResult> {
     return this.#run(
       "read",
       options,
       (region, deadline) =>
         submitCancellable<ReadResult>("read", options.signal, region, (caller) => {
-          const read = new ReadRequest(deadline, caller);
+          const read = new ReadRequest(deadline, caller, options.waitForApply);
           region.inbox.read(read);
           return read;
         }),

@@ -19,13 +19,17 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
   "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
   "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
-  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"leaseRenewal":{"id":21,"type":".flaredb.kv.LeaseRenewal","options":{"protoName":"lease_renewal"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","leaseRenewal","hash","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","hash","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
   "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
+  "flaredb.kv.LeaseCommand": {"fields":{"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}}},"oneofs":{"request":{"oneof":["leaseGrant","leaseRevoke","leaseExpiry"]}}},
   "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
   "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
   "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
-  "flaredb.kv.LeaseRenewal": {"fields":{"ids":{"id":1,"type":"int64","rule":"repeated","options":{"protoName":"IDs","jstype":"JS_STRING","features":{"repeated_field_encoding":"EXPANDED"}}}}},
   "flaredb.kv.HistoryHash": {"fields":{"hash":{"id":1,"type":"uint32"},"revision":{"id":2,"type":"int64"},"compactedRevision":{"id":3,"type":"int64","options":{"protoName":"compacted_revision"}}}},
+  "flaredb.kv.LeaseQueries": {"fields":{"queries":{"id":1,"type":".flaredb.kv.LeaseQuery","rule":"repeated"}}},
+  "flaredb.kv.LeaseQuery": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"renew":{"id":2,"type":"bool"}}},
+  "flaredb.kv.LeaseReports": {"fields":{"reports":{"id":1,"type":".flaredb.kv.LeaseReport","rule":"repeated"}}},
+  "flaredb.kv.LeaseReport": {"fields":{"ttl":{"id":1,"type":"int64"},"remaining":{"id":2,"type":"int64"},"pendingIndex":{"id":3,"type":"uint64","options":{"protoName":"pending_index"}},"isExpiring":{"id":4,"type":"bool","options":{"protoName":"is_expiring"}}}},
   "flaredb.kv.Outcome": {"fields":{"put":{"id":1,"type":".flaredb.kv.PutOutcome"},"deleteRange":{"id":2,"type":".flaredb.kv.DeleteRangeOutcome","options":{"protoName":"delete_range"}},"range":{"id":3,"type":".flaredb.kv.RangeOutcome"},"txn":{"id":4,"type":".flaredb.kv.TxnOutcome"},"none":{"id":5,"type":".flaredb.kv.NoOutcome"},"failure":{"id":6,"type":".flaredb.kv.FailureOutcome"},"done":{"id":7,"type":".flaredb.kv.DoneOutcome"}},"oneofs":{"kind":{"oneof":["put","deleteRange","range","txn","none","failure","done"]}}},
   "flaredb.kv.PutOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":"int64"}}},
   "flaredb.kv.DeleteRangeOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":".flaredb.kv.RangeOutcome"},"deleted":{"id":3,"type":"int64"}}},
@@ -36,7 +40,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
   "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"version":{"id":3,"type":".flaredb.kv.Version"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","version","end","lease","alarm","auth"]}}},
   "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"},"purgedSequence":{"id":6,"type":"uint64","options":{"protoName":"purged_sequence"}},"purgedLinks":{"id":7,"type":"int64","options":{"protoName":"purged_links","overflow":"reject"}}}},
-  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"renewedIndex":{"id":3,"type":"uint64","options":{"protoName":"renewed_index"}}}},
+  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}}}},
   "flaredb.kv.Alarm": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"type":{"id":2,"type":"int64"}}},
   "flaredb.kv.AuthState": {"fields":{"isEnabled":{"id":1,"type":"bool","options":{"protoName":"is_enabled"}},"revision":{"id":2,"type":"int64"},"since":{"id":3,"type":"int64"}}},
   "flaredb.kv.User": {"fields":{"password":{"id":1,"type":"string"},"roles":{"id":2,"type":"string","rule":"repeated"},"since":{"id":3,"type":"int64"}}},
@@ -283,8 +287,6 @@ export interface Command {
   readonly alarm?: AlarmRequest;
   /** `flaredb.kv.Command.lease_expiry`. */
   readonly leaseExpiry?: LeaseExpiry;
-  /** `flaredb.kv.Command.lease_renewal`. */
-  readonly leaseRenewal?: LeaseRenewal;
   /** `flaredb.kv.Command.hash`. */
   readonly hash?: HistoryHash;
   /** `flaredb.kv.Command.auth_enable`. */
@@ -312,7 +314,7 @@ export interface Command {
   /** `flaredb.kv.Command.auth_role_revoke_permission`. */
   readonly authRoleRevokePermission?: AuthRoleRevokePermissionRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "leaseRenewal" | "hash" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
+  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "hash" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
 /** @ignore */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
@@ -324,6 +326,20 @@ export interface CommandVersion {
 }
 /** @ignore */
 export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(".flaredb.kv.CommandVersion");
+
+/** The part of a Command that grants or ends a lease. */
+export interface LeaseCommand {
+  /** `flaredb.kv.LeaseCommand.lease_grant`. */
+  readonly leaseGrant?: LeaseGrantRequest;
+  /** `flaredb.kv.LeaseCommand.lease_revoke`. */
+  readonly leaseRevoke?: LeaseRevokeRequest;
+  /** `flaredb.kv.LeaseCommand.lease_expiry`. */
+  readonly leaseExpiry?: LeaseExpiry;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "leaseGrant" | "leaseRevoke" | "leaseExpiry";
+}
+/** @ignore */
+export const LeaseCommand: Codec<LeaseCommand> = /* @__PURE__ */ codec(".flaredb.kv.LeaseCommand");
 
 /** Identity of a command's caller, as authenticated by the member that received the request. */
 export interface Caller {
@@ -349,7 +365,7 @@ export interface Login {
 /** @ignore */
 export const Login: Codec<Login> = /* @__PURE__ */ codec(".flaredb.kv.Login");
 
-/** Expires a lease. `term` and `index` are the leader's term and applied index when it detected the expiry. Ignored if the entry has another term, because a new leader resets all TTLs, or if the lease was renewed after `index`. */
+/** Expires a lease. `term` and `index` are the leader's term and applied index when it detected the expiry. Ignored if the entry has another term, because a new leader resets all TTLs, or if the lease was granted again after `index`. */
 export interface LeaseExpiry {
   /** `flaredb.kv.LeaseExpiry.ID`. */
   readonly id: bigint;
@@ -360,14 +376,6 @@ export interface LeaseExpiry {
 }
 /** @ignore */
 export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
-
-/** Resets the TTLs of the given leases. */
-export interface LeaseRenewal {
-  /** `flaredb.kv.LeaseRenewal.IDs`. */
-  readonly ids: readonly bigint[];
-}
-/** @ignore */
-export const LeaseRenewal: Codec<LeaseRenewal> = /* @__PURE__ */ codec(".flaredb.kv.LeaseRenewal");
 
 /** Hash of the key history. Each member compares the leader's with its own. */
 export interface HistoryHash {
@@ -380,6 +388,46 @@ export interface HistoryHash {
 }
 /** @ignore */
 export const HistoryHash: Codec<HistoryHash> = /* @__PURE__ */ codec(".flaredb.kv.HistoryHash");
+
+/** `flaredb.kv.LeaseQueries`. */
+export interface LeaseQueries {
+  /** At most 2,000. */
+  readonly queries: readonly LeaseQuery[];
+}
+/** @ignore */
+export const LeaseQueries: Codec<LeaseQueries> = /* @__PURE__ */ codec(".flaredb.kv.LeaseQueries");
+
+/** `flaredb.kv.LeaseQuery`. */
+export interface LeaseQuery {
+  /** `flaredb.kv.LeaseQuery.ID`. */
+  readonly id: bigint;
+  /** Whether to restart the TTL before reporting it. */
+  readonly renew: boolean;
+}
+/** @ignore */
+export const LeaseQuery: Codec<LeaseQuery> = /* @__PURE__ */ codec(".flaredb.kv.LeaseQuery");
+
+/** `flaredb.kv.LeaseReports`. */
+export interface LeaseReports {
+  /** One per query, in order. Empty if the receiver could not confirm that it is the leader. */
+  readonly reports: readonly LeaseReport[];
+}
+/** @ignore */
+export const LeaseReports: Codec<LeaseReports> = /* @__PURE__ */ codec(".flaredb.kv.LeaseReports");
+
+/** `flaredb.kv.LeaseReport`. */
+export interface LeaseReport {
+  /** Granted TTL in seconds, or 0 if the lease does not exist. */
+  readonly ttl: number;
+  /** Remaining TTL in seconds. */
+  readonly remaining: number;
+  /** Index of the last log entry that grants or ends the lease, if the leader has not applied it. The TTLs are then void, but a renewal holds for the lease that exists after that entry, if any. */
+  readonly pendingIndex: number;
+  /** Set if the renewal was not made because the leader has proposed the expiry. The sender retries. */
+  readonly isExpiring: boolean;
+}
+/** @ignore */
+export const LeaseReport: Codec<LeaseReport> = /* @__PURE__ */ codec(".flaredb.kv.LeaseReport");
 
 /** Outcome of a command, or of one operation of a transaction. Unknown kinds are rejected. */
 export interface Outcome {
@@ -525,8 +573,8 @@ export interface Lease {
   readonly id: bigint;
   /** Granted TTL in seconds. */
   readonly ttl: number;
-  /** Index of the log entry that granted or last renewed the lease. */
-  readonly renewedIndex: number;
+  /** Index of the log entry that granted the lease. */
+  readonly grantedIndex: number;
 }
 /** @ignore */
 export const Lease: Codec<Lease> = /* @__PURE__ */ codec(".flaredb.kv.Lease");

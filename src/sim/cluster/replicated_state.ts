@@ -22,6 +22,11 @@ export function markCommand(command: Uint8Array, mark: number): Uint8Array {
   return bytes;
 }
 
+/** Removes the prefix added by `markCommand`. */
+export function unmarkCommand(command: Uint8Array): Uint8Array {
+  return command.subarray(MARK_BYTES);
+}
+
 /** Returns the identifying prefix added by `markCommand`. */
 export function markOf(command: Uint8Array): number {
   return new DataView(command.buffer, command.byteOffset).getUint32(0);

@@ -24,8 +24,8 @@ export interface StreamListener {
 }
 
 /**
- * A connection to one node, for one call. Callers reconnect with a new client, which resolves the
- * address again and uses the current certificates.
+ * A connection to one node, for one call at a time. Callers reconnect with a new client, which
+ * resolves the address again and uses the current certificates.
  */
 export class PeerClient extends Client {
   readonly #credentials: ClosableCredentials;

@@ -1,6 +1,6 @@
 /**
  * Non-Raft requests between nodes. Each is a unary gRPC call on a dedicated connection, with the
- * same handshake checks as a stream.
+ * same handshake checks as a stream. On request, one idle connection per node is kept for reuse.
  *
  * @module
  */
@@ -22,11 +22,23 @@ import type { Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
+/** Time after which a connection is not reused, so that new certificates take effect. */
+const REUSE_MS = 30_000;
+
+/** A connection for requests. */
+interface Connection {
+  readonly client: PeerClient;
+  readonly address: string;
+  readonly openedAt: number;
+}
+
 /** Sends requests to other nodes. */
 export class RequestClient {
   readonly #context: Context;
   /** Cancellation functions of the in-flight requests. */
   readonly #open = new Set<() => void>();
+  /** Idle connections by node ID, with the timers that close them. */
+  readonly #idle = new Map<number, [Connection, ReturnType<typeof setTimeout>]>();
 
   constructor(context: Context) {
     this.#context = context;
@@ -42,9 +54,10 @@ export class RequestClient {
     address: string,
     body: Uint8Array,
     deadlineMs: number,
+    reuse = false,
   ): Promise<Uint8Array> {
     const request = this.#encode(nodeId, body);
-    const response = await this.#call(nodeId, address, request, deadlineMs);
+    const response = await this.#call(nodeId, address, request, deadlineMs, reuse);
     try {
       return decodeAskResponse(response);
     } catch (cause) {
@@ -52,9 +65,32 @@ export class RequestClient {
     }
   }
 
-  /** Cancels all in-flight requests. */
+  /** Cancels all in-flight requests and closes idle connections. */
   close(): void {
     for (const cancel of [...this.#open]) cancel();
+    for (const nodeId of [...this.#idle.keys()]) this.#takeIdle(nodeId)?.client.close();
+  }
+
+  #connect(nodeId: number, address: string, reuse: boolean): Connection {
+    const idle = reuse ? this.#takeIdle(nodeId) : undefined;
+    if (idle?.address === address) return idle;
+    idle?.client.close();
+    const client = new PeerClient(this.#context.options, nodeId, address);
+    return { client, address, openedAt: performance.now() };
+  }
+
+  #takeIdle(nodeId: number): Connection | undefined {
+    const [connection, timer] = this.#idle.get(nodeId) ?? [];
+    clearTimeout(timer);
+    this.#idle.delete(nodeId);
+    return connection;
+  }
+
+  #keepIdle(nodeId: number, connection: Connection): void {
+    const leftMs = connection.openedAt + REUSE_MS - performance.now();
+    if (leftMs <= 0 || this.#idle.has(nodeId)) return connection.client.close();
+    const timer = setTimeout(() => this.#takeIdle(nodeId)?.client.close(), leftMs);
+    this.#idle.set(nodeId, [connection, timer]);
   }
 
   #call(
@@ -62,13 +98,16 @@ export class RequestClient {
     address: string,
     request: Uint8Array,
     deadlineMs: number,
+    reuse: boolean,
   ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const client = new PeerClient(this.#context.options, nodeId, address);
-      const release = (): void => {
+      const connection = this.#connect(nodeId, address, reuse);
+      const { client } = connection;
+      const release = (keep = false): void => {
         clearTimeout(timer);
         this.#open.delete(cancel);
-        client.close();
+        if (keep) this.#keepIdle(nodeId, connection);
+        else client.close();
       };
       const fail = (reason: string, wasRejected = false): void => {
         release();
@@ -85,7 +124,7 @@ export class RequestClient {
         if (error) {
           return fail(error.details || `status ${error.code}`, NOT_PROCESSED.has(error.code));
         }
-        release();
+        release(reuse);
         resolve(response!);
       });
     });

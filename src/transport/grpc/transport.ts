@@ -174,10 +174,21 @@ export class GrpcTransport implements Transport {
    *
    * @throws NoResponseError if the request fails or times out.
    */
-  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+  request(
+    nodeId: number,
+    request: Uint8Array,
+    deadlineMs: number,
+    options?: { readonly reuseConnection?: boolean },
+  ): Promise<Uint8Array> {
     const address = this.links.get(nodeId)?.address;
     if (address !== undefined) {
-      return this.requestClient.request(nodeId, address, request, deadlineMs);
+      return this.requestClient.request(
+        nodeId,
+        address,
+        request,
+        deadlineMs,
+        options?.reuseConnection,
+      );
     }
     return Promise.reject(new NoResponseError(nodeId, "its address is not known", false));
   }

@@ -80,12 +80,16 @@ async function withMembers(
     node: {
       propose: () => Promise.reject(new Error("unused")),
       read: () => Promise.resolve(),
+      logEntries: () => [],
+      request: () => Promise.reject(new Error("unused")),
+      serveRequests() {},
       status: () => ({
         nodeId: 1,
         peerId: 1,
         leaderNodeId: 1,
         term: 2,
         commitIndex: 5,
+        lastIndex: 5,
         lastApplied: 5,
         learners: [3],
       }),

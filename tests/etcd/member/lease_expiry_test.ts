@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Lessor, RENEWALS_MAX } from "../../../src/etcd/member/lease_expiry.ts";
+import { Lessor, RENEWALS_MAX } from "../../../src/etcd/member/lessor.ts";
 import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/kv/mod.ts";
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { StoppedError, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
@@ -37,7 +37,7 @@ async function withLessor(action: (fixture: Fixture) => Promise<void>): Promise<
     async advance(seconds, stepMs = 500) {
       for (const end = now + seconds * 1000; now < end;) {
         now += stepMs;
-        lessor.tick();
+        lessor.expiry.tick();
         await setImmediate();
       }
     },
@@ -60,12 +60,12 @@ test("a lease expires only after its TTL, and a renewal restarts the TTL", () =>
     await grant(1n, 10);
     await grant(2n, 10);
     await advance(9.5);
-    assert.equal(lessor.remaining(1n), 0);
+    assert.equal(lessor.expiry.remaining(1n), 0);
     assert.equal(await lessor.renew(2n), 10);
     assert.deepEqual(left(fixture), [1n, 2n]);
     await advance(1);
     assert.deepEqual(left(fixture), [2n]);
-    assert.equal(lessor.remaining(1n), undefined);
+    assert.equal(lessor.expiry.remaining(1n), undefined);
     await advance(8);
     assert.deepEqual(left(fixture), [2n]);
     await advance(1.5);
@@ -89,7 +89,7 @@ test("a follower expires no lease, and restarts all TTLs when it becomes leader"
     await grant(1n, 10);
     await advance(30);
     assert.deepEqual(left(fixture), [1n]);
-    assert.equal(fixture.lessor.remaining(1n), 0);
+    assert.equal(fixture.lessor.expiry.remaining(1n), 0);
     node.leaderNodeId = 2;
     await advance(10);
     assert.deepEqual(left(fixture), [1n]);
@@ -120,7 +120,7 @@ test("leases restored from a snapshot get their full TTL", () =>
       await fixture.grant(1n, 5);
       await fixture.advance(4);
       await fixture.store.restore(store.snapshot(), store.lastApplied());
-      assert.deepEqual([fixture.lessor.remaining(7n), fixture.lessor.remaining(1n)], [
+      assert.deepEqual([fixture.lessor.expiry.remaining(7n), fixture.lessor.expiry.remaining(1n)], [
         5,
         undefined,
       ]);
@@ -149,9 +149,9 @@ test("after a restart a lease has its full TTL and its keys", () => {
         void node.propose(encodeCommand("lease-grant", { id: 1n, ttl: 60 }));
         void node.propose(encodeCommand("put", putRequest({ key, lease: 1n })));
       }
-      found.push(lessor.remaining(1n), readAll(store.as(MEMBER).keysOfLease(1n)));
-      for (; now < 5_000; now += 500) lessor.tick();
-      found.push(lessor.remaining(1n));
+      found.push(lessor.expiry.remaining(1n), readAll(store.as(MEMBER).keysOfLease(1n)));
+      for (; now < 5_000; now += 500) lessor.expiry.tick();
+      found.push(lessor.expiry.remaining(1n));
       lessor.stop();
       store.close();
     }
@@ -164,37 +164,37 @@ test("after a restart a lease has its full TTL and its keys", () => {
 test("many leases are listed in expiry order and expire together", () =>
   withLessor(async (fixture) => {
     for (let id = 1n; id <= 1000n; id++) await fixture.grant(id, id % 2n === 0n ? 5 : 500);
-    const order = readAll(fixture.lessor.inOrder());
+    const order = readAll(fixture.lessor.expiry.inOrder());
     assert.ok(order.slice(0, 500).every((id) => id % 2n === 0n));
     await fixture.advance(10);
     assert.equal(fixture.store.leases.size, 500);
   }));
 
-test("a renewal batch is proposed in the async context of its first call", () =>
+test("a renewal batch is confirmed in the async context of its first call", () =>
   withLessor(async ({ node, lessor }) => {
     const calls = new AsyncLocalStorage<string>();
-    const proposing: unknown[] = [];
+    const confirming: unknown[] = [];
     let second: Promise<number> | undefined;
-    const propose = node.propose.bind(node);
-    node.propose = (...proposal) => {
-      proposing.push(calls.getStore());
+    const read = node.read.bind(node);
+    node.read = (...options) => {
+      confirming.push(calls.getStore());
       second ??= calls.run("second", () => lessor.renew(2n));
-      return propose(...proposal);
+      return read(...options);
     };
     await calls.run("first", () => lessor.renew(1n));
     await second;
-    assert.deepEqual(proposing, ["first", "second"]);
+    assert.deepEqual(confirming, ["first", "second"]);
   }));
 
-test("renewals are not blocked by a lost proposal", () =>
+test("renewals are not blocked by a lost request", () =>
   withLessor(async ({ node, lessor, grant }) => {
     await grant(1n, 10);
-    const propose = node.propose.bind(node);
+    const read = node.read.bind(node);
     let lost: ((error: Error) => void) | undefined;
-    node.propose = () => new Promise((_resolve, reject) => lost = reject);
+    node.read = () => new Promise((_resolve, reject) => lost = reject);
     const first = lessor.renew(1n);
     while (lost === undefined) await setImmediate();
-    node.propose = propose;
+    node.read = read;
     assert.equal(await lessor.renew(1n), 10);
     lost(new Error("timed out"));
     await assert.rejects(first, /timed out/);

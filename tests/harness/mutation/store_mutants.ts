@@ -103,11 +103,6 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("kv/store/executor.ts", [
     [
-      "expires a lease renewed while its expiry was in flight",
-      "return renewedIndex > index ? this.#done() : yield* this.#revokeLease(id);",
-      "return renewedIndex < 0 ? this.#done() : yield* this.#revokeLease(id);",
-    ],
-    [
       "applies lease expiry from a former leader",
       "if (term !== entryTerm) return this.#done();",
       "if (term > entryTerm) return this.#done();",
@@ -163,10 +158,11 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "if (leaderTerm !== 0 && this.#expired.size > 0 && !this.#isExpiring) {",
       "if (false) {",
     ],
+    ["renews a lease whose expiry is in flight", "if (this.#proposed.has(id)) return false;", ""],
     [
-      "confirms lease renewals without consulting the log",
-      "await this.#node.propose(command, { deadlineMs: DEADLINE_MS });\n      for",
-      "for",
+      "confirms a lease renewal without extending the lease",
+      "this.#resetDeadline(id, 0);\n    return true;",
+      "return true;",
     ],
     [
       "does not restart a lease's TTL",
@@ -177,6 +173,39 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "does not retry a failed lease expiry",
       "    this.#isExpiring = false;\n",
       "",
+    ],
+  ]),
+  ...mutantsOf("etcd/member/lease_leader.ts", [
+    [
+      "confirms lease renewals without a quorum",
+      "await this.#node.read({ deadlineMs, waitForApply: false });",
+      "",
+    ],
+    [
+      "confirms lease renewals after losing leadership",
+      "while (termAsLeader(this.#node) === term) {",
+      "for (;;) {",
+    ],
+    ["ignores unapplied lease changes", "scan.pending.set(id, index);", ""],
+    [
+      "scans only part of the log for lease changes",
+      "this.#scanLog(term) >= lastIndex",
+      "this.#scanLog(term) >= 0",
+    ],
+  ]),
+  ...mutantsOf("etcd/member/lessor.ts", [
+    ["confirms a lease renewal that the leader declined", " || report.isExpiring", ""],
+    [
+      "decides a pending lease change from a stale store",
+      "renew && this.#store.lastApplied() >= report.pendingIndex",
+      "renew",
+    ],
+  ]),
+  ...mutantsOf("kv/model/command_codec.ts", [
+    [
+      "overlooks a former leader's unapplied lease expiry",
+      "leaseRevoke ?? leaseExpiry",
+      "leaseRevoke",
     ],
   ]),
   ...mutantsOf("etcd/member/auto_compaction.ts", [

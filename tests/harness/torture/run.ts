@@ -12,6 +12,8 @@ import { TortureCluster } from "./cluster.ts";
 import { storageProblems, untilAllServe, untilEqual, type Wait } from "./convergence.ts";
 import { countDuring } from "./counters.ts";
 import type { FaultKind } from "./faults.ts";
+import { haveAllExpired, type LeaseCounts, LeaseWorkload } from "./leases.ts";
+import { until } from "../wait.ts";
 import { settleMembers } from "./membership.ts";
 import type { KeyOperation } from "./model.ts";
 import { Nemesis } from "./nemesis.ts";
@@ -52,7 +54,7 @@ export interface TortureOptions {
 }
 
 /** Statistics of a torture run. */
-export interface TortureReport {
+export interface TortureReport extends LeaseCounts {
   readonly seed: number;
   rounds: number;
   /** Actual fault duration. A round is extended until every fault kind has occurred and healed. */
@@ -148,6 +150,8 @@ class Run {
       answered: 0,
       unknown: 0,
       failed: 0,
+      leaseRenewals: 0,
+      leaseExpiries: 0,
       elections: 0,
       readRoundsPipelined: 0,
       snapshotsToNew: 0,
@@ -209,6 +213,7 @@ class Run {
     );
     const nemesis = new Nemesis(cluster, seed, (text) => this.#note(text));
     workload.start();
+    const leases = new LeaseWorkload(seed, endpoints, this.report);
     let recoveryMs = 0;
     try {
       const start = performance.now();
@@ -223,11 +228,12 @@ class Run {
       this.#note("all members serve");
       this.report.longestRecoveryMs = Math.max(this.report.longestRecoveryMs, recoveryMs);
     } finally {
-      await workload.stop();
+      await Promise.all([workload.stop(), leases.stop()]);
     }
     this.#note("no calls in flight");
     await settleMembers(cluster, waitFor(cluster));
     this.#note("the member list matches the running nodes");
+    await until("abandoned leases to expire", () => haveAllExpired(endpoints), DEADLINE_MS, 250);
     const [state] = await untilEqual(waitFor(cluster));
     this.#note("all members are in the same state");
     const { problem, steps, milliseconds } = await workload.check(DEADLINE_MS);

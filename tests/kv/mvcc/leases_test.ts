@@ -130,7 +130,7 @@ test("a lease expiry applies only in the term of the leader that detected it", (
     );
   }));
 
-test("a lease renewed after its expiry was detected survives, even across a restart", () =>
+test("a lease granted again after its expiry was detected survives, even across a restart", () =>
   withDirectory((directory) => {
     let store = KvStore.open({ directory });
     applyAll(
@@ -139,7 +139,11 @@ test("a lease renewed after its expiry was detected survives, even across a rest
       encodeCommand("lease-grant", { id: OTHER, ttl: 60 }),
     );
     const found = store.lastApplied();
-    applyAll(store, encodeCommand("lease-renew", { ids: [NEGATIVE, LEASE] }));
+    applyAll(
+      store,
+      encodeCommand("lease-revoke", { id: LEASE }),
+      encodeCommand("lease-grant", { id: LEASE, ttl: 60 }),
+    );
     store.close();
     store = KvStore.open({ directory });
     for (const id of [LEASE, OTHER]) {
@@ -151,7 +155,7 @@ test("a lease renewed after its expiry was detected survives, even across a rest
     assert.deepEqual([...store.leases.keys()], [LEASE]);
     applyAll(
       store,
-      encodeCommand("lease-expire", { id: LEASE, term: 1, index: found + 1 }),
+      encodeCommand("lease-expire", { id: LEASE, term: 1, index: found + 2 }),
     );
     assert.equal(store.leases.size, 0);
     store.close();
@@ -208,7 +212,7 @@ test("the CORRUPT alarm blocks key writes until it is cleared", () =>
         encodeCommand("put", putRequest({ key: bytes("a") })),
         encodeCommand("delete-range", deleteRangeRequest({ key: bytes("a") })),
         encodeCommand("lease-revoke", { id: 1n }),
-        encodeCommand("lease-renew", { ids: [1n] }),
+        encodeCommand("hash", { hash: 0, revision: 1, compactedRevision: -1 }),
         encodeCommand("alarm", { action: AlarmAction.deactivate, ...alarm }),
         encodeCommand("put", putRequest({ key: bytes("a") })),
       ].map((command) => kindOf(store, command)),
@@ -240,8 +244,8 @@ test("leases, attached keys and alarms survive a restart and a snapshot restore"
       assert.deepEqual(
         new Map(restored.leases),
         new Map([
-          [LEASE, { ttl: 60, renewedIndex: 1 }],
-          [NEGATIVE, { ttl: 5, renewedIndex: 2 }],
+          [LEASE, { ttl: 60, grantedIndex: 1 }],
+          [NEGATIVE, { ttl: 5, grantedIndex: 2 }],
         ]),
       );
       assert.deepEqual([keysOf(restored, LEASE), keysOf(restored, NEGATIVE)], [["a"], ["b"]]);

@@ -29,10 +29,6 @@ const CASES: readonly (readonly [command: KvCommand, proto: object])[] = [
     { leaseExpiry: { ID: String(LARGE), term: "3", index: "99" } },
   ],
   [
-    { kind: "lease-renew", request: { ids: [LARGE, NEGATIVE] } },
-    { leaseRenewal: { IDs: [String(LARGE), "-5"] } },
-  ],
-  [
     { kind: "alarm", request: { action: AlarmAction.activate, ...alarm } },
     { alarm: { action: "ACTIVATE", memberID: String(alarm.memberId), alarm: "NOSPACE" } },
   ],

@@ -120,3 +120,26 @@ test("a request that ends without a response may have arrived", () =>
       server.forceShutdown();
     }
   }));
+
+test("requests share a connection only on request, and not after a failure", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(1);
+    const server = new grpc.Server();
+    const peers: string[] = [];
+    const ask: grpc.handleUnaryCall<Uint8Array, Uint8Array> = (call, respond) => {
+      const fails = peers.push(call.getPeer()) === 4;
+      respond(fails ? new Error("failed") : null, new Uint8Array());
+    };
+    server.addService({ ask: RAFT_SERVICE.ask }, { ask });
+    try {
+      const bind = promisify(server.bindAsync.bind(server));
+      const port = await bind("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
+      transport.addNode(2, `127.0.0.1:${port}`);
+      for (const reuseConnection of [true, true, false, true, true]) {
+        await transport.request(2, new Uint8Array(1), 30_000, { reuseConnection }).catch(() => {});
+      }
+      assert.deepEqual(peers.map((peer) => peers.indexOf(peer)), [0, 0, 2, 0, 4]);
+    } finally {
+      server.forceShutdown();
+    }
+  }));

@@ -28,7 +28,9 @@ interface Expiry {
 /** Tracks lease renewal and expiry times. */
 export class LeaseTimes {
   readonly #hosts: Iterable<readonly [number, Host]>;
-  readonly #renewals = new Map<bigint, ClockReadings>();
+  readonly #grants = new Map<bigint, ClockReadings>();
+  /** The TTLs reported to clients, each with the time of its request. */
+  readonly #promises = new Map<bigint, [ttl: number, requestedAt: ClockReadings][]>();
   /** Proposed expiries, keyed by the lease ID, term and index in the expiry command. */
   readonly #expiries = new Map<string, Expiry>();
   readonly #ended = new Map<bigint, Expiry>();
@@ -54,19 +56,16 @@ export class LeaseTimes {
     if (!this.#terms.has(term)) this.#terms.set(term, this.now());
   }
 
-  /** Records that a lease was granted or renewed. */
-  renewed(id: bigint): void {
-    this.#renewals.set(id, this.now());
+  /** Records that a lease was granted. */
+  granted(id: bigint): void {
+    this.#grants.set(id, this.now());
   }
 
-  /** Records a successful keep-alive that the client sent at `requestedAt`. */
+  /** Records the TTL reported for a request that the client sent at `requestedAt`. */
   acknowledged(id: bigint, ttl: number, requestedAt: ClockReadings): void {
     const expiry = this.#ended.get(id);
     if (expiry !== undefined) this.#check(id, ttl, requestedAt, expiry);
-    const renewal = this.#renewals.get(id);
-    const [node] = requestedAt.keys();
-    if (renewal === undefined || renewal.get(node)!.ms >= requestedAt.get(node)!.ms) return;
-    this.#renewals.set(id, requestedAt);
+    else this.#promises.set(id, [...this.#promises.get(id) ?? [], [ttl, requestedAt]]);
   }
 
   /** Records that a member proposed to expire a lease. */
@@ -79,9 +78,10 @@ export class LeaseTimes {
   ended(id: bigint, ttl: number, term: number, index: number): void {
     const expiry = this.#expiries.get(`${id} ${term} ${index}`)!;
     this.#ended.set(id, expiry);
-    this.#check(id, ttl, this.#renewals.get(id)!, expiry);
+    this.#check(id, ttl, this.#grants.get(id)!, expiry);
     this.#check(id, ttl, this.#terms.get(term)!, expiry);
-    this.#renewals.delete(id);
+    for (const promise of this.#promises.get(id) ?? []) this.#check(id, ...promise, expiry);
+    this.#grants.delete(id);
   }
 
   #check(id: bigint, ttl: number, renewal: ClockReadings, { nodeId, at }: Expiry): void {

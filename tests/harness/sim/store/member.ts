@@ -6,7 +6,7 @@
  */
 
 import { AutoCompaction } from "../../../../src/etcd/member/auto_compaction.ts";
-import { Lessor } from "../../../../src/etcd/member/lease_expiry.ts";
+import { Lessor } from "../../../../src/etcd/member/lessor.ts";
 import type { ReplicatedNode, ReplicatedNodeStatus } from "../../../../src/etcd/member/options.ts";
 import {
   decodeCommand,
@@ -15,13 +15,15 @@ import {
   type KvStore,
 } from "../../../../src/kv/mod.ts";
 import { ProposalRequest, ReadRequest } from "../../../../src/node/mod.ts";
-import { SILENT_LOGGER } from "../../../../src/raft/mod.ts";
+import { type RaftLogEntry, SILENT_LOGGER } from "../../../../src/raft/mod.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
+import type { Network } from "../../../../src/sim/cluster/network.ts";
 import { inspectRead } from "../../../../src/sim/checks/effect_checks.ts";
 import type { Replica } from "../../../../src/sim/cluster/replica.ts";
+import { unmarkCommand } from "../../../../src/sim/cluster/replicated_state.ts";
 import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
-import type { StoreOracle } from "./store_oracle.ts";
+import type { StoreWorld } from "./store_world.ts";
 
 /** Default request timeout, in milliseconds. */
 const DEADLINE_MS = 5_000;
@@ -43,11 +45,8 @@ export interface MemberDependencies {
   readonly nodeOf: (peerId: number) => number;
   readonly store: KvStore;
   readonly clock: MemberClock;
-  readonly world: {
-    readonly oracle: StoreOracle;
-    count(event: "compactions by the leader"): void;
-    attempt(action: () => void): void;
-  };
+  readonly network: Network;
+  readonly world: StoreWorld;
 }
 
 /** A simulated etcd server process. */
@@ -57,6 +56,7 @@ export class Member implements ReplicatedNode {
   readonly #deps: MemberDependencies;
   readonly #compaction: AutoCompaction;
   readonly #connections = new Set<() => void>();
+  #respond: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
 
   constructor(deps: MemberDependencies) {
     const { clock, host, store, world } = deps;
@@ -67,6 +67,9 @@ export class Member implements ReplicatedNode {
     const compacting: ReplicatedNode = {
       status: () => this.status(),
       read: () => this.read(),
+      logEntries: (...range) => this.logEntries(...range),
+      request: (...request) => this.request(...request),
+      serveRequests() {},
       propose: (command) => {
         world.count("compactions by the leader");
         const { request } = decodeCommand(command) as KvCommand & { kind: "compact" };
@@ -123,9 +126,41 @@ export class Member implements ReplicatedNode {
 
   status(): ReplicatedNodeStatus {
     const { host, replica, nodeOf } = this.#deps;
-    const { id: peerId, term, leader, commitIndex, lastApplied } = replica.peer!;
+    const { peerId, term, commitIndex, lastIndex, lastApplied } = replica.peer!.status();
+    const { leader } = replica.peer!;
     const leaderNodeId = leader === 0 ? 0 : nodeOf(leader);
-    return { nodeId: host.id, peerId, term, leaderNodeId, commitIndex, lastApplied, learners: [] };
+    const indexes = { commitIndex, lastIndex, lastApplied };
+    return { nodeId: host.id, peerId, term, leaderNodeId, ...indexes, learners: [] };
+  }
+
+  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[] {
+    const { replica, world } = this.#deps;
+    // Simulated commands are small, so shorten some pages to make scans yield.
+    return replica.peer!.logEntries(index, world.random.hits(300) ? 1 : bytesMax)
+      .map((entry) => ({ ...entry, command: unmarkCommand(entry.command) }));
+  }
+
+  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
+    this.#respond = handler;
+  }
+
+  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+    const { host, clock, network, world } = this.#deps;
+    world.count("lease requests forwarded");
+    return new Promise((resolve, reject) => {
+      clock.after(deadlineMs, () => reject(new ConnectionLostError()));
+      const reply = (response: Uint8Array): void =>
+        network.carry(nodeId, host.id, () => clock.after(0, () => resolve(response)));
+      network.carry(host.id, nodeId, () => {
+        const target = world.members.get(nodeId);
+        if (target === undefined) return;
+        target.#deps.clock.after(0, () => {
+          target.#respond!(request).then(reply, (error) => {
+            if (world.members.get(nodeId) === target) world.world.fail(error);
+          });
+        });
+      });
+    });
   }
 
   propose(command: Uint8Array, { deadlineMs = DEADLINE_MS } = {}): Promise<ProposalResult> {
@@ -151,24 +186,32 @@ export class Member implements ReplicatedNode {
           reject(error);
         },
       });
-      host.propose(regionId, proposal);
+      const submit = (): void => host.propose(regionId, proposal);
+      // Widen the race between renewals and an expiry that is not in the log yet.
+      if (decoded.kind === "lease-expire" && world.random.hits(300)) {
+        this.#deps.clock.after(world.random.below(500), submit);
+      } else submit();
     });
   }
 
-  read(): Promise<void> {
-    const { host, replica } = this.#deps;
+  read({ deadlineMs = DEADLINE_MS, waitForApply = true } = {}): Promise<void> {
+    const { host, replica, world } = this.#deps;
     const { regionId, oracle } = replica;
     const floor = oracle.commitIndex;
     return new Promise((resolve, reject) => {
       const response = {
         resolve: ({ index }: { index: number }) => {
-          inspectRead(replica, index, floor);
+          if (waitForApply || index < floor) inspectRead(replica, index, floor);
+          if (index > this.store.lastApplied()) world.count("leaders confirmed ahead of apply");
           replica.world.requestFlush();
           resolve();
         },
-        reject,
+        reject: (error: unknown) => {
+          replica.world.requestFlush();
+          reject(error);
+        },
       };
-      const read = new ReadRequest(host.clock.nowMs + DEADLINE_MS / PACE, response);
+      const read = new ReadRequest(host.clock.nowMs + deadlineMs / PACE, response, waitForApply);
       host.read(regionId, read);
     });
   }

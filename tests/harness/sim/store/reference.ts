@@ -115,21 +115,15 @@ export class Reference {
         return this.#done();
       case "lease-grant":
         if (this.leases.has(command.request.id)) return this.#failure("lease-exists");
-        this.leases.set(command.request.id, { ttl: command.request.ttl, renewedIndex: index });
+        this.leases.set(command.request.id, { ttl: command.request.ttl, grantedIndex: index });
         return this.#done();
       case "lease-revoke":
         return this.#endLease(command.request.id);
       case "lease-expire": {
-        const { renewedIndex = 0 } = this.leases.get(command.request.id) ?? {};
-        const isCurrent = command.request.term === term && renewedIndex <= command.request.index;
+        const { grantedIndex = 0 } = this.leases.get(command.request.id) ?? {};
+        const isCurrent = command.request.term === term && grantedIndex <= command.request.index;
         return isCurrent ? this.#endLease(command.request.id) : this.#done();
       }
-      case "lease-renew":
-        for (const id of command.request.ids) {
-          const lease = this.leases.get(id);
-          if (lease !== undefined) this.leases.set(id, { ...lease, renewedIndex: index });
-        }
-        return this.#done();
       default:
         return this.#done();
     }

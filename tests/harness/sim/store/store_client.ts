@@ -215,12 +215,19 @@ export class StoreClient {
   /** Keeps a lease alive for a while, and then revokes or abandons it. */
   async #keepAlive(id: bigint, ttl: number): Promise<void> {
     const { random } = this.#store;
+    // The leader may not have applied the grant yet.
+    if (random.hits(500)) await this.#renew(id, ttl);
     for (let left = random.below(8); left > 0; left--) {
-      await this.#store.sleep(ttl * random.between(100, 1_100) / 1_000);
+      await this.#store.sleep(ttl * random.between(100, random.hits(300) ? 2_000 : 1_100) / 1_000);
       if (this.#store.isOver) return;
+      if (random.hits(200)) this.#store.run(this.#timeToLive(id, ttl));
       if (!await this.#renew(id, ttl)) break;
     }
-    if (random.hits(400)) await this.#revoke(id);
+    if (random.hits(400)) {
+      await this.#revoke(id);
+      // The leader may not have applied the revocation yet.
+      if (!this.#store.isOver) await this.#renew(id, ttl);
+    }
     this.#leases = this.#leases.filter((leaseId) => leaseId !== id);
   }
 
@@ -229,9 +236,11 @@ export class StoreClient {
     const { times, reference } = this.#store.oracle;
     const requestedAt = times.now();
     const member = await this.#store.randomMember();
+    const existed = reference.leases.has(id);
     try {
       const left = await member.connect(member.lessor.renew(id));
       if (left > 0) {
+        if (!existed) violated("lease-life", `lease ${id} was renewed after it had ended`);
         this.#store.count("leases kept alive");
         times.acknowledged(id, ttl, requestedAt);
         return true;
@@ -244,6 +253,24 @@ export class StoreClient {
     } catch (error) {
       if (!isExpected(error)) throw error;
       return true;
+    }
+  }
+
+  /** Checks that a lease exists exactly if a TTL is reported, and that it lives that long. */
+  async #timeToLive(id: bigint, grantedTtl: number): Promise<void> {
+    const { times, reference } = this.#store.oracle;
+    const member = await this.#store.randomMember();
+    const [requestedAt, existed] = [times.now(), reference.leases.has(id)];
+    try {
+      const { ttl } = await member.connect(member.lessor.timeToLive(id));
+      if (ttl < 0 ? reference.leases.has(id) : !existed) {
+        violated("lease-life", `lease ${id} has the stale TTL ${ttl}`);
+      }
+      // A renewal cancels the grace period of a new leader.
+      if (ttl > 0) times.acknowledged(id, Math.min(ttl, grantedTtl), requestedAt);
+      this.#store.count("TTLs reported");
+    } catch (error) {
+      if (!isExpected(error)) throw error;
     }
   }
 

@@ -40,6 +40,7 @@ export class StoreCluster extends Cluster {
       nodeOf: (peerId) => this.nodeOf(1, peerId),
       store: machine.open(clock, this.#watchLimits),
       clock,
+      network: this.network,
       world: store,
     });
     store.members.set(host.id, member);

@@ -19,7 +19,7 @@ import type { Retention } from "./retention.ts";
 import { nameOf, Reference } from "./reference.ts";
 
 /** Counts the outcome of a lease expiry command. */
-type Count = (event: "leases expired" | "leases renewed in time") => void;
+type Count = (event: "leases expired" | "expiries of a former leader") => void;
 
 /** Holds the expected store state and the expected result of every command. */
 export class StoreOracle {
@@ -71,15 +71,12 @@ export class StoreOracle {
 
   #noteLeases(command: KvCommand, before: ReadonlyMap<bigint, { readonly ttl: number }>): void {
     const { leases } = this.reference;
-    if (command.kind === "lease-grant") this.times.renewed(command.request.id);
-    if (command.kind === "lease-renew") {
-      for (const id of command.request.ids) if (leases.has(id)) this.times.renewed(id);
-    }
+    if (command.kind === "lease-grant") this.times.granted(command.request.id);
     if (command.kind !== "lease-expire") return;
     const { id, term, index } = command.request;
     const lease = before.get(id);
     if (lease === undefined) return;
-    if (leases.has(id)) return this.#count("leases renewed in time");
+    if (leases.has(id)) return this.#count("expiries of a former leader");
     this.#count("leases expired");
     this.times.ended(id, lease.ttl, term, index);
   }
