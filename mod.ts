@@ -9,6 +9,7 @@
  *   implementations.
  * - `/raft`: the consensus core, without gRPC or SQLite.
  * - `/kv`, `/etcd`: the key-value store and its etcd v3 API.
+ * - `/backup`: backup, restore, verification and recovery from lost quorum.
  * - `/sim`: the deterministic simulator.
  *
  * @module

@@ -29,6 +29,7 @@
  * @module
  */
 
+export * from "./backup/errors.ts";
 export * from "./contract/clock.ts";
 export type { CompactionOptions } from "./log_compaction/policy.ts";
 export * from "./contract/errors.ts";
@@ -36,7 +37,7 @@ export * from "./contract/events.ts";
 export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
-export { restoredBootstrap, soleBootstrap } from "./bootstrap/codec.ts";
+export { recordedMachine, soleBootstrap } from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";
@@ -67,7 +68,7 @@ export {
   type SessionOperation,
 } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
-export { checkStoredSnapshot } from "./snapshots/store_check.ts";
+export { checkStoredSnapshot, newestStoredSnapshot } from "./snapshots/store_check.ts";
 export * from "./contract/state_machine.ts";
 export {
   type IncomingSnapshotStatus,

@@ -15,7 +15,9 @@ import type { RaftError, RaftLogEntry } from "../raft/mod.ts";
 import { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
 import type { ProposalResult, ReadResult } from "./contract/events.ts";
 import { Membership } from "./membership/membership.ts";
+import { streamBackup } from "./backup/stream.ts";
 import type {
+  BackupOptions,
   NodeOptions,
   ProposalOptions,
   ReadOptions,
@@ -116,6 +118,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     try {
       await components.bootstrap.open();
       await openRegions(components, components.bootstrap.isComplete);
+      await components.bootstrap.recordMachine();
       node.#stopTicks = await startTicking(components);
     } catch (error) {
       await node.#shutDown(undefined);
@@ -177,6 +180,30 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    */
   read(options: ReadOptions = {}): Promise<ReadResult> {
     return this.#components.calls.read(options);
+  }
+
+  /**
+   * Streams a checksummed backup file that includes every write acknowledged before iteration
+   * starts. Writes continue meanwhile. Finish or cancel the iteration to release the snapshot.
+   * `saveBackup` in `@flaredb/raft/backup` writes the stream to a file.
+   *
+   * @throws The errors of `read` and of a durable state machine's `snapshot`.
+   * @throws BackupError if the snapshot of an in-memory state machine cannot be saved.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * let bytes = 0;
+   * for await (const chunk of node.backup()) bytes += chunk.length;
+   * if (bytes === 0) throw new Error("the backup is empty");
+   * ```
+   */
+  backup(options: BackupOptions = {}): AsyncGenerator<Uint8Array, void> {
+    return streamBackup(this.#components, options);
   }
 
   /**

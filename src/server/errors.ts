@@ -1,5 +1,5 @@
 /**
- * Errors from starting a server and from backup, restore and recovery.
+ * Errors from starting a server.
  *
  * @module
  */
@@ -15,12 +15,6 @@ import { RaftError } from "../raft/errors.ts";
  * - `JOIN_REQUIRED`: the node tried to bootstrap a cluster that is already running without it.
  * - `MEMBER_REMOVED`: the node was removed from its cluster. Add a member with a new ID.
  * - `MEMBER_DATA_LOST`: the node is a voter but has no data. Replace the member.
- * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
- * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
- * - `SURVIVOR_UNUSABLE`: a directory given for recovery is locked, corrupted, empty or from another
- *   cluster.
- * - `SURVIVOR_OUTDATED`: another survivor has a more up-to-date log than the recovery source.
- * - `QUORUM_INTACT`: the survivors form a quorum. Restart them instead of recovering.
  */
 export type ServerErrorCode =
   | "MEMBERS_REQUIRED"
@@ -28,12 +22,7 @@ export type ServerErrorCode =
   | "MEMBER_NOT_ADDED"
   | "JOIN_REQUIRED"
   | "MEMBER_REMOVED"
-  | "MEMBER_DATA_LOST"
-  | "DATA_EXISTS"
-  | "BACKUP_NOT_DURABLE"
-  | "SURVIVOR_UNUSABLE"
-  | "SURVIVOR_OUTDATED"
-  | "QUORUM_INTACT";
+  | "MEMBER_DATA_LOST";
 
 /** A server operation failed and requires action by the operator. */
 export class ServerError extends RaftError {

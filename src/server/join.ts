@@ -11,7 +11,9 @@ import type { Transport } from "../transport/mod.ts";
 import { ServerError } from "./errors.ts";
 import { lostDataError, removedError } from "./membership.ts";
 import type { ServerOptions } from "./options.ts";
-import { STORE_REGION } from "./verify.ts";
+
+/** ID of the Raft region that replicates the key-value store. */
+const STORE_REGION = 1;
 
 /** Timeout of each membership query in milliseconds. */
 const REQUEST_MS = 2_000;

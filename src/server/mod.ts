@@ -1,6 +1,6 @@
 /**
- * Embeddable etcd-compatible server, comparable to etcd's `embed` package, with backup, restore,
- * disaster recovery and offline verification. The `flaredb` command is built on this module.
+ * Embeddable etcd-compatible server, comparable to etcd's `embed` package. `flaredb start` is built
+ * on this module. For backup and recovery, see `@flaredb/raft/backup`.
  *
  * @example Run a single-member cluster
  * ```ts ignore
@@ -18,17 +18,8 @@
  * @module
  */
 
-export { saveBackup, type SavedBackup } from "./backup.ts";
 export type { DashboardOptions } from "./dashboard/routes.ts";
 export { ServerError, type ServerErrorCode } from "./errors.ts";
 export type { ServerMember, ServerOptions } from "./options.ts";
-export { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "./recover.ts";
-export { restoreBackup, type RestoreOptions } from "./restore.ts";
 export type { SecurityOptions, ServerTls, TlsFiles } from "./security.ts";
 export { type RunningServer, serve } from "./serve.ts";
-export {
-  type DataDirectoryOptions,
-  type DataDirectoryReport,
-  type VerifiedStore,
-  verifyDataDirectory,
-} from "./verify.ts";

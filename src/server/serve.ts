@@ -27,7 +27,7 @@ import {
   type ServerOptions,
 } from "./options.ts";
 import type { ServerTls, TlsFiles } from "./security.ts";
-import { walCorruption } from "./verify.ts";
+import { walCorruption } from "../backup/verify.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;

@@ -12,6 +12,7 @@ const OPTIONAL = ["cli", "server", "sim", "kv", "etcd", "storage/conformance"];
 /** The optional modules that each entry point loads. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./sim": ["sim"],
+  "./backup": ["kv"],
   "./kv": ["kv"],
   "./etcd": ["etcd", "kv"],
   "./server": ["server", "etcd", "kv"],

@@ -8,10 +8,10 @@ import {
   recoverCluster,
   restoreBackup,
   saveBackup,
-  serve,
-  type ServerOptions,
   verifyDataDirectory,
-} from "../../src/server/mod.ts";
+} from "../../src/backup/mod.ts";
+import { serve, type ServerOptions } from "../../src/server/mod.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
 import { withDirectory } from "../kv/support.ts";
 import { withSingleServer } from "./single_server.ts";
 
@@ -48,6 +48,11 @@ test("a backup is restored once, with valid voters, into a directory that verifi
     }
     assert.equal(await restoreBackup(options), index + 1);
     await assert.rejects(restoreBackup(options), { code: "DATA_EXISTS" });
+    assert.deepEqual(verifyDataDirectory(data).problems, []);
+    const [port, clientPort] = await reservePorts(2);
+    const members = [{ nodeId: 1, peer: `127.0.0.1:${port}` }];
+    const clientListen = `127.0.0.1:${clientPort}`;
+    await (await serve({ nodeId: 1, clusterId: "restored", data, members, clientListen })).stop();
     const { problems, store } = verifyDataDirectory(data);
     assert.deepEqual([problems, store?.keys], [[], 1]);
   }));

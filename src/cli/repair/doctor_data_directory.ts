@@ -6,11 +6,7 @@
 
 import { isOpenToOthers } from "../../base/files.ts";
 import { FREE_FRACTION_MIN, readSpace } from "../../server/disk_space.ts";
-import {
-  type DataDirectoryReport,
-  STORE_REGION,
-  verifyDataDirectory,
-} from "../../server/verify.ts";
+import { type DataDirectoryReport, verifyDataDirectory } from "../../backup/verify.ts";
 import { measureSync } from "../../storage/sqlite/mod.ts";
 import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../common/runtime.ts";
@@ -91,7 +87,7 @@ function checkData({ locked, problems, regions }: DirectoryReport["data"]): stri
       "quorum is lost, recover from another member's directory or restore a backup.",
     ];
   }
-  const region = regions.find(({ regionId }) => regionId === STORE_REGION);
+  const region = regions.at(0);
   if (region === undefined) {
     return ["The node has not bootstrapped or joined a cluster. Its log names the missing peers."];
   }

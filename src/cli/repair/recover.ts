@@ -6,7 +6,7 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "../../server/mod.ts";
+import { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "../../backup/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
@@ -62,7 +62,8 @@ async function runRecover(
   const { nodeId, clusterId } = chosen.identity;
   terminal.out(
     `\nNode ${nodeId} is the only member of the new cluster "${clusterId}" in ${target}.\n` +
-      "Start it with this directory as --data, then add members with `flaredb member add`.\n",
+      "Start it with this data directory, then add members with `flaredb member add` or " +
+      "`node.addLearner`.\n",
   );
 }
 
@@ -76,7 +77,7 @@ function row({ directory, identity, region }: Survivor): string[] {
 }
 
 /** Describes which acknowledged writes recovery may lose and which uncommitted entries it keeps. */
-function lossesOf({ directory, identity: { nodeId }, region }: Survivor): string {
+function lossesOf({ directory, identity: { nodeId }, region, notes }: Survivor): string {
   const { hardState: { commitIndex, currentTerm }, lastIndex, lastTerm, confState } = region;
   const known = [...confState.voters, ...confState.votersOutgoing, ...confState.learners];
   const others = [...new Set(known)].filter((id) => id !== nodeId).join(", ");
@@ -104,6 +105,7 @@ function lossesOf({ directory, identity: { nodeId }, region }: Survivor): string
     );
   }
   lines.push(
+    ...notes.map((note) => `${note}.`),
     `Never restart the other members with their old data. ${directory} is not modified.`,
   );
   return `${lines.join("\n")}\n`;

@@ -6,8 +6,8 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { saveBackup } from "../../server/backup.ts";
-import { ServerError } from "../../server/errors.ts";
+import { saveBackup } from "../../backup/save.ts";
+import { BackupError } from "../../node/backup/errors.ts";
 import { parseMembers } from "../common/addresses.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
@@ -41,7 +41,7 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     .summary("Create a data directory from a snapshot")
     .description(
       "Create the data directory for one node of a new cluster. Run this for every node " +
-        "with the same file and --members, then start the nodes. Revisions are preserved; " +
+        "with the same file and --members, then start the nodes. The state is preserved; " +
         "membership and the Raft log are reset.",
     )
     .argument("<file>", "snapshot file")
@@ -65,7 +65,8 @@ async function save(flags: CallFlags, file: string, terminal: Terminal): Promise
     const { bytes, index } = await withClient(flags, terminal, (etcd) => saveBackup(etcd, file));
     terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
   } catch (error) {
-    throw error instanceof ServerError ? error : failureOf("cannot save the snapshot", error);
+    const isSaved = error instanceof BackupError && error.code === "BACKUP_NOT_DURABLE";
+    throw isSaved ? error : failureOf("cannot save the snapshot", error);
   }
 }
 
@@ -79,7 +80,7 @@ async function restore(
   const voters = parseMembers(flags.members).map((member) => member.nodeId);
   if (!voters.includes(nodeId)) throw new UsageError(`--id ${nodeId} is not listed in --members`);
   // Imported on demand, so that `snapshot save` does not load the storage engine.
-  const { restoreBackup } = await import("../../server/mod.ts");
+  const { restoreBackup } = await import("../../backup/mod.ts");
   try {
     const index = await restoreBackup({ file, data, nodeId, clusterId, voters });
     terminal.out(

@@ -7,7 +7,7 @@
 import type { Command } from "@commander-js/extra-typings";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { runDump } from "./storage_dump.ts";
-import { storageChecks } from "../../server/verify.ts";
+import { storageChecks } from "../../backup/verify.ts";
 import { runVerify } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -23,7 +23,7 @@ export function defineStorage(
         "write-ahead log, as left by a crash, is copied first. Exits with 1 if problems are " +
         "found.",
     )
-    .option("--log-only", "skip kv.db, for applications with their own state machine")
+    .option("--log-only", "skip the state machine")
     .option("--json", "print JSON: one object (verify) or one line per record (dump)")
     .option("--scratch <dir>", "directory for temporary copies (default: system temp directory)")
     .addHelpText(
@@ -41,9 +41,9 @@ export function defineStorage(
   group.command("verify <dir>")
     .summary("Check the integrity of a data directory")
     .description(
-      "Check the checksums, pages and write-ahead logs of raft.db and kv.db, the continuity " +
-        "of the Raft log, and that the key-value store is consistent with the log and any " +
-        "pending snapshot.",
+      "Check the checksums and continuity of the Raft log, the state machine's database or " +
+        "snapshots, and that the two are consistent. The files of a custom durable state " +
+        "machine are not read.",
     )
     .action((directory) => setExitCode(runVerify(directory, group.opts(), terminal)));
 

@@ -11,7 +11,7 @@ import {
   type DataDirectoryReport,
   type VerifiedStore,
   verifyDataDirectory,
-} from "../../server/verify.ts";
+} from "../../backup/verify.ts";
 import type { RegionReport, StorageReport } from "../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { byteSize, table } from "../common/format.ts";
@@ -38,6 +38,7 @@ function describe(report: DataDirectoryReport, logOnly: boolean): string {
   if (!report.locked) lines.push(...describeFiles(report, logOnly));
   if (report.regions.length > 0) lines.push("", describeRegions(report.regions).trimEnd());
   lines.push("");
+  for (const note of report.notes) lines.push(`Note: ${note}`);
   if (report.valid) lines.push("OK: no problems found");
   else {
     for (const problem of problems) lines.push(`! ${problem}`);
@@ -62,7 +63,10 @@ function describeFiles(report: DataDirectoryReport, logOnly: boolean): string[] 
   ];
 }
 
-function describeStore({ directory, store }: DataDirectoryReport): string[] {
+function describeStore({ directory, machine, store }: DataDirectoryReport): string[] {
+  if (machine !== undefined && (machine.format !== "kv" || machine.path === undefined)) {
+    return [`  state machine    ${machine.format}${machine.path ? ` in ${machine.path}` : ""}`];
+  }
   if (store === undefined) {
     const found = existsSync(join(directory, KV_FILE)) ? "could not be read" : "not found";
     return [`  key-value store  ${found}`];

@@ -9,7 +9,6 @@ export * from "../../grpc/status.ts";
 export { EtcdAuth } from "./auth.ts";
 export type { ApiMethod, MessageCodec } from "../api/methods.ts";
 export { AUTH_STATUS } from "../api/auth_statuses.ts";
-export * from "../api/backup_format.ts";
 export * from "./client.ts";
 export * from "./options.ts";
 export * from "../api/errors.ts";

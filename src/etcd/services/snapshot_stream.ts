@@ -8,7 +8,7 @@
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
-import { backupChunks } from "../api/backup_format.ts";
+import { backupChunks } from "../../node/backup/format.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import { METHODS } from "../api/methods.ts";
 import { CLIENT_SNAPSHOTS_MAX, SnapshotMonitor } from "./snapshot_deadline.ts";
@@ -44,7 +44,13 @@ async function serveSnapshot(
   { store, clusterId, snapshotStallMs, logger }: CheckedServerOptions,
   authenticator: Authenticator,
 ): Promise<void> {
-  const description = { clusterId, index: store.lastApplied() };
+  const description = {
+    clusterId,
+    index: store.lastApplied(),
+    regionId: 1,
+    format: "kv",
+    hasSessions: true,
+  };
   const state = store.as(authenticator.of(call)).snapshot();
   const { inUseBytes } = store.size();
   const monitor = new SnapshotMonitor(() => store.logBytes(), performance.now());

@@ -20,6 +20,7 @@ import { type Clock, SYSTEM_CLOCK } from "../../node/contract/clock.ts";
 import type {
   ApplyBatch,
   DurableStateMachine,
+  MachineDescriptor,
   ResultCodec,
   SnapshotChunks,
 } from "../../node/contract/state_machine.ts";
@@ -54,6 +55,8 @@ const READS_EXPECTED_MS = 60_000;
 export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Path of the database file. */
   readonly path: string;
+  /** Description for backups and offline tools. */
+  readonly descriptor: MachineDescriptor;
   /** Codec for the command outcomes that client sessions cache. */
   readonly resultCodec: ResultCodec<KvOutcome> = RESULT_CODEC;
   /**
@@ -84,6 +87,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     const { clock = SYSTEM_CLOCK, watchLimits } = options;
     this.#clock = clock;
     this.path = join(options.directory, KV_FILE);
+    this.descriptor = { format: "kv", path: this.path };
     this.#database = new LiveDatabase(this.path);
     this.failed = this.#database.failed;
     this.#watchers = new WatchDispatcher(

@@ -7,11 +7,20 @@
 import { randomBytes } from "node:crypto";
 import * as pb from "../../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
+import type { MachineDescriptor } from "../contract/state_machine.ts";
 import type { BootstrapDisks, BootstrapRecord, BootstrapReport } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
 const RECORD_VERSION = 1;
+
+/** A bootstrap record with the fields that are not sent to other nodes. */
+export interface StoredBootstrap extends BootstrapRecord {
+  /** The node's state machine, for offline tools. Absent without a data directory. */
+  readonly machine?: MachineDescriptor | undefined;
+  /** Hash of the initial states that this node reported. */
+  readonly stateDigest?: string | undefined;
+}
 
 /** Encodes a report as a `PeerRequest`. */
 export function encodeBootstrapRequest(report: BootstrapReport): Uint8Array {
@@ -49,11 +58,12 @@ function toMessage(report: BootstrapReport): pb.BootstrapReport {
     initialNodes: report.initialNodes,
     disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
     complete: report.isBootstrapped,
+    states: report.states ?? [],
   };
 }
 
 function fromMessage(message: pb.BootstrapReport): BootstrapReport {
-  const { diskId, origin, initialNodes, complete } = message;
+  const { diskId, origin, initialNodes, complete, states } = message;
   const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
   if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
     throw new NodeRequestError(
@@ -63,13 +73,13 @@ function fromMessage(message: pb.BootstrapReport): BootstrapReport {
   if (complete && disks.length === 0) {
     throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
   }
-  return { disk: diskId, origin, initialNodes: initialNodes, disks, isBootstrapped: complete };
+  const report = { disk: diskId, origin, initialNodes, disks, isBootstrapped: complete };
+  return states.length === 0 ? report : { ...report, states };
 }
 
 /** Encodes the stored bootstrap record. */
-export function encodeBootstrapRecord(record: BootstrapRecord): string {
-  const { disk, origin, disks, isBootstrapped } = record;
-  return JSON.stringify({ version: RECORD_VERSION, disk, origin, disks, isBootstrapped });
+export function encodeBootstrapRecord(record: StoredBootstrap): string {
+  return JSON.stringify({ version: RECORD_VERSION, ...record });
 }
 
 /**
@@ -77,11 +87,11 @@ export function encodeBootstrapRecord(record: BootstrapRecord): string {
  *
  * @throws RecoveryError if its format is unknown.
  */
-export function decodeBootstrapRecord(text: string): BootstrapRecord {
-  const { version, disk, origin, disks, isBootstrapped } = parseObject(text);
+export function decodeBootstrapRecord(text: string): StoredBootstrap {
+  const { version, disk, origin, disks, isBootstrapped, ...local } = parseObject(text);
   const isKnown = version === RECORD_VERSION && isDisk(disk) && isDisks(disks);
   if (isKnown && typeof origin === "string" && typeof isBootstrapped === "boolean") {
-    return { disk, origin, disks, isBootstrapped };
+    return { disk, origin, disks, isBootstrapped, ...local };
   }
   throw new RecoveryError(
     "cannot read the bootstrap record: its format is unknown; use the newer version that wrote it",
@@ -94,17 +104,39 @@ export function decodeBootstrapRecord(text: string): BootstrapRecord {
  *
  * @param origin Identifies the restored data and its member set, for example by a hash.
  */
-export function restoredBootstrap(origin: string): string {
-  return encodeBootstrapRecord({ disk: randomDisk(), origin, disks: [], isBootstrapped: false });
+export function restoredBootstrap(origin: string, machine: MachineDescriptor): string {
+  return encodeBootstrapRecord({
+    disk: randomDisk(),
+    origin,
+    disks: [],
+    isBootstrapped: false,
+    machine,
+  });
 }
 
 /**
  * Creates the record for `NodeStorage.saveBootstrapRecord` to force a new single-node cluster.
  * Nodes of the old cluster are then rejected, even if the cluster name is unchanged.
  */
-export function soleBootstrap(nodeId: number): string {
+export function soleBootstrap(nodeId: number, machine?: MachineDescriptor): string {
   const disk = randomDisk();
-  return encodeBootstrapRecord({ disk, origin: "", disks: [[nodeId, disk]], isBootstrapped: true });
+  return encodeBootstrapRecord({
+    disk,
+    origin: "",
+    disks: [[nodeId, disk]],
+    isBootstrapped: true,
+    machine,
+  });
+}
+
+/**
+ * Returns the state machine that a stored bootstrap record describes, if any. A relative path
+ * starts at the data directory.
+ *
+ * @throws RecoveryError if the record's format is unknown.
+ */
+export function recordedMachine(record: string | undefined): MachineDescriptor | undefined {
+  return record === undefined ? undefined : decodeBootstrapRecord(record).machine;
 }
 
 function parseObject(text: string): Record<string, unknown> {

@@ -13,14 +13,21 @@ import {
   StoppedError,
   TimedOutError,
 } from "../contract/errors.ts";
-import { Bootstrap, type BootstrapRecord, type BootstrapReport } from "./protocol.ts";
+import {
+  Bootstrap,
+  type BootstrapRecord,
+  type BootstrapReport,
+  type InitialState,
+} from "./protocol.ts";
 import {
   decodeBootstrapRecord,
   decodeBootstrapResponse,
   encodeBootstrapRecord,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
+  type StoredBootstrap,
 } from "./codec.ts";
+import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import type { NodeContext } from "../region/node_context.ts";
 
@@ -62,6 +69,7 @@ export class BootstrapCoordinator {
   readonly #deps: BootstrapCoordinatorOptions;
   readonly #waiters = new Set<Waiter>();
   #bootstrap: Bootstrap | undefined;
+  #local: Pick<StoredBootstrap, "machine" | "stateDigest"> = {};
   #saving: Promise<void> | undefined;
   #isComplete = false;
   #stopped = false;
@@ -95,6 +103,8 @@ export class BootstrapCoordinator {
   async open(): Promise<void> {
     const { nodeId, options: { storage, initialNodes: others = [] }, checked } = this.#deps;
     const text = storage.bootstrapRecord();
+    const record = text === undefined ? undefined : decodeBootstrapRecord(text);
+    const states = await this.#checkMachines(record);
     const initialNodes = new Set<number>();
     const members = new Set<number>();
     for (const region of checked.regions) {
@@ -108,15 +118,46 @@ export class BootstrapCoordinator {
       initialNodes: [...initialNodes].sort((a, b) => a - b),
       members: [...members],
       disk: randomDisk(checked.entropy),
-      record: text === undefined ? undefined : decodeBootstrapRecord(text),
+      states,
+      record,
     });
     const step = this.#bootstrap.next();
     if (step.type === "reject") throw step.error;
     if (step.type === "save" && step.record.isBootstrapped) {
-      await storage.saveBootstrapRecord(encodeBootstrapRecord(step.record));
+      await this.#write(step.record);
       this.#bootstrap.saved(step.record);
     }
     if (this.#bootstrap.isBootstrapped) this.#complete();
+  }
+
+  /** Checks the state machines, and returns the states to compare with the other members. */
+  async #checkMachines(record: StoredBootstrap | undefined): Promise<InitialState[]> {
+    const { options: { storage }, checked: { regions } } = this.#deps;
+    const { directory } = storage;
+    if (directory !== undefined) this.#local = { machine: describeMachine(regions, directory) };
+    if (record?.isBootstrapped) return [];
+    if (record?.origin) {
+      // The origin already identifies the state.
+      checkRestored(regions, storage, record.machine?.format);
+      return [];
+    }
+    const states = await initialStates(regions);
+    this.#local = { ...this.#local, stateDigest: checkUnchanged(states, record?.stateDigest) };
+    return states;
+  }
+
+  /** Updates the recorded state machine if it has changed. Call it once the regions are open. */
+  async recordMachine(): Promise<void> {
+    const text = this.#deps.options.storage.bootstrapRecord();
+    const record = text === undefined ? undefined : decodeBootstrapRecord(text);
+    if (record?.machine === undefined) return;
+    if (JSON.stringify(record.machine) === JSON.stringify(this.#local.machine)) return;
+    await this.#write(record);
+  }
+
+  #write(record: BootstrapRecord): Promise<void> {
+    const text = encodeBootstrapRecord({ ...record, ...this.#local });
+    return this.#deps.options.storage.saveBootstrapRecord(text);
   }
 
   /** Starts polling the other nodes. The transport must be running. */
@@ -212,7 +253,7 @@ export class BootstrapCoordinator {
   }
 
   async #save(record: BootstrapRecord): Promise<void> {
-    await this.#deps.options.storage.saveBootstrapRecord(encodeBootstrapRecord(record));
+    await this.#write(record);
     this.#bootstrap!.saved(record);
     this.#saving = undefined;
     if (!record.isBootstrapped) return this.#proceed();

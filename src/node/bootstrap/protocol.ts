@@ -31,6 +31,14 @@ import { BootstrapError } from "../contract/errors.ts";
 /** Disk IDs of the initial members, sorted by node ID. */
 export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
 
+/** The state that one region of an initial member starts from. */
+export interface InitialState {
+  /** ID of the region. */
+  readonly regionId: number;
+  /** Hash of the state machine's content. */
+  readonly digest: string;
+}
+
 /** The durable bootstrap state of a node. */
 export interface BootstrapRecord {
   /** This node's disk ID: 32 hexadecimal digits. */
@@ -53,6 +61,8 @@ export interface BootstrapReport {
   readonly initialNodes: readonly number[];
   /** Disk IDs that the sender has recorded, if any. */
   readonly disks: BootstrapDisks;
+  /** The sender's initial states. Regions that both nodes list must match. */
+  readonly states?: readonly InitialState[];
   /** Whether the sender has completed bootstrap. */
   readonly isBootstrapped: boolean;
 }
@@ -67,6 +77,8 @@ export interface BootstrapOptions {
   readonly members: readonly number[];
   /** Disk ID to use if no record exists: 32 random hexadecimal digits. */
   readonly disk: string;
+  /** This node's initial states. */
+  readonly states?: readonly InitialState[];
   /** The stored bootstrap record, if any. */
   readonly record: BootstrapRecord | undefined;
 }
@@ -129,8 +141,9 @@ export class Bootstrap {
 
   /** The state that this node sends to other nodes. */
   get report(): BootstrapReport {
-    const { initialNodes, disk } = this.#options;
-    return { disk, origin: "", initialNodes, disks: [], isBootstrapped: false, ...this.#record };
+    const { initialNodes, disk, states } = this.#options;
+    const record = this.#record ?? { disk, origin: "", disks: [], isBootstrapped: false };
+    return { ...record, initialNodes, ...(states && { states }) };
   }
 
   /** Returns the requests to send now. Pass each request ID back to `handleResponse`. */
@@ -203,6 +216,8 @@ export class Bootstrap {
         : [describeConfig(nodeId, initialNodes), describeConfig(other, report.initialNodes)];
       return { type: "wait", reason: `the initial members disagree: ${left}, and ${right}` };
     }
+    const mismatch = this.#stateMismatch();
+    if (mismatch !== undefined) return { type: "wait", reason: mismatch };
     const unresponsive = this.#unresponsive();
     if (unresponsive.length > 0) return wait("all initial members to start", unresponsive);
     return this.#agree();
@@ -236,6 +251,21 @@ export class Bootstrap {
     return own === undefined
       ? rejectNonMember(nodeId, initialNodes, disks.map(([id]) => id))
       : rejectNewDisk(nodeId, other);
+  }
+
+  /** Describes the first region that another node starts from a different state, if any. */
+  #stateMismatch(): string | undefined {
+    const { nodeId, states = [] } = this.#options;
+    const own = new Map(states.map(({ regionId, digest }) => [regionId, digest]));
+    for (const [other, { report }] of this.#others) {
+      for (const { regionId, digest } of report?.states ?? []) {
+        if ((own.get(regionId) ?? digest) === digest) continue;
+        return `the initial members disagree: nodes ${nodeId} and ${other} start region ` +
+          `${regionId} from different states. Start all members empty, or restore the same ` +
+          "backup on each. If equal states can have different snapshot bytes, implement digest()";
+      }
+    }
+    return undefined;
   }
 
   #unresponsive(): number[] {

@@ -241,12 +241,15 @@ export class RecoveryError extends RaftError {
  * - `REMOVED`: the node was removed from all its regions.
  * - `NOT_AN_INITIAL_MEMBER`: the cluster was already bootstrapped without this node.
  * - `INITIAL_MEMBERS_DIFFER`: the stored initial members differ from the configured ones.
+ * - `INITIAL_STATE_DIFFERS`: the state machine does not match the restored backup, or its state
+ *   changed during bootstrap.
  */
 export type BootstrapErrorCode =
   | "DISK_LOST"
   | "REMOVED"
   | "NOT_AN_INITIAL_MEMBER"
-  | "INITIAL_MEMBERS_DIFFER";
+  | "INITIAL_MEMBERS_DIFFER"
+  | "INITIAL_STATE_DIFFERS";
 
 /** The node must not participate in its cluster. `code` gives the reason. */
 export class BootstrapError extends RaftError {

@@ -279,3 +279,13 @@ export interface StopOptions {
    */
   readonly handoverMs?: number;
 }
+
+/** Options for `Node.backup`. `deadlineMs` limits the wait to catch up, not the stream. */
+export interface BackupOptions extends RequestOptions {
+  /**
+   * Backs up the local state without contacting the leader. Works without a quorum, but may miss
+   * acknowledged writes.
+   * @default false
+   */
+  readonly stale?: boolean;
+}

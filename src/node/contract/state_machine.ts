@@ -106,6 +106,12 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> {
    * concurrently, so swap in the new state only after the last chunk.
    */
   restoreChunks?(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+  /**
+   * Returns a hash of the state, which must be equal on all initial members at bootstrap. Needed
+   * only if equal states can produce different snapshot bytes.
+   * @default a hash of `snapshot()`
+   */
+  digest?(): string;
   /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
 }
@@ -169,6 +175,28 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
    * rows returned by `ApplyBatch.sessionChanges`.
    */
   readonly resultCodec?: ResultCodec<Result> | undefined;
+  /**
+   * Description for backups and offline tools.
+   * @default { format: "custom" }
+   */
+  readonly descriptor?: MachineDescriptor | undefined;
+  /**
+   * Returns a hash of the state, which must be equal on all initial members at bootstrap. Needed
+   * only if equal states can produce different snapshot bytes.
+   * @default a hash of `snapshot()`
+   */
+  digest?(): string;
   /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
+}
+
+/** Identifies a state machine's data to tools that run without the application. */
+export interface MachineDescriptor {
+  /**
+   * Name of the data format. A backup restores only into the same format. `memory`, `sqlite` and
+   * `kv` are the built-in formats, which offline verification can read.
+   */
+  readonly format: string;
+  /** File or directory that holds the state. */
+  readonly path?: string | undefined;
 }

@@ -16,6 +16,7 @@ import type {
   Codec,
   DurableStateMachine,
   LogCommand,
+  MachineDescriptor,
   ResultCodec,
   SnapshotChunks,
   StateMachine,
@@ -29,6 +30,10 @@ const CHUNK_BYTES = 256 * 1024;
 export class MemoryMachine implements DurableStateMachine {
   /** Codec for cached results, including `ApplyError`s. */
   readonly resultCodec: ResultCodec | undefined;
+  /** Description for backups and offline tools. */
+  readonly descriptor: MachineDescriptor = { format: "memory" };
+  /** The wrapped state machine's `digest`, if it has one. */
+  readonly digest: (() => string) | undefined;
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
   #lastApplied = 0;
@@ -45,6 +50,7 @@ export class MemoryMachine implements DurableStateMachine {
    */
   constructor(machine: StateMachine<unknown>, commands?: Codec, results?: Codec) {
     this.#machine = machine;
+    this.digest = machine.digest?.bind(machine);
     this.#commands = commands;
     this.resultCodec = results && codecWithErrors(results);
   }

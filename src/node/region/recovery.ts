@@ -135,6 +135,7 @@ export interface RecoveredMemory {
  *
  * @throws StorageError if the disk fails.
  * @throws SnapshotStoreError if the snapshots cannot be listed.
+ * @throws StateMachineError if `restore` fails and no leader could send another snapshot.
  */
 export async function recoverMemory(
   storage: RaftStorage,
@@ -157,6 +158,13 @@ export async function recoverMemory(
       if (base <= INITIAL_INDEX) await verifyChecksum(newest);
       await machine.restore(newest.read(), index);
     } catch (error) {
+      if (base > INITIAL_INDEX && !(error instanceof SnapshotStoreError) && hasOnlyCopy(storage)) {
+        throw new StateMachineError(
+          `${name} cannot restore from ${newest.location}: ${errorMessage(error)}; run an ` +
+            "application version that can read this snapshot",
+          { cause: error },
+        );
+      }
       logger.error(`${name} cannot restore from ${newest.location}: ${error}`);
       continue;
     }
@@ -170,6 +178,13 @@ export async function recoverMemory(
       `it receives a snapshot; if no member can send one, ${REPLACE_ADVICE}`,
   );
   return { lastApplied: 0, newest: undefined };
+}
+
+/** Returns whether a replica is the sole voter, or was just restored and has never had a leader. */
+function hasOnlyCopy(storage: RaftStorage): boolean {
+  const { hardState, confState: { voters, votersOutgoing } } = storage.initialState();
+  return hardState.currentTerm <= INITIAL_TERM ||
+    [...voters, ...votersOutgoing].every((id) => id === storage.peerId);
 }
 
 /**

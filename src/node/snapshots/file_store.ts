@@ -233,14 +233,12 @@ class FileSnapshot implements StoredSnapshot {
 
   /** Reads and verifies the data, reusing the buffers in `spare` before allocating. */
   async *#chunks(spare: Uint8Array[]): AsyncGenerator<Uint8Array> {
-    let handle: FileHandle;
-    try {
-      handle = await open(this.location, "r");
-    } catch (cause) {
-      throw fileError(`open ${this.location}`, cause);
-    }
+    let handle: FileHandle | undefined;
     this.#readers++;
     try {
+      handle = await open(this.location, "r").catch((cause) => {
+        throw fileError(`open ${this.location}`, cause);
+      });
       let checksum = 0;
       for (let position = 0; position < this.bytes;) {
         const bytes = Math.min(READ_BYTES, this.bytes - position);
@@ -256,7 +254,7 @@ class FileSnapshot implements StoredSnapshot {
         yield chunk;
       }
     } finally {
-      await handle.close();
+      await handle?.close();
       if (--this.#readers === 0 && this.#isRemoved) await this.#changes.remove(this.location);
     }
   }

@@ -30,7 +30,7 @@ export interface SnapshotRetentionDeps {
 export class SnapshotRetention {
   readonly #deps: SnapshotRetentionDeps;
   #newest: StoredSnapshot | undefined;
-  #making: Promise<void> | undefined;
+  #making: Promise<{ cause: unknown } | undefined> | undefined;
   #stopped = false;
 
   constructor(deps: SnapshotRetentionDeps) {
@@ -40,6 +40,11 @@ export class SnapshotRetention {
 
   get newest(): StoredSnapshot | undefined {
     return this.#newest;
+  }
+
+  /** The snapshot write in progress, if any. Resolves with its failure, or undefined. */
+  get saving(): Promise<{ cause: unknown } | undefined> | undefined {
+    return this.#making;
   }
 
   /** The index up to which the state would survive a crash. */
@@ -83,9 +88,12 @@ export class SnapshotRetention {
     if (metadata === undefined) return;
     const name = `region ${regionId}: the snapshot of index ${metadata.index}`;
     this.#making = this.#write(metadata, machine.snapshot()).then(
-      () => logger.debug(`${name} was saved`),
+      () => void logger.debug(`${name} was saved`),
       // Not fatal: the log retains the entries, and the snapshot is retried soon.
-      (error) => logger.warn(`${name} could not be saved: ${error}`),
+      (error) => {
+        logger.warn(`${name} could not be saved: ${error}`);
+        return { cause: error };
+      },
     ).finally(() => this.#making = undefined);
   }
 

@@ -1,5 +1,5 @@
 /**
- * Offline check of whether a stopped node can finish an interrupted snapshot install.
+ * Offline checks of a stopped node's snapshot files.
  *
  * @module
  */
@@ -46,6 +46,36 @@ export function checkStoredSnapshot(
   }
   if (corruptPath === undefined) return false;
   throw new SnapshotStoreError(`Cannot read ${corruptPath} as its footer is corrupt`);
+}
+
+/**
+ * Returns the index of the newest intact snapshot from which an in-memory state machine can replay
+ * the log, or 0 if there is none.
+ *
+ * @param directory The node's data directory.
+ * @param onCorrupt Called with the error for each corrupt snapshot that is skipped.
+ * @throws SnapshotStoreError if a file is unreadable.
+ */
+export function newestStoredSnapshot(
+  directory: string,
+  regionId: number,
+  log: { readonly firstIndex: number; readonly lastIndex: number; readonly lastTerm: number },
+  onCorrupt: (problem: string) => void,
+): number {
+  const snapshotDirectory = join(directory, SNAPSHOT_DIRECTORY);
+  for (const name of sealedNames(namesIn(snapshotDirectory), regionId)) {
+    const path = join(snapshotDirectory, name);
+    const footer = reading(path, () => readFooter(path));
+    if (footer?.regionId !== regionId) {
+      onCorrupt(`Cannot read ${path} as its footer is corrupt`);
+      continue;
+    }
+    const { index, term } = footer.metadata;
+    if (index < log.firstIndex - 1 || index > log.lastIndex || term > log.lastTerm) continue;
+    if (reading(path, () => stateChecksum(path, footer.bytes)) === footer.checksum) return index;
+    onCorrupt(`Cannot read ${path} as its checksum does not match`);
+  }
+  return 0;
 }
 
 function namesIn(snapshotDirectory: string): string[] {

@@ -24,7 +24,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application"]}}},
-  "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"}}},
+  "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
+  "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
   "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
@@ -268,9 +269,21 @@ export interface BootstrapReport {
   readonly disks: readonly BootstrapDisk[];
   /** Whether bootstrap is durably complete. `disks` never changes afterwards. */
   readonly complete: boolean;
+  /** The states that the sender's regions start from. Regions that both nodes list must match. */
+  readonly states: readonly InitialState[];
 }
 /** @ignore */
 export const BootstrapReport: Codec<BootstrapReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapReport");
+
+/** `flaredb.raft.v1.InitialState`. */
+export interface InitialState {
+  /** `flaredb.raft.v1.InitialState.region_id`. */
+  readonly regionId: number;
+  /** An opaque hash of the state machine's content. */
+  readonly digest: string;
+}
+/** @ignore */
+export const InitialState: Codec<InitialState> = /* @__PURE__ */ codec(".flaredb.raft.v1.InitialState");
 
 /** `flaredb.raft.v1.BootstrapDisk`. */
 export interface BootstrapDisk {

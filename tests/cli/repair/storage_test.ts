@@ -175,7 +175,7 @@ test("storage verify detects a store without a Raft log", async () => {
     store.close();
     const { code, output } = await run("verify", data);
     assert.equal(code, 1);
-    assert.match(output, /^! The state machine of region 1 has applied index 7, but has no log$/m);
+    assert.match(output, /^! The state machine has applied index 7, but has no log$/m);
     assert.match(await startOf(data), /has applied index 7, but the log ends at 1/);
   } finally {
     rmSync(data, { recursive: true, force: true });

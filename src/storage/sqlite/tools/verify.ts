@@ -41,11 +41,16 @@ const PAGE_PROBLEMS_MAX = 20;
 export interface VerifyOptions {
   /** The directory of the storage. */
   readonly directory: string;
+  /** Receives the stored bootstrap record, if it is readable, before the other callbacks run. */
+  readonly onBootstrapRecord?: (record: string | undefined) => void;
   /**
    * Returns the applied index of a region's state machine, if known. Called with the directory
    * locked. A thrown error is reported as a problem.
    */
-  readonly appliedIndex?: (regionId: number) => number | undefined;
+  readonly appliedIndex?: (
+    regionId: number,
+    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
+  ) => number | undefined;
   /**
    * Returns whether a received snapshot with this index and term is on disk, so that startup can
    * finish an installation interrupted by a crash. See `checkStoredSnapshot` in
@@ -239,7 +244,10 @@ function inspect(
   }
   attempt(report, path, () => checkPages(database, path, draft, report));
   draft.identity = attempt(report, path, () => readIdentity(database, version, path));
-  attempt(report, path, () => readBootstrapRecord(database, path));
+  attempt(report, path, () => {
+    const record = readBootstrapRecord(database, path);
+    options.onBootstrapRecord?.(record);
+  });
   const regions = attempt(
     report,
     path,
@@ -248,8 +256,9 @@ function inspect(
   return regions
     ?.map((region) => {
       const guarded = <T>(callback: () => T): T | undefined => attempt(report, path, callback);
-      const applied = guarded(() => options.appliedIndex?.(region.regionId));
-      const { truncatedIndex: index, truncatedTerm: term } = region.state;
+      const { truncatedIndex: index, truncatedTerm: term, lastIndex, lastTerm } = region.state;
+      const log = { firstIndex: index + 1, lastIndex, lastTerm };
+      const applied = guarded(() => options.appliedIndex?.(region.regionId, log));
       const arrived = (): boolean =>
         guarded(() => options.hasReceivedSnapshot?.(region.regionId, index, term)) === true;
       return regionReport(region, applied, arrived, report);

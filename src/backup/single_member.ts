@@ -1,6 +1,6 @@
 /**
- * Converts a copy of a member's data into a single-member cluster. The Raft log continues, so keys,
- * client sessions, leases and users are preserved; only the membership is reset.
+ * Converts a copy of a member's data into a single-member cluster. The Raft log continues, so the
+ * state and client sessions are preserved; only the membership is reset.
  *
  * @module
  */
@@ -9,26 +9,22 @@ import {
   closeSync,
   constants,
   copyFileSync,
-  existsSync,
   fsyncSync,
   openSync,
   readdirSync,
-  renameSync,
-  rmSync,
+  realpathSync,
   statSync,
 } from "node:fs";
 import { join } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
-import { soleBootstrap } from "../node/mod.ts";
+import { recordedMachine, soleBootstrap } from "../node/mod.ts";
 import { createConfState, createEntry } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import { SqliteNodeStorage, withDirectoryLock } from "../storage/sqlite/mod.ts";
-import { STORE_REGION } from "./verify.ts";
+import { createDataDirectory, LOCK_FILE, STAGING } from "./staging.ts";
 
-/**
- * Contents of a data directory. `raft.db` is moved last, because it marks the directory as usable.
- */
-const DATA = ["snapshots", "kv.db-wal", "kv.db", "raft.db-wal", "raft.db"];
+/** Entries that hold no data. Reading the lock file would also release the lock. */
+const SKIPPED = [LOCK_FILE, STAGING, "lost+found"];
 
 /**
  * Copies a stopped node's data from `from` to `to` as the only member of a new cluster. The copy is
@@ -40,33 +36,27 @@ export async function copyAsSingleMember(
   from: string,
   to: string,
   identity: NodeIdentity,
+  regionId: number,
 ): Promise<void> {
-  const staging = join(to, "recovering");
-  rmSync(staging, { recursive: true, force: true });
-  try {
-    makePrivateDirectory(staging);
-    withDirectoryLock(from, () => copyAll(DATA, from, staging));
-    await becomeSoleMember(staging, identity);
-    for (const name of DATA.filter((name) => existsSync(join(staging, name)))) {
-      renameSync(join(staging, name), join(to, name));
-    }
-    syncDirectory(to);
-  } finally {
-    rmSync(staging, { recursive: true, force: true });
-  }
+  await createDataDirectory(to, async (staging) => {
+    withDirectoryLock(from, () => copyAll(from, staging, realpathSync(to)));
+    await becomeSoleMember(staging, identity, regionId);
+  });
 }
 
-/** Recursively copies and syncs the named files and directories, skipping missing ones. */
-function copyAll(names: readonly string[], from: string, to: string): void {
-  for (const name of names) {
+/** Recursively copies and syncs a directory, except for the subdirectory `excluded`. */
+function copyAll(from: string, to: string, excluded: string): void {
+  for (const name of readdirSync(from)) {
+    if (SKIPPED.includes(name)) continue;
     const [source, target] = [join(from, name), join(to, name)];
     const stats = statSync(source, { throwIfNoEntry: false });
-    if (stats?.isDirectory()) {
+    if (stats?.isDirectory() && realpathSync(source) !== excluded) {
       makePrivateDirectory(target);
-      copyAll(readdirSync(source), source, target);
-    } else if (stats !== undefined) {
+      copyAll(source, target, excluded);
+    } else if (stats?.isFile()) {
       copyFileSync(source, target, constants.COPYFILE_FICLONE);
-      const file = openSync(target, "r+");
+      // Windows can sync only through a writable descriptor, which a read-only file cannot have.
+      const file = openSync(target, stats.mode & constants.S_IWUSR ? "r+" : "r");
       fsyncSync(file);
       closeSync(file);
     }
@@ -74,10 +64,14 @@ function copyAll(names: readonly string[], from: string, to: string): void {
   syncDirectory(to);
 }
 
-async function becomeSoleMember(directory: string, identity: NodeIdentity): Promise<void> {
+async function becomeSoleMember(
+  directory: string,
+  identity: NodeIdentity,
+  regionId: number,
+): Promise<void> {
   const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
   try {
-    const region = storage.region(STORE_REGION)!;
+    const region = storage.region(regionId)!;
     const { peerId } = region;
     const { hardState, confState } = region.initialState();
     // Append an empty entry in a new term, as a new leader would. Committing it also commits all
@@ -98,7 +92,8 @@ async function becomeSoleMember(directory: string, identity: NodeIdentity): Prom
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
         .sort((a, b) => a - b),
     });
-    await storage.saveBootstrapRecord(soleBootstrap(identity.nodeId));
+    const machine = recordedMachine(storage.bootstrapRecord());
+    await storage.saveBootstrapRecord(soleBootstrap(identity.nodeId, machine));
   } finally {
     await storage.close();
   }

@@ -11,9 +11,9 @@
 import { ConfigError, JointQuorum, MajorityQuorum } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import type { RegionReport } from "../storage/sqlite/mod.ts";
-import { ServerError } from "./errors.ts";
+import { BackupError } from "../node/backup/errors.ts";
 import { copyAsSingleMember } from "./single_member.ts";
-import { newDataDirectory, STORE_REGION, verifyDataDirectory } from "./verify.ts";
+import { verifyDataDirectory } from "./verify.ts";
 
 /** Verified state of a surviving member, from {@linkcode inspectSurvivor}. */
 export interface Survivor {
@@ -23,41 +23,49 @@ export interface Survivor {
   readonly identity: NodeIdentity;
   /** Raft state and log bounds. */
   readonly region: RegionReport;
+  /** Caveats from verification, such as state outside the directory. */
+  readonly notes: readonly string[];
 }
 
 /**
  * Verifies the data directory of a stopped member and reads its Raft state.
  *
  * @param scratchDirectory Directory for temporary database copies.
- * @throws ServerError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or empty.
+ * @throws BackupError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or empty.
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  const { valid, locked, problems, identity, regions } = verifyDataDirectory(directory, {
+  const { valid, locked, problems, identity, regions, notes } = verifyDataDirectory(directory, {
     scratchDirectory,
   });
-  if (locked) throw new ServerError("SURVIVOR_UNUSABLE", problems[0]);
+  if (locked) throw new BackupError("SURVIVOR_UNUSABLE", problems[0]);
   if (!valid) {
-    throw new ServerError(
+    throw new BackupError(
       "SURVIVOR_UNUSABLE",
       `${directory} failed verification: ${problems[0]}. If it is corrupted, use the ` +
         "directory of another member or restore a backup",
     );
   }
-  const region = regions.find(({ regionId }) => regionId === STORE_REGION);
+  if (regions.length > 1) {
+    throw new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} has ${regions.length} regions, but recovery supports only one`,
+    );
+  }
+  const region = regions.at(0);
   if (identity === undefined || region === undefined || region.lastIndex === 0) {
-    throw new ServerError(
+    throw new BackupError(
       "SURVIVOR_UNUSABLE",
       `${directory} has an empty Raft log: use the directory of another member`,
     );
   }
-  return { directory, identity, region };
+  return { directory, identity, region, notes };
 }
 
 /**
  * Checks that recovery is necessary and that the first survivor is the best source.
  *
- * @throws ServerError `QUORUM_INTACT`, `SURVIVOR_OUTDATED` or `SURVIVOR_UNUSABLE`.
+ * @throws BackupError `QUORUM_INTACT`, `SURVIVOR_OUTDATED` or `SURVIVOR_UNUSABLE`.
  * @throws ConfigError if `survivors` is empty.
  */
 export function checkRecovery(survivors: readonly Survivor[]): void {
@@ -69,14 +77,15 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
 /**
  * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
  * directory is not modified. **Acknowledged writes that it never received are lost.** Old members
- * must never be restarted with their old data.
+ * must never be restarted with their old data. The whole directory is copied, including the files
+ * of a durable state machine.
  *
- * @throws ServerError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
+ * @throws BackupError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
  */
 export async function recoverCluster(survivors: readonly Survivor[], data: string): Promise<void> {
   checkRecovery(survivors);
-  const [{ directory, identity }] = survivors;
-  await copyAsSingleMember(directory, newDataDirectory(data), identity);
+  const [{ directory, identity, region }] = survivors;
+  await copyAsSingleMember(directory, data, identity, region.regionId);
 }
 
 /** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */
@@ -86,7 +95,7 @@ function requireLostQuorum(survivors: readonly Survivor[]): void {
     const [incoming, outgoing] = [confState.voters, confState.votersOutgoing];
     const quorum = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
     if (incoming.length === 0 || quorum.voteResult(votes) !== "won") continue;
-    throw new ServerError(
+    throw new BackupError(
       "QUORUM_INTACT",
       "the survivors form a quorum. Start them normally: they will elect a leader without " +
         "losing any acknowledged write",
@@ -98,14 +107,14 @@ function requireLostQuorum(survivors: readonly Survivor[]): void {
 function requireMostUpToDate([chosen, ...others]: readonly Survivor[]): void {
   for (const { directory, identity, region } of others) {
     if (identity.clusterId !== chosen.identity.clusterId) {
-      throw new ServerError(
+      throw new BackupError(
         "SURVIVOR_UNUSABLE",
         `${directory} and ${chosen.directory} belong to different clusters`,
       );
     }
     const { lastTerm, lastIndex } = chosen.region;
     if ((region.lastTerm - lastTerm || region.lastIndex - lastIndex) <= 0) continue;
-    throw new ServerError(
+    throw new BackupError(
       "SURVIVOR_OUTDATED",
       `${directory} has a more up-to-date log than ${chosen.directory} (by last term, then ` +
         "last index). List that directory first",

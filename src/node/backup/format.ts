@@ -1,6 +1,5 @@
 /**
- * The backup file format. `Maintenance.Snapshot` streams it, `etcdctl snapshot save` and `flaredb
- * snapshot save` store it, and `flaredb snapshot restore` reads it.
+ * The backup file format of all state machines. `Node.backup` and `Maintenance.Snapshot` stream it.
  *
  * To pass etcdctl's checks, the content is padded to a multiple of 512 bytes and followed by its
  * SHA-256. The content itself is specific to FlareDB:
@@ -9,10 +8,10 @@
  * |---|---|
  * | 8 | `flarebak` |
  * | 4 | length of the description (big-endian) |
- * | … | description: JSON with `version`, `clusterId`, `index` |
- * | … | store snapshot |
+ * | … | description: JSON with `version` and the fields of `BackupDescription` |
+ * | … | state machine snapshot |
  * | … | zero padding, up to 8 bytes before a multiple of 512 |
- * | 8 | length of the store snapshot (big-endian) |
+ * | 8 | length of the state machine snapshot (big-endian) |
  * | 32 | SHA-256 |
  *
  * @module
@@ -21,7 +20,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { RaftError } from "../../raft/errors.ts";
+import { BackupError } from "./errors.ts";
 
 /** Metadata in the header of a backup. */
 export interface BackupDescription {
@@ -29,18 +28,16 @@ export interface BackupDescription {
   readonly clusterId: string;
   /** Index of the last Raft log entry that the backup includes. */
   readonly index: number;
-}
-
-/** Thrown when a file is unreadable, corrupt or not a FlareDB backup. */
-export class BackupError extends RaftError {
-  /** Creates an error with code `BACKUP`. */
-  constructor(message: string, options?: { cause?: unknown }) {
-    super("BACKUP", message, options);
-  }
+  /** ID of the region that was backed up. */
+  readonly regionId: number;
+  /** Format of the state machine. See `MachineDescriptor`. */
+  readonly format: string;
+  /** Whether the state may contain client sessions, which a restore must expire. */
+  readonly hasSessions: boolean;
 }
 
 const MAGIC = Buffer.from("flarebak");
-const VERSION = 1;
+const VERSION = 2;
 const BLOCK_BYTES = 512;
 const LENGTH_BYTES = 8;
 const SHA256_BYTES = 32;
@@ -55,7 +52,10 @@ export interface BackupChunk {
   readonly isEnd: boolean;
 }
 
-/** Encodes a backup as a stream of chunks. The last chunk is the checksum. */
+/**
+ * Encodes a backup as a stream of chunks. The last chunk is the checksum. Once started, the stream
+ * closes `state` however it ends.
+ */
 export async function* backupChunks(
   description: BackupDescription,
   state: AsyncIterable<Uint8Array>,
@@ -67,12 +67,19 @@ export async function* backupChunks(
   head.writeUInt32BE(text.length, MAGIC.length);
   const start = Buffer.concat([head, text]);
   hash.update(start);
-  yield { bytes: start, isEnd: false };
   let stateBytes = 0;
-  for await (const chunk of state) {
-    stateBytes += chunk.length;
-    hash.update(chunk);
-    yield { bytes: chunk, isEnd: false };
+  const chunks = state[Symbol.asyncIterator]();
+  try {
+    // Read before yielding, so that a snapshot file is open before a newer one can replace it.
+    let next = await chunks.next();
+    yield { bytes: start, isEnd: false };
+    for (; next.done !== true; next = await chunks.next()) {
+      stateBytes += next.value.length;
+      hash.update(next.value);
+      yield { bytes: next.value, isEnd: false };
+    }
+  } finally {
+    await chunks.return?.();
   }
   const used = start.length + stateBytes + LENGTH_BYTES;
   const tail = Buffer.alloc((BLOCK_BYTES - used % BLOCK_BYTES) % BLOCK_BYTES + LENGTH_BYTES);
@@ -86,7 +93,7 @@ export async function* backupChunks(
 export interface OpenBackup extends BackupDescription {
   /** SHA-256 checksum stored in the file, in hexadecimal. */
   readonly sha256: string;
-  /** Streams the store snapshot that the file contains. */
+  /** Streams the state machine snapshot that the file contains. */
   state(): AsyncIterable<Uint8Array>;
 }
 
@@ -103,7 +110,7 @@ export async function openBackup(path: string): Promise<OpenBackup> {
   } catch (cause) {
     if (cause instanceof BackupError) throw cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new BackupError(`Cannot read ${path}: ${reason}`, { cause });
+    throw new BackupError("BACKUP", `Cannot read ${path}: ${reason}`, { cause });
   } finally {
     await handle?.close();
   }
@@ -114,6 +121,7 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   const head = await readAt(path, handle, 0, MAGIC.length + 4);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new BackupError(
+      "BACKUP",
       `Cannot read ${path}: not a FlareDB snapshot (etcd snapshots cannot be restored)`,
     );
   }
@@ -125,6 +133,7 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   );
   if (description.version !== VERSION) {
     throw new BackupError(
+      "BACKUP",
       `Cannot read ${path} as its version must be ${VERSION}: found ${description.version}`,
     );
   }
@@ -132,14 +141,15 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   const stateBytes = Number(length.readBigUInt64BE());
   const start = head.length + descriptionBytes;
   if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
-  const { clusterId, index } = description;
-  return { clusterId, index, sha256, state: () => readRange(path, start, stateBytes) };
+  const { clusterId, index, regionId, format, hasSessions } = description;
+  const state = () => readRange(path, start, stateBytes);
+  return { clusterId, index, regionId, format, hasSessions, sha256, state };
 }
 
 /** Verifies the file's checksum and returns it in hexadecimal. */
 async function verifyChecksum(path: string, handle: FileHandle, size: number): Promise<string> {
   if (size % BLOCK_BYTES !== SHA256_BYTES) {
-    throw new BackupError(`Cannot read ${path}: the file is truncated at ${size} bytes`);
+    throw new BackupError("BACKUP", `Cannot read ${path}: the file is truncated at ${size} bytes`);
   }
   const hash = createHash("sha256");
   const end = size - SHA256_BYTES;
@@ -175,12 +185,17 @@ async function readAt(
   const bytes = Buffer.alloc(Math.max(0, length));
   for (let done = 0; done < length;) {
     const { bytesRead } = await handle.read(bytes, done, length - done, position + done);
-    if (bytesRead === 0) throw new BackupError(`Cannot read ${path}: the file is truncated`);
+    if (bytesRead === 0) {
+      throw new BackupError("BACKUP", `Cannot read ${path}: the file is truncated`);
+    }
     done += bytesRead;
   }
   return bytes;
 }
 
 function corruptionError(path: string): BackupError {
-  return new BackupError(`Cannot read ${path}: the file is corrupt (checksum or length mismatch)`);
+  return new BackupError(
+    "BACKUP",
+    `Cannot read ${path}: the file is corrupt (checksum or length mismatch)`,
+  );
 }

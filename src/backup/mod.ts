@@ -1,0 +1,31 @@
+/**
+ * Backup, restore, offline verification and recovery from lost quorum, for any state machine.
+ *
+ * @example Save a backup and restore it as a new cluster
+ * ```ts
+ * import { open } from "@flaredb/raft";
+ * import { restoreBackup, saveBackup } from "@flaredb/raft/backup";
+ *
+ * const root = Deno.makeTempDirSync();
+ * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+ * const members = { 1: "127.0.0.1:17391" };
+ * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });
+ * const file = `${root}/a.backup`;
+ * await saveBackup(node, file);
+ * await restoreBackup({ file, data: `${root}/b`, nodeId: 1, clusterId: "b", voters: [1] });
+ * ```
+ *
+ * @module
+ */
+
+export { BackupError, type BackupErrorCode } from "../node/backup/errors.ts";
+export { type BackupDescription, type OpenBackup, openBackup } from "../node/backup/format.ts";
+export { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "./recover.ts";
+export { restoreBackup, type RestoreOptions } from "./restore.ts";
+export { type BackupClient, saveBackup, type SavedBackup } from "./save.ts";
+export {
+  type DataDirectoryOptions,
+  type DataDirectoryReport,
+  type VerifiedStore,
+  verifyDataDirectory,
+} from "./verify.ts";

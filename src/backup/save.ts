@@ -1,0 +1,107 @@
+/**
+ * Saves a backup to a file. Loads no storage engine, so that `flaredb snapshot save` starts quickly.
+ *
+ * @module
+ */
+
+import { randomBytes } from "node:crypto";
+import { rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { errorMessage } from "../base/error_message.ts";
+import { createPrivateFile, syncDirectory } from "../base/files.ts";
+import { openBackup } from "../node/backup/format.ts";
+import type { BackupOptions, Node } from "../node/mod.ts";
+import { BackupError } from "../node/backup/errors.ts";
+
+/** A client that downloads backups from remote members, such as `EtcdClient`. */
+export interface BackupClient {
+  /** The members' addresses. A download that fails with a `retryable` error tries the next. */
+  readonly endpoints: readonly unknown[];
+  /** Streams a backup file. */
+  snapshot(options: { deadlineMs: number; signal?: AbortSignal }): AsyncIterable<Uint8Array>;
+}
+
+/** Result of {@linkcode saveBackup}. */
+export interface SavedBackup {
+  /** File size in bytes. */
+  readonly bytes: number;
+  /** Last Raft log index included in the backup. */
+  readonly index: number;
+}
+
+/**
+ * Saves a backup of a local node, or of a client's first available endpoint. `file` is created or
+ * replaced only after the backup has been synced and verified.
+ *
+ * @param options Options for `Node.backup`. A client uses only `signal`.
+ * @throws The errors of `Node.backup`, or EtcdError if no endpoint delivers a backup.
+ * @throws BackupError `BACKUP_NOT_DURABLE` if the file's directory cannot be synced.
+ */
+export async function saveBackup(
+  source: Pick<Node, "backup"> | BackupClient,
+  file: string,
+  options: BackupOptions = {},
+): Promise<SavedBackup> {
+  // A unique name keeps overlapping saves from publishing each other's incomplete file.
+  const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
+  try {
+    const bytes = "backup" in source
+      ? await saveTo(partial, () => source.backup(options))
+      : await saveFromAny(source, partial, options.signal);
+    // Verify the checksum now, so that corruption is not first discovered during a restore.
+    const { index } = await openBackup(partial);
+    await rename(partial, file);
+    syncParent(file);
+    return { bytes, index };
+  } catch (error) {
+    await rm(partial, { force: true });
+    throw error;
+  }
+}
+
+/** Syncs the parent directory, so that a renamed file survives power loss. */
+function syncParent(file: string): void {
+  try {
+    syncDirectory(dirname(file));
+  } catch (cause) {
+    throw new BackupError(
+      "BACKUP_NOT_DURABLE",
+      `${file} is complete but may not survive power loss: cannot sync ${dirname(file)}: ` +
+        errorMessage(cause),
+      { cause },
+    );
+  }
+}
+
+/** Download deadline: long enough for a large store, but finite in case a member hangs. */
+const SAVE_DEADLINE_MS = 86_400_000;
+
+/** Downloads a snapshot, restarting on the next endpoint after a retryable failure. */
+async function saveFromAny(
+  client: BackupClient,
+  path: string,
+  signal?: AbortSignal,
+): Promise<number> {
+  for (let left = client.endpoints.length - 1;; left--) {
+    try {
+      return await saveTo(path, () => client.snapshot({ deadlineMs: SAVE_DEADLINE_MS, signal }));
+    } catch (error) {
+      if (left === 0 || !(error as { retryable?: boolean }).retryable) throw error;
+    }
+  }
+}
+
+async function saveTo(path: string, open: () => AsyncIterable<Uint8Array>): Promise<number> {
+  const handle = await createPrivateFile(path);
+  try {
+    let bytes = 0;
+    for await (const chunk of open()) {
+      await handle.writeFile(chunk);
+      bytes += chunk.length;
+    }
+    await handle.sync();
+    return bytes;
+  } finally {
+    await handle.close();
+  }
+}

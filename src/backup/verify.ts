@@ -1,0 +1,187 @@
+/**
+ * Offline verification of a data directory: the Raft log, the state machine, and their
+ * consistency with each other.
+ *
+ * @module
+ */
+
+import { existsSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
+import { errorMessage } from "../base/error_message.ts";
+import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
+import {
+  checkStoredSnapshot,
+  INITIAL_INDEX,
+  type MachineDescriptor,
+  newestStoredSnapshot,
+  recordedMachine,
+} from "../node/mod.ts";
+import { verifyDatabase } from "../sqlite/verify.ts";
+import { StorageError } from "../storage/mod.ts";
+import {
+  checkWal,
+  type RegionReport,
+  type StorageReport,
+  type VerifyOptions,
+  verifyStorage,
+  withReadOnlyConnection,
+  withReadOnlyPath,
+} from "../storage/sqlite/mod.ts";
+
+/** Verification result for the key-value store (`kv.db`). */
+export interface VerifiedStore extends StoreReport {
+  /**
+   * Location of corruption in the store's WAL, if any. Not counted as a problem: the discarded
+   * writes are replayed from the Raft log.
+   */
+  readonly walCorruption: string | undefined;
+}
+
+/** Options for {@linkcode verifyDataDirectory}. */
+export interface DataDirectoryOptions {
+  /**
+   * Skips the state machine.
+   *
+   * @default {false}
+   */
+  readonly logOnly?: boolean;
+  /** Directory for temporary database copies. Defaults to the system's temporary directory. */
+  readonly scratchDirectory?: string;
+}
+
+/** Verification result for a data directory. */
+export interface DataDirectoryReport extends StorageReport {
+  /** The state machine that the node last ran; undefined if it is unknown or skipped. */
+  readonly machine: MachineDescriptor | undefined;
+  /** Result for the key-value store; undefined if it is missing, unreadable or skipped. */
+  readonly store: VerifiedStore | undefined;
+  /** Findings that do not prevent a start, and state that could not be verified. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * Verifies the data directory of a stopped node without modifying its data. Corruption and a
+ * locked directory are listed in the report's `problems`.
+ *
+ * @throws StorageError if the directory contains no node data.
+ */
+export function verifyDataDirectory(
+  directory: string,
+  options: DataDirectoryOptions = {},
+): DataDirectoryReport {
+  const check = new MachineCheck(directory, options);
+  const report = verifyStorage(check.storageOptions());
+  return { ...report, machine: check.machine, store: check.store, notes: check.notes };
+}
+
+/** Returns the options that make `dumpStorage` check the state machine too. */
+export function storageChecks(directory: string, options: DataDirectoryOptions): VerifyOptions {
+  return new MachineCheck(directory, options).storageOptions();
+}
+
+/** The state machine assumed if the bootstrap record is missing or unreadable. */
+const KEY_VALUE_STORE: MachineDescriptor = { format: "kv", path: KV_FILE };
+
+/** Verifies the state machine that a directory's bootstrap record describes. */
+class MachineCheck {
+  machine: MachineDescriptor | undefined;
+  store: VerifiedStore | undefined;
+  readonly notes: string[] = [];
+  readonly #problems: string[] = [];
+  readonly #directory: string;
+  readonly #options: DataDirectoryOptions;
+
+  constructor(directory: string, options: DataDirectoryOptions) {
+    this.#directory = directory;
+    this.#options = options;
+  }
+
+  storageOptions(): VerifyOptions {
+    const directory = this.#directory;
+    const { logOnly, scratchDirectory } = this.#options;
+    if (logOnly) return { directory, scratchDirectory };
+    let durable: { index: number | undefined } | undefined;
+    const durableIndex = () => (durable ??= { index: this.#verifyDurable() }).index;
+    return {
+      directory,
+      scratchDirectory,
+      onBootstrapRecord: (record) => void (this.machine = recordedMachine(record)),
+      appliedIndex: (regionId, log) =>
+        this.machine?.format === "memory" ? this.#verifyMemory(regionId, log) : durableIndex(),
+      hasReceivedSnapshot: (regionId, index, term) =>
+        this.machine?.format !== "memory" && checkStoredSnapshot(directory, regionId, index, term),
+      checkOtherFiles: (report, regions) => {
+        const applied = durableIndex() ?? 0;
+        for (const problem of this.#problems) report(problem);
+        if (regions?.length !== 0 || applied <= INITIAL_INDEX) return;
+        report(`The state machine has applied index ${applied}, but has no log`);
+      },
+    };
+  }
+
+  /** Returns the index of the snapshot that the next start will restore, or 0. */
+  #verifyMemory(
+    regionId: number,
+    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
+  ): number {
+    const corrupt: string[] = [];
+    const index = newestStoredSnapshot(
+      this.#directory,
+      regionId,
+      log,
+      (text) => corrupt.push(text),
+    );
+    if (index === 0 && log.firstIndex - 1 > INITIAL_INDEX) this.#problems.push(...corrupt);
+    else this.notes.push(...corrupt.map((text) => `${text}: the log can rebuild its state`));
+    return index;
+  }
+
+  /** Returns a durable state machine's applied index: 0 if it has no data, undefined if unknown. */
+  #verifyDurable(): number | undefined {
+    const { format, path } = this.machine ?? KEY_VALUE_STORE;
+    if (format === "memory") return undefined;
+    if (path !== undefined && isAbsolute(path)) {
+      this.notes.push(
+        `The state in ${path} is outside the data directory: it is neither verified nor copied`,
+      );
+      return undefined;
+    }
+    const file = path === undefined ? undefined : join(this.#directory, path);
+    if (file !== undefined && !existsSync(file)) return 0;
+    if (format !== "kv" && format !== "sqlite") {
+      this.notes.push(`Only the log was verified: the state machine has format "${format}"`);
+      return undefined;
+    }
+    // A restored node records its path at its first start.
+    if (file === undefined) return 0;
+    const report = (found: string): void => void this.#problems.push(`In ${file}, ${found}`);
+    const { scratchDirectory } = this.#options;
+    try {
+      if (format === "sqlite") {
+        return withReadOnlyConnection(file, (db) => verifyDatabase(db, report), scratchDirectory);
+      }
+      this.store = {
+        ...withReadOnlyPath(file, (location) => verifyStore(location, report), scratchDirectory),
+        walCorruption: walCorruption(file),
+      };
+      return this.store.appliedIndex;
+    } catch (error) {
+      report(errorMessage(error));
+      return undefined;
+    }
+  }
+}
+
+/**
+ * Describes corruption in the WAL of the store at `path`, if any. Store commits are not synced
+ * individually, so power loss can also cause such corruption.
+ */
+export function walCorruption(path: string): string | undefined {
+  try {
+    checkWal(path);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof StorageError && error.code === "STORAGE_CORRUPT")) throw error;
+    return /^.*? \(offset \d+/.exec(error.message)?.[0] ?? error.message;
+  }
+}

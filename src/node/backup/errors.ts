@@ -1,0 +1,37 @@
+/**
+ * Errors from backup, restore and recovery.
+ *
+ * @module
+ */
+
+import { RaftError } from "../../raft/errors.ts";
+
+/**
+ * Cause of a {@linkcode BackupError}.
+ *
+ * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
+ * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
+ * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
+ * - `SURVIVOR_UNUSABLE`: a directory given for recovery is locked, corrupted, empty or from another
+ *   cluster.
+ * - `SURVIVOR_OUTDATED`: another survivor has a more up-to-date log than the recovery source.
+ * - `QUORUM_INTACT`: the survivors form a quorum. Restart them instead of recovering.
+ */
+export type BackupErrorCode =
+  | "BACKUP"
+  | "DATA_EXISTS"
+  | "BACKUP_NOT_DURABLE"
+  | "SURVIVOR_UNUSABLE"
+  | "SURVIVOR_OUTDATED"
+  | "QUORUM_INTACT";
+
+/** A backup, restore or recovery failed. */
+export class BackupError extends RaftError {
+  /** Machine-readable cause. */
+  declare readonly code: BackupErrorCode;
+
+  /** Creates an error with the given code. */
+  constructor(code: BackupErrorCode, message: string, options?: { cause?: unknown }) {
+    super(code, message, options);
+  }
+}

@@ -1,0 +1,205 @@
+/** Backups, restores and bootstraps that must fail, and what they leave behind. */
+
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import {
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  saveBackup,
+  verifyDataDirectory,
+} from "../../src/backup/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { until } from "../harness/wait.ts";
+import { command, ListMachine } from "../node/support/machines.ts";
+import {
+  custom,
+  durable,
+  LONG,
+  type Member,
+  memory,
+  read,
+  type Site,
+  stop,
+  withSite,
+  write,
+} from "./support.ts";
+
+function fail(): never {
+  throw new Error("injected");
+}
+
+/** Backs up and stops a member, and restores it as node 1 of the cluster "new". */
+async function restore({ path }: Site, member: Member, voters = [1]): Promise<void> {
+  const file = path("backup");
+  await saveBackup(member.node, file, LONG);
+  await stop(member);
+  await restoreBackup({ file, data: path("new-1"), nodeId: 1, clusterId: "new", voters });
+}
+
+function flipByte(path: string, offset: number): void {
+  const bytes = readFileSync(path);
+  bytes[offset] ^= 0xff;
+  writeFileSync(path, bytes);
+}
+
+const seeded = new ListMachine({ lastApplied: 0, applied: [{ index: 0, term: 0, text: "a" }] });
+
+for (
+  const [kind, odd, empty] of [
+    ["in-memory", memory(["a"]), memory()],
+    ["durable", durable(seeded), custom],
+  ] as const
+) {
+  test(`initial members with different ${kind} states do not bootstrap until they match`, () =>
+    withSite(async ({ start }) => {
+      const members = [await start(odd, "a", 1, [1, 2]), await start(empty, "a", 2, [1, 2])];
+      const message = /nodes \d and \d start region 1 from different states/;
+      for (const { node } of members) {
+        await until("the mismatch", () => message.test(node.status().waitsFor ?? ""));
+        await assert.rejects(node.read({ deadlineMs: 1 }), { message });
+      }
+      await stop(members[0]);
+      assert.deepEqual(await read(await start(empty, "a", 1, [1, 2])), []);
+    }));
+}
+
+fullTest(
+  "bootstrap compares digest() instead of snapshot bytes",
+  () =>
+    withSite(async ({ start }) => {
+      const digest = () => "a,b";
+      await start(memory(["a", "b"], { digest }), "a", 1, [1, 2]);
+      assert.equal(
+        (await read(await start(memory(["b", "a"], { digest }), "a", 2, [1, 2]))).length,
+        2,
+      );
+    }),
+);
+
+test("a restore expires client sessions", () =>
+  withSite(async (site) => {
+    const old = await site.start(memory(), "old", 1, [1]);
+    const session = { id: await old.node.openSessionId(LONG), sequence: 1, acknowledged: 0 };
+    await restore(site, old);
+    const { node } = await site.start(memory(), "new", 1, [1]);
+    const propose = (id: string) =>
+      node.propose(command("a"), { ...LONG, session: { ...session, id } });
+    await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
+    assert.equal((await propose(await node.openSessionId(LONG))).result, 1);
+  }));
+
+for (const voters of [[1], [1, 2]]) {
+  test(`restored data for voters ${voters} survives a start with the wrong state machine`, () =>
+    withSite(async (site) => {
+      await restore(site, await site.start(memory(["a"]), "old", 1, [1]), voters);
+      await assert.rejects(site.start(custom, "new", 1, voters), {
+        code: "INITIAL_STATE_DIFFERS",
+        message: /backup has format "memory", but the state machine has format "custom"/,
+      });
+      await assert.rejects(site.start(memory([], { restore: fail }), "new", 1, voters), /injected/);
+      assert.deepEqual((await site.start(memory(), "new", 1, voters)).texts(), ["a"]);
+    }));
+}
+
+test("a restored node rejects durable state that is newer than the backup", () =>
+  withSite(async (site) => {
+    const machine = new ListMachine();
+    await restore(site, await site.start(durable(machine), "old", 1, [1]));
+    machine.state.lastApplied++;
+    await assert.rejects(site.start(durable(machine), "new", 1, [1]), /which is after the backup/);
+  }));
+
+test("a failed backup keeps the previous file and the node running", () =>
+  withSite(async ({ start, path }) => {
+    const member = await start(memory([], { snapshot: fail }), "a", 1, [1]);
+    writeFileSync(path("backup"), "previous");
+    const failure = { code: "BACKUP", message: /injected/ };
+    await assert.rejects(saveBackup(member.node, path("backup"), LONG), failure);
+    assert.equal(readFileSync(path("backup"), "utf8"), "previous");
+    assert.deepEqual(readdirSync(path()).sort(), ["a-1", "backup"]);
+    await write(member, 1);
+  }));
+
+test("a paused backup blocks no writes and outlives its snapshot file", () =>
+  withSite(async ({ start, path }) => {
+    const large = "a".repeat(600_000);
+    const member = await start(memory([large]), "old", 1, [1]);
+    const stream = member.node.backup(LONG);
+    const file = path("paused");
+    writeFileSync(file, (await stream.next()).value!);
+    await write(member, 1);
+    await Promise.all([1, 2].map(() => saveBackup(member.node, path("newer"), LONG)));
+    for await (const chunk of stream) writeFileSync(file, chunk, { flag: "a" });
+    await stop(member);
+    await restoreBackup({ file, data: path("new-1"), nodeId: 1, clusterId: "new", voters: [1] });
+    assert.deepEqual(await read(await start(memory(), "new", 1, [1])), [large]);
+  }));
+
+test("a backup releases its snapshot when it is closed, aborted or the node stops", () =>
+  withSite(async ({ start }) => {
+    const machine = new ListMachine();
+    let open = 0;
+    machine.snapshot = async function* () {
+      open++;
+      try {
+        for (;;) yield Uint8Array.of(1);
+      } finally {
+        open--;
+      }
+    };
+    const { node } = await start(durable(machine), "a", 1, [1]);
+    const cancel = new AbortController();
+    const streams = [undefined, cancel.signal, undefined].map((signal) =>
+      node.backup({ ...LONG, signal })
+    );
+    for (const stream of streams) await stream.next();
+    assert.equal(open, 3);
+    await streams[0].return();
+    cancel.abort();
+    await assert.rejects(streams[1].next(), { code: "CANCELLED" });
+    await node.stop();
+    await assert.rejects(streams[2].next(), { code: "STOPPED" });
+    assert.equal(open, 0);
+  }));
+
+fullTest(
+  "without a quorum, only a stale backup succeeds, and recovery overwrites nothing",
+  () =>
+    withSite(async ({ start, path }) => {
+      const [survivor, lost] = await Promise.all(
+        [1, 2].map((id) => start(custom, "a", id, [1, 2])),
+      );
+      const { index } = await survivor.node.propose(command("a"), LONG);
+      await stop(lost);
+      const save = (stale: boolean) =>
+        saveBackup(survivor.node, path("backup"), { stale, deadlineMs: 100 });
+      await assert.rejects(save(false), { code: "TIMED_OUT" });
+      assert.ok((await save(true)).index >= index);
+      await stop(survivor);
+      const survivors = [inspectSurvivor(path("a-1"))];
+      assert.match(survivors[0].notes[0], /Only the log was verified/);
+      mkdirSync(path("used", "list"), { recursive: true });
+      await assert.rejects(recoverCluster(survivors, path("used")), { code: "DATA_EXISTS" });
+      assert.deepEqual(readdirSync(path("used")), ["list"]);
+      const data = path("a-1", "nested");
+      await recoverCluster(survivors, data);
+      assert.deepEqual(await read(await start(custom, "a", 1, [1, 2], { data })), ["a"]);
+    }),
+);
+
+test("verification fails for a corrupt or missing snapshot only if the log cannot replace it", () =>
+  withSite(async (site) => {
+    await restore(site, await site.start(memory(["a"]), "old", 1, [1]));
+    const [complete, compacted] = ["old-1", "new-1"].map((data) => {
+      const [name] = readdirSync(site.path(data, "snapshots"));
+      flipByte(site.path(data, "snapshots", name), 5);
+      return verifyDataDirectory(site.path(data));
+    });
+    assert.deepEqual(complete.problems, []);
+    assert.match(complete.notes.join(), /checksum does not match/);
+    assert.match(compacted.problems.join(), /checksum does not match/);
+    rmSync(site.path("new-1", "snapshots"), { recursive: true });
+    assert.throws(() => inspectSurvivor(site.path("new-1")), /entries in between are missing/);
+  }));
