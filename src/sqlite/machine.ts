@@ -19,6 +19,7 @@ import {
   type DurableStateMachine,
   json,
   type LogCommand,
+  type MachineDescriptor,
   type Node,
   type RequestOptions,
   type SnapshotChunks,
@@ -80,6 +81,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     all: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args) as Row[],
     get: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args)[0] as Row | undefined,
   };
+  /** Description for backups and offline tools. */
+  readonly descriptor: MachineDescriptor;
   /** Codec for log entries. */
   readonly commandCodec: Codec<Command>;
   /** Codec for cached results, including `ApplyError`s. */
@@ -108,6 +111,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     const origin = { build: this.build, schema: fingerprint(schema) };
     this.#options = options;
     this.#path = resolve(options.path);
+    this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
     this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
     this.commandCodec = entryCodec(commands, origin) as Codec<Command>;

@@ -1,7 +1,7 @@
 /** Backups, restores and bootstraps that must fail, and what they leave behind. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   inspectSurvivor,
@@ -10,6 +10,7 @@ import {
   saveBackup,
   verifyDataDirectory,
 } from "../../src/backup/mod.ts";
+import { PAGE_BYTES } from "../../src/base/sqlite.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { command, ListMachine } from "../node/support/machines.ts";
@@ -21,6 +22,7 @@ import {
   memory,
   read,
   type Site,
+  sqlite,
   stop,
   withSite,
   write,
@@ -78,17 +80,19 @@ fullTest(
     }),
 );
 
-test("a restore expires client sessions", () =>
-  withSite(async (site) => {
-    const old = await site.start(memory(), "old", 1, [1]);
-    const session = { id: await old.node.openSessionId(LONG), sequence: 1, acknowledged: 0 };
-    await restore(site, old);
-    const { node } = await site.start(memory(), "new", 1, [1]);
-    const propose = (id: string) =>
-      node.propose(command("a"), { ...LONG, session: { ...session, id } });
-    await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
-    assert.equal((await propose(await node.openSessionId(LONG))).result, 1);
-  }));
+for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sqlite() })) {
+  test(`${kind}: a restore expires client sessions`, () =>
+    withSite(async (site) => {
+      const old = await site.start(application, "old", 1, [1]);
+      const session = { id: await old.node.openSessionId(LONG), sequence: 1, acknowledged: 0 };
+      await restore(site, old);
+      const { node } = await site.start(application, "new", 1, [1]);
+      const propose = (id: string) =>
+        node.propose(command("a"), { ...LONG, session: { ...session, id } });
+      await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
+      assert.equal((await propose(await node.openSessionId(LONG))).result, 1);
+    }));
+}
 
 for (const voters of [[1], [1, 2]]) {
   test(`restored data for voters ${voters} survives a start with the wrong state machine`, () =>
@@ -202,4 +206,22 @@ test("verification fails for a corrupt or missing snapshot only if the log canno
     assert.match(compacted.problems.join(), /checksum does not match/);
     rmSync(site.path("new-1", "snapshots"), { recursive: true });
     assert.throws(() => inspectSurvivor(site.path("new-1")), /entries in between are missing/);
+  }));
+
+test("sqlite: verification detects a missing or corrupt database, and follows a moved one", () =>
+  withSite(async (site) => {
+    const { start, path } = site;
+    const verify = () => verifyDataDirectory(path("new-1"));
+    await restore(site, await start(sqlite(), "old", 1, [1]));
+    await stop(await start(sqlite(), "new", 1, [1]));
+    renameSync(path("new-1", "app.db"), path("outside.db"));
+    assert.match(verify().problems.join(), /entries in between are missing/);
+    await stop(await start(sqlite("../outside.db"), "new", 1, [1]));
+    assert.match(verify().notes.join(), /outside\.db is outside the data directory/);
+    const moved = path("new-1", "moved.db");
+    renameSync(path("outside.db"), moved);
+    await stop(await start(sqlite("moved.db"), "new", 1, [1]));
+    assert.deepEqual([verify().problems, verify().notes], [[], []]);
+    flipByte(moved, readFileSync(moved).length - PAGE_BYTES);
+    assert.match(verify().problems.join(), /^In .*moved\.db, /);
   }));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { saveBackup } from "../../src/backup/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-import { custom, flaredb, LONG, memory, read, stop, withSite, write } from "./support.ts";
+import { custom, flaredb, LONG, memory, read, sqlite, stop, withSite, write } from "./support.ts";
 
 async function succeeds(...args: string[]): Promise<void> {
   const { code, text } = await flaredb(...args);
@@ -18,7 +18,7 @@ const CASES = [
   { name: "a member added by snapshot", writes: 60, source: 3 },
 ];
 
-for (const [kind, application] of Object.entries({ memory: memory(), custom })) {
+for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sqlite(), custom })) {
   for (const { name, writes, source } of CASES) {
     const run = kind === "memory" && source === 3 ? test : fullTest;
     run(

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { json, type Node, open, type OpenNodeOptions, type StateMachine } from "../../mod.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
+import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { withDirectory } from "../kv/support.ts";
@@ -47,6 +48,24 @@ export const custom: Application = async (options) => {
   machine.close = () => writeFileSync(path, JSON.stringify(machine.state));
   return await durable(machine)(options);
 };
+
+/** A list in a SQLite table. `file` is relative to the data directory. */
+export function sqlite(file = "app.db"): Application {
+  return async (options) => {
+    const machine = new SqliteMachine<Uint8Array>({
+      path: join(options.data, file),
+      schema: "CREATE TABLE list (id INTEGER PRIMARY KEY, text TEXT)",
+      commands: { encode: (bytes) => bytes, decode: (bytes) => bytes },
+      apply: (db, bytes) =>
+        db.run("INSERT INTO list (text) VALUES (?)", new TextDecoder().decode(bytes)),
+    });
+    const rows = () => machine.db.all<{ text: string }>("SELECT text FROM list ORDER BY id");
+    return {
+      node: await open({ ...options, machine }),
+      texts: () => rows().map(({ text }) => text),
+    };
+  };
+}
 
 /** Runs the given durable list. */
 export function durable(machine: ListMachine): Application {
