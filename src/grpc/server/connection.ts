@@ -107,6 +107,7 @@ export class Connection {
   #unconfirmedBytes = 0;
   /** Unconfirmed bytes that are still charged to the response budget. */
   #heldBytes = 0;
+  #isReleased = false;
   #resets = 0;
 
   constructor(socket: Socket, address: Shares, server: ServerContext) {
@@ -235,6 +236,8 @@ export class Connection {
    * buffered, so large amounts stay charged until the client acknowledges a subsequent ping.
    */
   responseWritten(bytes: number): void {
+    // Pending writes may complete after the connection has closed, when no ping can confirm them.
+    if (this.#isReleased) return this.responses.release(bytes);
     this.#unconfirmedBytes += bytes;
     if (this.#unconfirmedBytes <= UNCONFIRMED_BYTES_MAX) return this.responses.release(bytes);
     this.#heldBytes += bytes;
@@ -297,6 +300,7 @@ export class Connection {
   }
 
   #onPingAck(unconfirmed: number, held: number): void {
+    if (this.#isReleased) return;
     this.#pingMs = undefined;
     this.#silentMs = 0;
     this.#unconfirmedBytes -= unconfirmed;
@@ -329,6 +333,7 @@ export class Connection {
 
   /** Releases the resources of the closed connection. */
   release(): void {
+    this.#isReleased = true;
     this.responses.release(this.#heldBytes);
     this.#heldBytes = 0;
     this.responses.close();
