@@ -11,6 +11,9 @@
 /** Fixed cost of visiting a row, as the number of bytes that take about as long to process. */
 export const ROW_BYTES = 1024;
 
+/** Pause between steps. Not 0, because Deno rarely polls sockets while immediates are pending. */
+export const STEP_PAUSE_MS = 1;
+
 /** Work done in the current step. Steps never overlap, so one meter serves a whole database. */
 export class WorkMeter {
   /** Work per step: key and value bytes, plus {@linkcode ROW_BYTES} per row. */

@@ -34,6 +34,7 @@ import { EventReader } from "../mvcc/event_reader.ts";
 import type { Execution } from "./executor.ts";
 import { BatchEstimate } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
+import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
 import { readAll } from "../mvcc/range_cursor.ts";
 import { installRestoreFile, removeRestoreFile, writeRestoreFile } from "../snapshot/restore.ts";
 import { RESULT_CODEC } from "../model/result_codec.ts";
@@ -281,7 +282,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   async #remainingSteps(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
     try {
       for (;;) {
-        await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
+        await new Promise<void>((resolve) => void this.#clock.after(STEP_PAUSE_MS, resolve));
         this.#database.expectOpen("apply");
         const results = this.#database.guard("apply", () => this.#step(execution));
         if (results !== undefined) return results;

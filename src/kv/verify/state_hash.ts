@@ -11,6 +11,7 @@ import type { Clock } from "../../node/contract/clock.ts";
 import type { Database } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
+import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
 import { readRecords } from "../sqlite/schema.ts";
 import {
   HISTORY_SUM_SQL,
@@ -69,7 +70,7 @@ export async function hashVersions(
     hash = crc32(new Uint8Array(numbers.buffer, 0, count * ROW_NUMBERS * 8), hash);
     if (count < PAGE_ROWS && pageBytes < PAGE_BYTES) return hash;
     if (clock.now() < sliceEnd) continue;
-    await new Promise<void>((resolve) => void clock.after(0, resolve));
+    await new Promise<void>((resolve) => void clock.after(STEP_PAUSE_MS, resolve));
     sliceEnd = clock.now() + SLICE_MS;
   }
 }

@@ -21,6 +21,7 @@ import {
   type TxnOperation,
 } from "../../../src/kv/mod.ts";
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
+import { STEP_PAUSE_MS } from "../../../src/kv/mvcc/work_meter.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { bytes, withStore } from "../support.ts";
@@ -95,9 +96,9 @@ for (const [name, [setup, batch]] of Object.entries(APPLIES)) {
     const clock: Clock = {
       ...SYSTEM_CLOCK,
       after(delayMs, run) {
-        // Drop the delayed timers, so that this store never purges.
-        if (delayMs > 0) return () => {};
-        steps++;
+        // Drop the maintenance timers, so that this store never purges.
+        if (delayMs > STEP_PAUSE_MS) return () => {};
+        if (delayMs > 0) steps++;
         return SYSTEM_CLOCK.after(0, run);
       },
     };
