@@ -93,6 +93,10 @@ async function untilReady(client: ReferenceClient): Promise<void> {
   }
 }
 
+/** etcd validates a request before it authenticates the caller. FlareDB authenticates first. */
+const INVALID_REQUEST = /duplicate key given|RangeStream does not support|is (not )?provided/;
+const UNAUTHENTICATED = /user name is empty|invalid auth token/;
+
 /** Compares the responses to `count` requests and returns the number of differences. */
 async function compare(
   addresses: string[],
@@ -121,6 +125,7 @@ async function compare(
     await users?.refreshLogin(user, responses);
     revision = Number(/"revision":"(\d+)"/.exec(responses[0]!)?.[1] ?? revision);
     if (responses[0] === responses[1]) continue;
+    if (INVALID_REQUEST.test(responses[0]!) && UNAUTHENTICATED.test(responses[1]!)) continue;
     different++;
     console.log(`${number}: ${user} ${method} ${JSON.stringify(request)}`);
     console.log(`  etcd    ${responses[0]}\n  flaredb ${responses[1]}`);
