@@ -49,7 +49,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
     },
   },
   generate: {
-    defaults: ["proto", "error-codes", "dashboard"],
+    defaults: ["proto", "error-codes", "dashboard", "log-writer"],
     subcommands: {
       proto: [run("scripts/generate/proto.ts")],
       "error-codes": [
@@ -57,6 +57,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
         ["fmt", "--quiet", "docs/reference/error-codes.md"],
       ],
       dashboard: [run("scripts/generate/dashboard.ts")],
+      "log-writer": [run("scripts/generate/log_writer.ts")],
       screenshots: [run("scripts/generate/screenshots.ts")],
     },
   },

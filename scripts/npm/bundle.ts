@@ -12,17 +12,11 @@ import { PROJECT_ROOT } from "../project_files.ts";
 /** Directory of the CLI, both in the sources and in the package. */
 export const COMMAND_DIRECTORY = "src/cli";
 
-/**
- * Entry points: the CLI, and the log writer thread, which must be next to the module that starts
- * it.
- */
-const ENTRIES = [`${COMMAND_DIRECTORY}/main.ts`, "src/storage/sqlite/writer/log_writer_thread.ts"];
-
 /** Writes the bundle into a package directory and returns its sorted relative paths. */
 export function bundleCommand(directory: string): string[] {
   const { outputs, inputs } = buildSync({
     absWorkingDir: PROJECT_ROOT,
-    entryPoints: ENTRIES,
+    entryPoints: [`${COMMAND_DIRECTORY}/main.ts`],
     entryNames: "[name]",
     outdir: join(directory, COMMAND_DIRECTORY),
     bundle: true,

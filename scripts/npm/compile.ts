@@ -1,6 +1,6 @@
 /**
  * Compiles the sources to JavaScript, declarations and source maps. The directory layout is
- * preserved, so that relative worker URLs still resolve.
+ * preserved.
  *
  * @module
  */

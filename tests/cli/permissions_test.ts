@@ -6,14 +6,10 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { denoFlags, selfCommand } from "../../src/cli/common/self_command.ts";
-import { readSource } from "../../scripts/project_files.ts";
 import { withSandbox } from "../process/support.ts";
 import { until } from "../harness/wait.ts";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
-const WORKER = fileURLToPath(
-  new URL("../../src/storage/sqlite/writer/log_writer_thread.ts", import.meta.url),
-);
 
 test("denoFlags() escapes commas in paths", () => {
   const net = ["127.0.0.1:1", "127.0.0.1:2"];
@@ -26,14 +22,7 @@ test("denoFlags() escapes commas in paths", () => {
   ]);
 });
 
-test("the log writer worker imports only built-in modules", () => {
-  const imports = readSource("src/storage/sqlite/writer/log_writer_thread.ts").matchAll(
-    /\bfrom "([^"]+)"|\bimport\(/g,
-  );
-  assert.deepEqual([...imports].map(([, name]) => name), ["node:sqlite", "node:worker_threads"]);
-});
-
-test("a node with a log writer thread needs only its addresses, data and worker script", {
+test("a node with a log writer thread needs only its addresses and data", {
   timeout: 120_000,
 }, () =>
   withSandbox(async (sandbox) => {
@@ -46,7 +35,7 @@ test("a node with a log writer thread needs only its addresses, data and worker 
       "run",
       "--no-prompt",
       `--allow-net=${client},${peer}`,
-      `--allow-read=${data},${WORKER}`,
+      `--allow-read=${data}`,
       `--allow-write=${data}`,
       "--allow-env=GRPC_*",
     ];

@@ -6,7 +6,6 @@
 
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { WORKER_FILE } from "../../storage/sqlite/mod.ts";
 
 /** Environment variable that passes the URL of the `flaredb dev` control server to its nodes. */
 export const CONTROL_VARIABLE = "FLAREDB_DEV_CONTROL";
@@ -17,7 +16,7 @@ export interface Permissions {
   readonly net: readonly string[];
   /** Directories with read and write access. */
   readonly directories: readonly string[];
-  /** Readable files, such as certificates. The log writer's worker script is always added. */
+  /** Readable files, such as certificates. */
   readonly files?: readonly string[];
   /** Readable environment variables, in addition to `GRPC_*`. */
   readonly env?: readonly string[];
@@ -35,13 +34,7 @@ export function selfCommand(
   const entry = import.meta.url.endsWith(".ts") ? "../main.ts" : "./main.js";
   const main = fileURLToPath(new URL(entry, import.meta.url));
   if (process.versions.deno === undefined) return [process.execPath, [main, ...args]];
-  const worker = fileURLToPath(WORKER_FILE);
-  const flags = ["run", ...denoFlags(permissions && withFile(permissions, worker))];
-  return [process.execPath, [...flags, main, ...args]];
-}
-
-function withFile(permissions: Permissions, file: string): Permissions {
-  return { ...permissions, files: [...permissions.files ?? [], file] };
+  return [process.execPath, ["run", ...denoFlags(permissions), main, ...args]];
 }
 
 /** Converts permissions to `deno run` flags. */

@@ -27,7 +27,6 @@ export {
   verifyStorage,
 } from "./tools/verify.ts";
 export type { WalScan } from "./wal.ts";
-export { WORKER_FILE } from "./writer/worker_writer.ts";
 export type { SaveRegionOperation } from "./writer/operations.ts";
 export { measureSync, type SyncTimes } from "./writer/sync_latency.ts";
 export {

@@ -1,7 +1,7 @@
 /**
  * Worker thread that executes the SQL sent by {@linkcode WorkerWriter} on its own connection, one
- * request at a time. It imports only built-in modules, so on Deno it needs read permission for this
- * source file alone.
+ * request at a time. The thread runs the compiled copy in `log_writer_script.ts`: after a change,
+ * run `deno task generate log-writer`.
  *
  * Batch format (32-bit integers unless noted): the number of runs, then for each run a statement
  * ID, a {@link RUN mode}, a parameter count and the parameters. A parameter is a {@link VALUE type
@@ -13,20 +13,15 @@
  */
 
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import { parentPort, workerData } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 
 /** Startup options of the writer thread. */
 export interface WorkerOptions {
-  /** Distinguishes the writer from other worker threads that import this module. */
-  readonly role: typeof WORKER_ROLE;
   /** The path of the database. */
   readonly path: string;
   /** SQLite busy timeout, in milliseconds. */
   readonly busyTimeoutMs: number;
 }
-
-/** Value of `WorkerOptions.role` that identifies the writer thread. */
-export const WORKER_ROLE = "flaredb-storage-writer";
 
 /** A request to the writer thread: an encoded transaction, a list of queries, or `"close"`. */
 export type WorkerRequest = ArrayBuffer | readonly string[] | "close";
@@ -190,7 +185,7 @@ class StatementRunner {
 }
 
 /** Opens the connection and serves requests from the main thread. */
-function serve(port: NonNullable<typeof parentPort>, options: WorkerOptions): void {
+export function serve(port: MessagePort, options: WorkerOptions): void {
   const reply = (message: WorkerReply, transfer: ArrayBuffer[] = []): void =>
     port.postMessage(message, transfer);
   const attempt = (work: () => void): void => {
@@ -221,8 +216,4 @@ function failureOf(error: unknown): WorkerFailure {
   const rowsFound = error instanceof MissingRow ? error.rowsFound : undefined;
   const { message = String(error), code, errcode } = error as Partial<WorkerFailure>;
   return { message, code, errcode, rowsFound };
-}
-
-if (parentPort !== null && (workerData as WorkerOptions | null)?.role === WORKER_ROLE) {
-  serve(parentPort, workerData);
 }

@@ -13,25 +13,15 @@ import { toStorageError } from "../disk_errors.ts";
 import { BUSY_TIMEOUT_MS, connectionSettings } from "../files.ts";
 import { StatementBatch } from "./statement_batch.ts";
 import { Transaction } from "./transaction.ts";
-import {
-  WORKER_ROLE,
-  type WorkerFailure,
-  type WorkerOptions,
-  type WorkerReply,
-  type WorkerRequest,
+import { LOG_WRITER_SCRIPT } from "./log_writer_script.ts";
+import type {
+  WorkerFailure,
+  WorkerOptions,
+  WorkerReply,
+  WorkerRequest,
 } from "./log_writer_thread.ts";
 import { CHECKPOINT_SQL, type DatabaseSpace, type LogWriter, SPACE_SQL } from "./writer.ts";
 import type { WriteOperation } from "./operations.ts";
-
-/**
- * URL of the writer thread's script. It imports only built-in modules, so it is the only source
- * file that needs Deno's `--allow-read`. A bundled program must ship the script next to the bundle;
- * its distinctive name avoids clashes with other workers.
- */
-export const WORKER_FILE: URL = new URL(
-  import.meta.url.endsWith(".ts") ? "log_writer_thread.ts" : "log_writer_thread.js",
-  import.meta.url,
-);
 
 interface PendingRequest {
   readonly resolve: (reply: WorkerReply) => void;
@@ -50,8 +40,10 @@ export class WorkerWriter implements LogWriter {
 
   private constructor(path: string) {
     this.#path = path;
-    const workerData: WorkerOptions = { role: WORKER_ROLE, path, busyTimeoutMs: BUSY_TIMEOUT_MS };
-    this.#worker = new Worker(WORKER_FILE, { workerData });
+    const workerData: WorkerOptions = { path, busyTimeoutMs: BUSY_TIMEOUT_MS };
+    // A data URL needs no file, so it also works in bundles and single-file executables.
+    const script = new URL(`data:text/javascript,${encodeURIComponent(LOG_WRITER_SCRIPT)}`);
+    this.#worker = new Worker(script, { workerData });
     this.#worker.on("message", (reply: WorkerReply) => this.#receive(reply));
     this.#worker.on("error", (error: unknown) => this.#end(error));
     this.#worker.on("exit", (code: number) => this.#end(new Error(`exit code ${code}`)));
