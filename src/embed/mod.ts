@@ -5,3 +5,4 @@
  */
 
 export { open, type OpenDurableOptions, type OpenNodeOptions, type OpenOptions } from "./open.ts";
+export type { AdminPort, AdminTarget } from "./monitoring.ts";

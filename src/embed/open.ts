@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { MetricsRegistry } from "../monitor/mod.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -15,9 +16,10 @@ import {
   type StateMachine,
 } from "../node/mod.ts";
 import { checkInteger, ConfigError } from "../raft/mod.ts";
-import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
+import { SqliteNodeStorage, type WriterOption } from "../storage/sqlite/mod.ts";
 import { isLocal } from "../transport/address.ts";
 import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
+import { type AdminPort, Monitoring } from "./monitoring.ts";
 
 /**
  * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry that fits in
@@ -60,6 +62,18 @@ export interface OpenNodeOptions
    * @default false
    */
   readonly insecure?: boolean;
+  /**
+   * prom-client registry that exports the node's metrics until it stops, with the labels
+   * `raft_cluster` and `raft_node`.
+   */
+  readonly metrics?: MetricsRegistry | undefined;
+  /** Port for the `flaredb` CLI, health checks and metrics. See `@flaredb/raft/admin`. */
+  readonly admin?: AdminPort | undefined;
+  /**
+   * Thread that writes the Raft log. `"auto"` selects a worker thread if the disk is slow.
+   * @default "auto"
+   */
+  readonly storageWriter?: WriterOption | undefined;
 }
 
 /**
@@ -91,8 +105,12 @@ export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
  * until all initial members are. If the node was removed or has lost its data, `Node.stopped`
  * reports a `BootstrapError`.
  *
+ * Warnings about the runtime, file permissions, disk space and certificate expiry go to `logger`
+ * or, without one, to `process.emitWarning`.
+ *
  * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
  * are passed on.
+ * @throws ListenError if the admin port cannot be bound.
  *
  * @example A single-node cluster
  * ```ts
@@ -143,8 +161,9 @@ export async function open(
         `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
+  const monitoring = new Monitoring(options);
   const identity = { clusterId: cluster, nodeId: id };
-  const { logger } = rest;
+  const { logger, storageWriter: writer } = rest;
   const transport = new GrpcTransport({
     ...identity,
     listen: listen ?? address,
@@ -152,23 +171,35 @@ export async function open(
     insecure: tls === undefined,
     logger,
   });
-  const storage = await SqliteNodeStorage.open({ directory: data, identity, logger });
+  const storage = await SqliteNodeStorage.open({ directory: data, identity, writer, logger });
   const join = !(id in options.members);
-  return await Node.open({
+  const node = await Node.open({
     ...rest,
     ...identity,
     localOnly,
     storage,
     transport,
     regions: [{ stateMachine: machine, commands, results, members, join }],
+    onStop: async () => {
+      await monitoring.stop();
+      await rest.onStop?.();
+    },
   });
+  try {
+    await monitoring.start({ node, storage, transport });
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+  return node;
 }
 
 /** Returns the initial members, plus this node if `address` is set. */
-function membersOf({ id, members, address }: OpenNodeOptions): Member[] {
+function membersOf({ id, members, address, admin }: OpenNodeOptions): Member[] {
   const addresses = address === undefined ? members : { ...members, [id]: address };
   return Object.entries(addresses).map(([peerId, address]) => ({
     peerId: Number(peerId),
     address,
+    ...(admin && Number(peerId) === id && { clientAddress: admin.address }),
   }));
 }

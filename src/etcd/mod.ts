@@ -8,7 +8,7 @@ export type { AutoCompactionOptions } from "./member/options.ts";
 export * from "./client/mod.ts";
 export { RequestLatency } from "./member/request_latency.ts";
 export type { Histogram } from "../base/histogram.ts";
-export { clusterIdNumber } from "./services/kv.ts";
+export { clusterIdNumber } from "./member/handlers.ts";
 export {
   type Call,
   type GrpcServerLimits,

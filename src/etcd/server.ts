@@ -5,12 +5,12 @@
  * @module
  */
 
-import { GrpcServer, type Method, type Methods, type ServerTls } from "../grpc/mod.ts";
-import { clientCheck } from "../tls/mod.ts";
+import { GrpcServer, type Method, type Methods } from "../grpc/mod.ts";
 import { AutoCompaction } from "./member/auto_compaction.ts";
 import { addClusterMethods } from "./services/cluster.ts";
 import { CorruptionCheck } from "./member/corruption_check.ts";
-import { ListenError } from "./api/errors.ts";
+import { listenOn, serverTls } from "./member/listener.ts";
+import { addMemberMethods } from "./services/maintenance.ts";
 import {
   type AddMethod,
   ENCODED,
@@ -30,7 +30,7 @@ import {
   FRAME_OVERHEAD_BYTES,
 } from "./member/options.ts";
 import { withTxnLimit } from "./services/validation.ts";
-import { snapshotMethod } from "./services/snapshot_stream.ts";
+import { snapshotMethod, storeBackup } from "./services/snapshot_stream.ts";
 import { addSessionMethods } from "./services/sessions.ts";
 import { API_METHODS } from "./api/services.ts";
 import { registerServices } from "./services/register.ts";
@@ -76,14 +76,9 @@ export class EtcdServer {
    * @throws ListenError if the address cannot be bound.
    */
   async start(): Promise<string> {
-    const { listen } = this.#options;
-    try {
-      const address = listen.replace(/:\d+$/, `:${await this.#server.listen(listen)}`);
-      for (const work of this.#background) work.start();
-      return address;
-    } catch (cause) {
-      throw new ListenError(listen, cause as Error);
-    }
+    const address = await listenOn(this.#server, this.#options.listen);
+    for (const work of this.#background) work.start();
+    return address;
   }
 
   /**
@@ -94,14 +89,6 @@ export class EtcdServer {
     for (const work of this.#background) work.stop();
     return this.#server.close(this.#options.closeGraceMs);
   }
-}
-
-/** Builds the TLS settings, including the name check for client certificates. */
-function serverTls({ tls, clusterId }: CheckedServerOptions): ServerTls | "insecure" {
-  if (tls === "insecure") return tls;
-  const { clientNames, ...common } = tls;
-  if (tls.clientCertificates === "none") return common;
-  return { ...common, checkClient: clientCheck(clusterId, clientNames) };
 }
 
 /** Builds the method table of all services. Methods without a handler return `UNIMPLEMENTED`. */
@@ -136,14 +123,13 @@ function servedMethods(
   add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
   add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
   const methods = new AsyncMethods(served, handlers, options);
-  methods.add(METHODS.status, () => handlers.status());
-  methods.add(METHODS.counters, () => {
-    const counters = Object.entries(options.counters());
-    return { counters: counters.map(([name, value]) => ({ name, value })) };
-  });
-  served.set(METHODS.snapshot.path, snapshotMethod(options, handlers.authenticator));
+  addMemberMethods(methods, options);
+  served.set(
+    METHODS.snapshot.path,
+    snapshotMethod(options, (call) => storeBackup(options, methods.storeOf(call))),
+  );
   addSessionMethods(add, methods, options);
   registerServices(served, methods, options, lessor);
-  addClusterMethods(methods, options);
+  addClusterMethods(methods, options, (call) => methods.storeOf(call).requirePrivilege("root"));
   return served;
 }

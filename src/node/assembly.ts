@@ -67,6 +67,7 @@ export function createComponents(
   const { nodeId, logger, clock, snapshots } = checked;
   const { transport, electionTick = ELECTION_TICK_DEFAULT } = options;
   const directory = new PeerDirectory();
+  const counters = new NodeCounters();
   const shared = {
     nodeId,
     regions: new Map<number, Region>(),
@@ -74,8 +75,8 @@ export function createComponents(
     members: new NodeMembers(nodeId, directory, transport),
     transport,
     transfers: new LeaderTransfers(),
-    notifier: new Notifier(nodeId, logger, options.observer ?? {}),
-    counters: new NodeCounters(),
+    notifier: new Notifier(nodeId, logger, options.observer ?? {}, counters),
+    counters,
     clock,
     logger,
     fail,
@@ -236,6 +237,7 @@ export async function stopComponents(
     }
   };
   await closeOrWarn("the transport", () => options.transport.close());
+  await closeOrWarn("a dependent service", () => options.onStop?.());
   for (const region of regions.values()) await region.idle;
   for (const { stateMachine } of checked.regions) {
     await closeOrWarn("a state machine", () => stateMachine.close?.());

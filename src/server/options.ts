@@ -8,7 +8,7 @@ import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
 import type { CompactionOptions } from "../node/mod.ts";
 import { ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
-import { checkAddress, isWildcard } from "../transport/address.ts";
+import { checkAddress } from "../transport/address.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
 import { checkSecurity, type SecurityOptions } from "./security.ts";
 
@@ -185,9 +185,4 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   };
   checkSecurity(resolved);
   return resolved;
-}
-
-/** Returns true if the host of a `host:port` address is a wildcard, such as `0.0.0.0` or `[::]`. */
-export function isWildcardAddress(address: string): boolean {
-  return isWildcard(address.replace(/^\[|\]?:\d+$/g, ""));
 }

@@ -7,25 +7,22 @@
 
 import { join } from "node:path";
 import { errorMessage } from "../base/error_message.ts";
-import { isOpenToOthers, makePrivateDirectory } from "../base/files.ts";
-import { type Counters, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
+import { makePrivateDirectory } from "../base/files.ts";
+import { EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
+import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
+import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../monitor/mod.ts";
 import { Node } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { CertificateFiles } from "../tls/mod.ts";
+import { isWildcardAddress } from "../transport/address.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
-import { DiskSpaceMonitor } from "./disk_space.ts";
 import { ServerError } from "./errors.ts";
 import { checkJoining } from "./join.ts";
-import { membershipOf, membersOf, toServerError } from "./membership.ts";
-import {
-  isWildcardAddress,
-  type ResolvedOptions,
-  resolveOptions,
-  type ServerOptions,
-} from "./options.ts";
+import { toServerError } from "./membership.ts";
+import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import type { ServerTls, TlsFiles } from "./security.ts";
 import { walCorruption } from "../backup/verify.ts";
 
@@ -56,7 +53,8 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const options = resolveOptions(serverOptions);
   const { logger } = options;
   makePrivateDirectory(options.data);
-  warnOfOpenFiles(options);
+  const keys = [options.tls.peer, options.tls.client].flatMap((files) => files?.privateKey ?? []);
+  warnOfEnvironment([options.data, ...keys], logger);
   const certificates = openCertificates(options.tls, logger);
   const space = new DiskSpaceMonitor(options.data, logger);
   let node: Node | undefined;
@@ -90,14 +88,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     certificates.close();
     // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
     throw toServerError(await node?.stopped, options) ?? error;
-  }
-}
-
-/** Warns if the data directory or a private key is accessible to all local users. */
-function warnOfOpenFiles({ data, tls, logger }: ResolvedOptions): void {
-  const keys = [tls.peer, tls.client].flatMap((files) => files?.privateKey ?? []);
-  for (const path of new Set([data, ...keys])) {
-    if (isOpenToOthers(path)) logger.warn(`${path} is accessible to all local users: run chmod o=`);
   }
 }
 
@@ -262,41 +252,6 @@ function openStore(data: string, nodeId: number, logger: Logger): KvStore {
   return KvStore.open({ directory: data, ...checkpointLimits(nodeId) });
 }
 
-/** Collects the counters of all components, keyed as `component.counter`. */
-function countersOf(
-  { node, storage, transport, elections: { leaderChanges } }: Components,
-  { peer, client }: OpenCertificates,
-  { freeFraction }: DiskSpaceMonitor,
-): Counters {
-  const { counters, nodeCounters } = node.status();
-  const transactionSeconds = storage.commitDurations().latestMedian;
-  const components = {
-    node: {
-      ...nodeCounters,
-      leaderChanges,
-      unixMsNow: Date.now(),
-      ...(freeFraction !== undefined && { diskPercentLeft: Math.floor(100 * freeFraction) }),
-    },
-    peer: counters,
-    storage: {
-      ...storage.counters(),
-      ...(transactionSeconds !== undefined && {
-        transactionMsNow: Math.round(1000 * transactionSeconds),
-      }),
-    },
-    transport: transport.counters(),
-    certificates: {
-      ...(peer && { peerDaysLeft: peer.daysLeft }),
-      ...(client && { clientDaysLeft: client.daysLeft }),
-    },
-  };
-  return Object.fromEntries(
-    Object.entries(components).flatMap(([component, counts]) =>
-      Object.entries(counts).map(([name, count]) => [`${component}.${name}`, count])
-    ),
-  );
-}
-
 async function openApi(
   options: ResolvedOptions,
   certificates: OpenCertificates,
@@ -309,7 +264,7 @@ async function openApi(
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
     node: node as Node<Uint8Array, KvOutcome>,
     store,
-    counters: () => countersOf(components, certificates, space),
+    counters: () => countersOf({ ...components, certificates, space }),
     durations: () => ({
       etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
       etcd_disk_backend_commit_duration_seconds: store.commitDurations,

@@ -112,6 +112,11 @@ export class CertificateFiles implements CertificateSource {
     return this.expiry.daysLeft;
   }
 
+  /** Path of the private key file. */
+  get privateKeyPath(): string {
+    return this.options.privateKey;
+  }
+
   /** Calls `listener` after each reload. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void {
     this.listeners.add(listener);

@@ -17,7 +17,7 @@ export {
 export * from "./certificate_files.ts";
 export { clientCertificateName, type ClientCheck, clientCheck } from "./client_name.ts";
 export { CertificateError } from "./errors.ts";
-export { EXPIRY_WARNING_DAYS } from "./expiry.ts";
+export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";
 export {
   certificateCommonName,
   certificateHasName,

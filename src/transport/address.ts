@@ -84,3 +84,8 @@ function canonicalHost(host: string): string {
   const url = `http://${host.includes(":") ? `[${host}]` : host}`;
   return URL.canParse(url) ? new URL(url).hostname : "";
 }
+
+/** Returns true if the host of a `host:port` address is a wildcard, such as `0.0.0.0` or `[::]`. */
+export function isWildcardAddress(address: string): boolean {
+  return isWildcard(address.replace(/^\[|\]?:\d+$/g, ""));
+}

@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { COMMANDS } from "../../src/cli/command_line.ts";
 import { EXIT_CODE, runCommandLine, VERSION } from "../../src/cli/mod.ts";
-import { runtimeTooOld, runtimeWarning } from "../../src/cli/common/runtime.ts";
+import { runtimeWarning } from "../../src/base/runtime.ts";
+import { runtimeTooOld } from "../../src/cli/common/runtime.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 import { helpOf, subcommandsIn } from "./help.ts";
 

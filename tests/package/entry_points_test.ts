@@ -11,6 +11,7 @@ const OPTIONAL = ["cli", "server", "sim", "kv", "etcd", "storage/conformance"];
 
 /** The optional modules that each entry point loads. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
+  "./admin": ["etcd", "kv"],
   "./sim": ["sim"],
   "./backup": ["kv"],
   "./kv": ["kv"],
@@ -39,6 +40,12 @@ fullTest(
         Object.keys(inputs).some((path) => path.startsWith(`src/${part}/`))
       );
       assert.deepEqual(loaded.sort(), [...NEEDED[name] ?? []].sort(), name);
+      const imports = Object.values(inputs).flatMap(({ imports }) => imports);
+      const kinds = imports.filter(({ path }) => path === "prom-client").map(({ kind }) => kind);
+      assert.ok(
+        kinds.every((kind) => kind === "dynamic-import" && loaded.includes("etcd")),
+        `${name} loads prom-client`,
+      );
     }
   },
 );

@@ -5,7 +5,13 @@
  */
 
 import type { Command } from "@commander-js/extra-typings";
-import { type EtcdClient, EtcdError, formatMemberId, type Member } from "../../etcd/client/mod.ts";
+import {
+  type EtcdClient,
+  EtcdError,
+  formatMemberId,
+  isEmbedded,
+  type Member,
+} from "../../etcd/client/mod.ts";
 import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
 import { formatAddress, parseAddress, rejectWildcard } from "../common/addresses.ts";
 import { examples } from "../common/command.ts";
@@ -124,6 +130,7 @@ function add(address: string, memberArg: string, isLearner: boolean): Call {
   return withMembers(memberArg, address, async (client, before, replaced) => {
     if (replaced !== undefined) requireVoter(replaced);
     const url = `${schemeOf(before)}://${address}`;
+    const hintOf = isEmbedded(await client.status()) ? openCallOf : startCommandOf;
     const { member, members } = await client.memberAdd(url, { isLearner, replaces: replaced?.id });
     const name = memberName(member);
     const promotion = replaced !== undefined
@@ -132,7 +139,7 @@ function add(address: string, memberArg: string, isLearner: boolean): Call {
       ? `It is a learner until \`flaredb member promote ${name}\``
       : "It becomes a voter once it has caught up";
     const text = `Member ${name} added. ${promotion}. Start it on its host:\n` +
-      startCommandOf(member, members.filter(({ id }) => id !== replaced?.id));
+      hintOf(member, members.filter(({ id }) => id !== replaced?.id));
     const { id, nodeId } = toJson(member);
     return { text, id, nodeId, members: members.map(toJson) };
   });
@@ -163,6 +170,12 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
     : "";
   return `  ${displayedCommand()} start --join --id ${id} --cluster-id NAME --data DIR \\\n` +
     `    --client-listen HOST:PORT --members ${list.join(",")}${peerTls}${clientTls}`;
+}
+
+/** Returns the call that starts a new member of an embedded cluster. */
+function openCallOf({ nodeId, peerUrls }: Member): string {
+  return `  open({ ...options, id: ${nodeId}, address: "${withoutScheme(peerUrls[0])}" })\n` +
+    "Use an empty data directory, and do not add the new member to `members`.";
 }
 
 function withoutScheme(url: string): string {

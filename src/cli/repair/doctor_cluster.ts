@@ -8,11 +8,12 @@ import {
   EtcdClient,
   type EtcdClientOptions,
   EtcdError,
+  isEmbedded,
   type Member,
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
 import { EXPIRY_WARNING_DAYS } from "../../tls/mod.ts";
-import { FREE_FRACTION_MIN } from "../../server/disk_space.ts";
+import { FREE_FRACTION_MIN } from "../../monitor/disk_space.ts";
 import { describeFailure, explain } from "../common/endpoints.ts";
 import { memberName } from "../common/member_id.ts";
 
@@ -87,16 +88,30 @@ async function examineMember(member: Member, options: EtcdClientOptions): Promis
 /** Returns the problems found, each with a suggested fix. Cluster-wide problems come first. */
 export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
   const newest = Math.max(...reports.map(({ status }) => status?.raftIndex ?? 0));
-  const quorum = checkQuorum(reports);
+  // The admin port of an embedded node is optional, so a member without one may well be running.
+  const unchecked = reports.some(({ status }) => status !== undefined && isEmbedded(status))
+    ? reports.filter(({ member }) => member.clientUrls.length === 0)
+    : [];
+  const hasLeader = reports.some(({ status }) => status?.errors.length === 0);
+  const quorum = unchecked.length > 0 && hasLeader ? [] : checkQuorum(reports);
   // Deduplicate, because every member reports all of the cluster's alarms.
   return [
     ...new Set([
       ...quorum,
       ...checkVersions(reports),
       ...checkClocks(reports),
-      ...reports.flatMap((report) => checkMember(report, newest, quorum.length === 0)),
+      ...reports.flatMap((report) =>
+        unchecked.includes(report)
+          ? describeUnchecked(report)
+          : checkMember(report, newest, quorum.length === 0)
+      ),
     ]),
   ];
+}
+
+function describeUnchecked({ member }: MemberReport): string {
+  return `Member ${memberName(member)} has not advertised an admin port and cannot be checked: ` +
+    "start it with the `admin` option of open().";
 }
 
 /**

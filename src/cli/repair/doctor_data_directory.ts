@@ -5,11 +5,11 @@
  */
 
 import { isOpenToOthers } from "../../base/files.ts";
-import { FREE_FRACTION_MIN, readSpace } from "../../server/disk_space.ts";
+import { FREE_FRACTION_MIN, readSpace } from "../../monitor/disk_space.ts";
 import { type DataDirectoryReport, verifyDataDirectory } from "../../backup/verify.ts";
 import { measureSync } from "../../storage/sqlite/mod.ts";
 import { errorMessage } from "../common/errors.ts";
-import { runtimeWarning } from "../common/runtime.ts";
+import { runtimeWarning } from "../../base/runtime.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
 /** Diagnostic data collected from a data directory. */

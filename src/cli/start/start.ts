@@ -33,7 +33,7 @@ import {
   UsageError,
 } from "../common/errors.ts";
 import { jsonFormat, lineLogger, LOG_LEVELS, textFormat } from "../common/log.ts";
-import { runtimeName, runtimeWarning } from "../common/runtime.ts";
+import { runtimeName } from "../../base/runtime.ts";
 import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { parseAuthToken } from "./auth_token.ts";
@@ -233,8 +233,6 @@ async function run(
 ): Promise<number> {
   const { logger } = options;
   logger.info(`flaredb ${VERSION} on ${runtimeName()}, process ${process.pid}`);
-  const warning = runtimeWarning();
-  if (warning !== undefined) logger.warn(warning);
   makeDataDirectory(options.data);
   const server = await open(options);
   const shutdown = shutdownRequested(signal, withStandardInput);

@@ -11,6 +11,7 @@ export type { ApiMethod, MessageCodec } from "../api/methods.ts";
 export { AUTH_STATUS } from "../api/auth_statuses.ts";
 export * from "./client.ts";
 export * from "./options.ts";
+export { isEmbedded } from "../api/embedded.ts";
 export * from "../api/errors.ts";
 export { ETCD_STATUS_TEXTS, EtcdStatus, type EtcdStatusName } from "../api/statuses.ts";
 export { EtcdLeadership, EtcdLock, type LockOptions } from "./lock.ts";

@@ -7,142 +7,54 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
-import type { Metric, MetricValue, Registry } from "prom-client";
-import type { Histogram } from "../../base/histogram.ts";
+import type { Metric } from "prom-client";
 import { GRPC_STATUS_NAMES, GrpcStatus, type ServerCounts } from "../../grpc/mod.ts";
-import type { Counters } from "../api/messages.ts";
+import { type Labels, type Metrics, raftMetrics } from "../../monitor/mod.ts";
 import { API_METHODS } from "../api/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { formatMemberId, memberIdOf } from "../api/member_id.ts";
-import {
-  type CheckedServerOptions,
-  type DurationName,
-  STORAGE_VERSION,
-} from "../member/options.ts";
+import { type MemberOptions, type ReadableStore, STORAGE_VERSION } from "../member/options.ts";
 
-type Labels = Readonly<Record<string, string>>;
-
-/** A metric sample. Histogram samples set `metricName` to add `_bucket`, `_sum` or `_count`. */
-type Sample = MetricValue<string> & { readonly metricName?: string };
-
-/** Adds precomputed values to a prom-client registry. */
-class Metrics {
-  readonly #registry: Registry;
-
-  constructor(registry: Registry) {
-    this.#registry = registry;
+/** Renders metrics in Prometheus text format. */
+export async function metricsText({ families }: Metrics): Promise<string> {
+  // With code splitting, a bundled CommonJS package has only a default export.
+  const { default: prometheus } = await import("prom-client");
+  const registry = new prometheus.Registry();
+  for (const [name, family] of families) {
+    // Register a minimal metric object, because prom-client's classes keep their own counts.
+    const metric = { name, get: () => Promise.resolve(family) };
+    if (family.values.length > 0) registry.registerMetric(metric as unknown as Metric);
   }
-
-  /** Adds a metric, unless it has no samples. Names that end in `_total` are counters. */
-  add(
-    name: string,
-    help: string,
-    ...samples: readonly (number | undefined | readonly [Labels, number])[]
-  ): void {
-    const known = samples.filter((sample) => sample !== undefined);
-    if (known.length === 0) return;
-    const values = known.map((sample) => {
-      const [labels, value] = typeof sample === "number" ? [{}, sample] : sample;
-      return { labels, value };
-    });
-    this.#register(name, name.endsWith("_total") ? "counter" : "gauge", help, values);
-  }
-
-  /** Adds a histogram of durations in seconds. */
-  addHistogram(name: string, help: string, { bounds, counts, sum }: Histogram): void {
-    let total = 0;
-    const buckets = counts.map((count, at) => {
-      const labels = { le: String(bounds[at] ?? "+Inf") };
-      return { metricName: `${name}_bucket`, labels, value: total += count };
-    });
-    this.#register(name, "histogram", help, [
-      ...buckets,
-      { metricName: `${name}_sum`, labels: {}, value: sum },
-      { metricName: `${name}_count`, labels: {}, value: total },
-    ]);
-  }
-
-  /** Registers a minimal metric object, because prom-client's classes keep their own counts. */
-  #register(name: string, type: string, help: string, values: Sample[]): void {
-    const read = () => Promise.resolve({ name, type, help, values });
-    this.#registry.registerMetric({ name, get: read } as unknown as Metric);
-  }
-}
-
-/** Renders all metrics of a member in Prometheus text format. */
-export async function metricsText(
-  options: CheckedServerOptions,
-  handlers: EtcdHandlers,
-  counts: ServerCounts,
-): Promise<string> {
-  const { Registry } = await import("prom-client");
-  const registry = new Registry();
-  const metrics = new Metrics(registry);
-  addServer(metrics, options, handlers);
-  addStore(metrics, options, handlers);
-  addCalls(metrics, counts);
-  const counters = options.counters();
-  for (const [name, help, ...parts] of ETCD_COUNTERS) {
-    const known = parts.map((part) => counters[part]).filter((count) => count !== undefined);
-    if (known.length > 0) metrics.add(name, help, known.reduce((a, b) => a + b));
-  }
-  for (const [name, histogram] of Object.entries(options.durations())) {
-    metrics.addHistogram(name, DURATIONS[name as DurationName], histogram);
-  }
-  addProcess(metrics);
-  addInternalCounters(metrics, counters);
   return await registry.metrics();
 }
 
-function addServer(
-  metrics: Metrics,
-  { node, clusterId, version }: CheckedServerOptions,
-  handlers: EtcdHandlers,
-): void {
+/** Collects the metrics of a member, apart from those of the key-value store. */
+export function memberMetrics(options: MemberOptions, counts: ServerCounts): Metrics {
+  const { node, clusterId, version } = options;
   const status = node.status();
-  const { nodeId, leaderNodeId } = status;
-  const id = formatMemberId(memberIdOf(clusterId, nodeId));
+  const metrics = raftMetrics(status, options.counters(), options.durations());
+  const id = formatMemberId(memberIdOf(clusterId, status.nodeId));
   const minor = STORAGE_VERSION.split(".").slice(0, 2).join(".");
-  const is = (fact: boolean): number => fact ? 1 : 0;
   metrics.add("etcd_server_id", "Member ID in hexadecimal.", [{ server_id: id }, 1]);
   metrics.add("etcd_server_version", "Server version.", [{ server_version: version }, 1]);
   metrics.add("etcd_cluster_version", "etcd API version.", [{ cluster_version: minor }, 1]);
-  metrics.add(
-    "etcd_server_has_leader",
-    "1 if this member knows a leader, otherwise 0.",
-    is(leaderNodeId !== 0),
-  );
-  metrics.add(
-    "etcd_server_is_leader",
-    "1 if this member is the leader, otherwise 0.",
-    is(leaderNodeId === nodeId),
-  );
-  metrics.add(
-    "etcd_server_is_learner",
-    "1 if this member is a learner, otherwise 0.",
-    is(status.learners.includes(status.peerId)),
-  );
-  const indexes = [
-    ["committed", "Raft commit index of this member.", status.commitIndex],
-    ["applied", "Last Raft log index applied to the store.", status.lastApplied],
-  ] as const;
-  for (const [what, help, index] of indexes) {
-    metrics.add(`etcd_server_proposals_${what}_total`, help, index);
-  }
-  metrics.add("etcd_server_proposals_pending", "Proposals in flight.", status.pendingProposals);
-  const { proposalsFailed } = handlers;
+  addCalls(metrics, counts);
+  addProcess(metrics);
+  return metrics;
+}
+
+/** Adds the metrics of the key-value store. */
+export function addStoreMetrics(
+  metrics: Metrics,
+  store: ReadableStore,
+  handlers: EtcdHandlers,
+): void {
+  const { proposalsFailed, quota: { bytesMax } } = handlers;
   metrics.add(
     "etcd_server_proposals_failed_total",
     "Client proposals that failed.",
     proposalsFailed,
   );
-}
-
-function addStore(
-  metrics: Metrics,
-  { store }: CheckedServerOptions,
-  { quota: { bytesMax } }: EtcdHandlers,
-): void {
   const { bytes, inUseBytes } = store.size();
   const size = "etcd_mvcc_db_total_size";
   metrics.add(`${size}_in_bytes`, "Database size on disk, in bytes.", bytes);
@@ -200,39 +112,6 @@ function callType(path: string): string {
   return method?.responseStream ? "server_stream" : "unary";
 }
 
-/** etcd counters: metric name, help text, and the internal counters to sum. */
-const ETCD_COUNTERS: readonly (readonly [string, string, ...string[]])[] = [
-  [
-    "etcd_server_leader_changes_seen_total",
-    "Leader changes observed by this member.",
-    "node.leaderChanges",
-  ],
-  [
-    "etcd_network_peer_sent_bytes_total",
-    "Bytes sent to peers.",
-    "transport.bytesSent",
-    "transport.snapshotBytesSent",
-  ],
-  [
-    "etcd_network_peer_received_bytes_total",
-    "Bytes received from peers.",
-    "transport.bytesReceived",
-    "transport.snapshotBytesReceived",
-  ],
-  [
-    "etcd_network_peer_sent_failures_total",
-    "Peer messages dropped before sending.",
-    "transport.droppedUnreachable",
-    "transport.droppedQueueFull",
-  ],
-];
-
-/** Help texts of the duration histograms. */
-const DURATIONS: Readonly<Record<DurationName, string>> = {
-  etcd_disk_wal_fsync_duration_seconds: "Time to write and fsync the Raft log, in seconds.",
-  etcd_disk_backend_commit_duration_seconds: "Time to commit store changes, in seconds.",
-};
-
 /** Adds the standard Prometheus process metrics. */
 function addProcess(metrics: Metrics): void {
   const { user, system } = process.cpuUsage();
@@ -258,21 +137,5 @@ function fileDescriptors(): [number?, number?] {
     return [readdirSync("/proc/self/fd").length, limit === null ? undefined : Number(limit[1])];
   } catch {
     return [];
-  }
-}
-
-/** Adds FlareDB's counters: `transport.bytesSent` becomes `flaredb_transport_sent_bytes_total`. */
-function addInternalCounters(metrics: Metrics, counters: Counters): void {
-  for (const [counter, count] of Object.entries(counters)) {
-    const words = counter.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`).split(/[._]/);
-    const unit = words.includes("bytes") ? ["bytes"] : [];
-    const name = ["flaredb", ...words.filter((word) => word !== "bytes"), ...unit].join("_");
-    if (name.endsWith("_days_left")) {
-      const seconds = `${name.slice(0, -"days_left".length)}left_seconds`;
-      metrics.add(seconds, "Seconds until the certificate expires.", count * 86_400);
-      continue;
-    }
-    const help = `Internal counter \`${counter}\`.`;
-    metrics.add(/_(now|left)$/.test(name) ? name : `${name}_total`, help, count);
   }
 }

@@ -14,11 +14,13 @@ import {
   type ServerCounts,
   textResponse,
 } from "../../grpc/mod.ts";
-import { AlarmType, MEMBER, rangeRequest } from "../../kv/mod.ts";
+import { MEMBER, rangeRequest } from "../../kv/mod.ts";
 import { alarmName, type EtcdHandlers } from "../services/kv.ts";
 import { isJsonPath, JsonGateway } from "./json_gateway.ts";
-import { metricsText } from "./metrics.ts";
-import type { CheckedServerOptions } from "../member/options.ts";
+import type { Metrics } from "../../monitor/mod.ts";
+import type { MemberHandlers } from "../member/handlers.ts";
+import { addStoreMetrics, memberMetrics, metricsText } from "./metrics.ts";
+import type { CheckedServerOptions, MemberOptions } from "../member/options.ts";
 
 /** A health check. Returns undefined on success; returns a reason or throws on failure. */
 type Check = () => Promise<string | undefined> | string | undefined;
@@ -30,8 +32,49 @@ export function httpHandler(
   methods: Methods,
   counts: () => ServerCounts,
 ): HttpHandler {
-  const checks = checksOf(options);
+  const { store } = options;
+  const monitoring = monitoringHandler(options, handlers, {
+    read: () => store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 })),
+    alarms: () => store.alarms.map(({ type }) => alarmName(type)),
+    metrics: () => {
+      const metrics = memberMetrics(options, counts());
+      addStoreMetrics(metrics, store, handlers);
+      return metrics;
+    },
+  });
   const gateway = new JsonGateway(methods, (error) => handlers.statusOf(error));
+  return async (request) => {
+    const { url } = request;
+    if (isJsonPath(url.pathname)) return await gateway.respond(request);
+    if (Object.hasOwn(options.paths, url.pathname)) {
+      try {
+        if (url.pathname !== "/") await handlers.authenticator.require(request, "user");
+      } catch (error) {
+        const { code, details } = handlers.statusOf(error);
+        return textResponse(code === GrpcStatus.UNAVAILABLE ? 503 : 401, `${details}\n`);
+      }
+      return options.paths[url.pathname]!(request);
+    }
+    return await monitoring(request);
+  };
+}
+
+/** The inputs of the monitoring endpoints that depend on the state machine. */
+interface MonitoredState {
+  /** Throws if the local state is unavailable. */
+  read(): void;
+  /** Returns the names of the active alarms. */
+  alarms(): string[];
+  metrics(): Metrics;
+}
+
+/** Creates the handler of the health checks, `/metrics` and `/version`. */
+export function monitoringHandler(
+  options: MemberOptions,
+  handlers: MemberHandlers,
+  state: MonitoredState,
+): HttpHandler {
+  const checks = checksOf(options, state);
   const runCheck = async (name: string, request: HttpRequest): Promise<string | undefined> => {
     if (name === "linearizable_read" && !request.hasCapacity()) {
       return "response memory is exhausted";
@@ -44,16 +87,6 @@ export function httpHandler(
   };
   return async (request) => {
     const { method, url } = request;
-    if (isJsonPath(url.pathname)) return await gateway.respond(request);
-    if (Object.hasOwn(options.paths, url.pathname)) {
-      try {
-        if (url.pathname !== "/") await handlers.authenticator.require(request, "user");
-      } catch (error) {
-        const { code, details } = handlers.statusOf(error);
-        return textResponse(code === GrpcStatus.UNAVAILABLE ? 503 : 401, `${details}\n`);
-      }
-      return options.paths[url.pathname]!(request);
-    }
     const [, endpoint, check, more] = url.pathname.split("/");
     const group = more === undefined ? CHECKS_BY_ENDPOINT.get(endpoint!) : undefined;
     const names = group?.filter((name) => check === undefined || name === check) ?? [];
@@ -65,11 +98,11 @@ export function httpHandler(
     }
     if (endpoint === "metrics") {
       const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
-      return { status: 200, headers, body: await metricsText(options, handlers, counts()) };
+      return { status: 200, headers, body: await metricsText(state.metrics()) };
     }
     if (endpoint === "version") return versionOf(options.version);
     const run: Run = (name) => runCheck(name, request);
-    if (endpoint === "health") return await health(options, run, url.searchParams);
+    if (endpoint === "health") return await health(options, state, run, url.searchParams);
     return await report(names, run, url.searchParams);
   };
 }
@@ -83,10 +116,13 @@ const CHECKS_BY_ENDPOINT: ReadonlyMap<string, readonly string[]> = new Map(Objec
   readyz: ["serializable_read", "linearizable_read", "non_learner", "data_corruption"],
 }));
 
-function checksOf({ node, store, requestTimeoutMs }: CheckedServerOptions): Record<string, Check> {
+function checksOf(
+  { node, requestTimeoutMs }: MemberOptions,
+  state: MonitoredState,
+): Record<string, Check> {
   return {
     serializable_read: () => {
-      store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 }));
+      state.read();
       return undefined;
     },
     linearizable_read: async () => {
@@ -98,7 +134,7 @@ function checksOf({ node, store, requestTimeoutMs }: CheckedServerOptions): Reco
       return learners.includes(peerId) ? "this member is a learner" : undefined;
     },
     data_corruption: () => {
-      const isCorrupt = store.alarms.some(({ type }) => type === AlarmType.corrupt);
+      const isCorrupt = state.alarms().includes("CORRUPT");
       return isCorrupt ? "alarm activated: CORRUPT" : undefined;
     },
   };
@@ -107,14 +143,14 @@ function checksOf({ node, store, requestTimeoutMs }: CheckedServerOptions): Reco
 type Run = (name: string) => Promise<string | undefined>;
 
 async function health(
-  { node, store }: CheckedServerOptions,
+  { node }: MemberOptions,
+  state: MonitoredState,
   run: Run,
   parameters: URLSearchParams,
 ): Promise<HttpResponse> {
   const isSerializable = parameters.get("serializable") === "true";
   const excluded = parameters.getAll("exclude");
-  const alarm = store.alarms.map(({ type }) => alarmName(type)).sort()
-    .findLast((name) => !excluded.includes(name));
+  const alarm = state.alarms().sort().findLast((name) => !excluded.includes(name));
   let reason = "";
   if (alarm !== undefined) reason = `ALARM ${alarm}`;
   else if (!isSerializable && node.status().leaderNodeId === 0) reason = "RAFT NO LEADER";
@@ -159,7 +195,7 @@ function versionOf(reported: string): HttpResponse {
 }
 
 /** Whether a lowercase host name is in `hostNames` or in a member's client URLs. */
-export function isHostName(name: string, { members, hostNames }: CheckedServerOptions): boolean {
+export function isHostName(name: string, { members, hostNames }: MemberOptions): boolean {
   if (hostNames.some((known) => known.toLowerCase() === name)) return true;
   return members().some(({ clientUrls }) =>
     clientUrls.some((url) => URL.canParse(url) && new URL(url).hostname === name)

@@ -11,17 +11,18 @@ import type { EtcdHandlers } from "../services/kv.ts";
 import { type ResponseEncoder, unaryMethod } from "./grpc_methods.ts";
 import type { ApiMethod } from "../api/methods.ts";
 import type { ResponseHeader } from "../api/messages.ts";
-import type { CheckedServerOptions } from "./options.ts";
+import type { MemberHandlers } from "./handlers.ts";
+import type { CheckedServerOptions, MemberOptions } from "./options.ts";
 import { statusOfFailure } from "./status_errors.ts";
 
-/** Registers promise-based unary methods and provides their common operations. */
-export class AsyncMethods {
+/** Registers promise-based unary methods. */
+export class MemberMethods<Handlers extends MemberHandlers = MemberHandlers> {
   readonly #served: Map<string, Method>;
-  /** KV handlers and the state that all services share. */
-  readonly handlers: EtcdHandlers;
-  readonly #options: CheckedServerOptions;
+  /** The state that all services share. */
+  readonly handlers: Handlers;
+  readonly #options: MemberOptions;
 
-  constructor(served: Map<string, Method>, handlers: EtcdHandlers, options: CheckedServerOptions) {
+  constructor(served: Map<string, Method>, handlers: Handlers, options: MemberOptions) {
     this.#served = served;
     this.handlers = handlers;
     this.#options = options;
@@ -42,6 +43,21 @@ export class AsyncMethods {
       );
     });
     this.#served.set(path, method);
+  }
+
+  /** Linearizable read barrier: waits until the local store has all acknowledged writes. */
+  async barrier(call: Call): Promise<void> {
+    await this.#options.node.read({ deadlineMs: this.handlers.remaining(call) });
+  }
+}
+
+/** Adds the common operations of methods that use the key-value store. */
+export class AsyncMethods extends MemberMethods<EtcdHandlers> {
+  readonly #options: CheckedServerOptions;
+
+  constructor(served: Map<string, Method>, handlers: EtcdHandlers, options: CheckedServerOptions) {
+    super(served, handlers, options);
+    this.#options = options;
   }
 
   /**
@@ -77,10 +93,5 @@ export class AsyncMethods {
         else reject(error);
       });
     });
-  }
-
-  /** Linearizable read barrier: waits until the local store has all acknowledged writes. */
-  async barrier(call: Call): Promise<void> {
-    await this.#options.node.read({ deadlineMs: this.handlers.remaining(call) });
   }
 }

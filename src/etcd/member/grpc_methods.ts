@@ -142,8 +142,11 @@ export function duplexMethod(
 }
 
 /** Creates a method that immediately fails with `UNIMPLEMENTED`. */
-export function unimplementedMethod(path: string): StreamMethod<undefined, Uint8Array> {
-  const details = `flaredb does not implement ${path}`;
+export function unimplementedMethod(
+  path: string,
+  server = "flaredb",
+): StreamMethod<undefined, Uint8Array> {
+  const details = `${server} does not implement ${path}`;
   return {
     kind: "stream",
     decode: () => undefined,

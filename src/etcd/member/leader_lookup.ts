@@ -8,7 +8,7 @@
 import type { ReplicatedNode } from "./options.ts";
 
 /** Returns the current term if this member is the leader, and 0 otherwise. */
-export function termAsLeader(node: ReplicatedNode): number {
+export function termAsLeader(node: Pick<ReplicatedNode, "status">): number {
   try {
     const { nodeId, leaderNodeId, term } = node.status();
     return nodeId === leaderNodeId ? term : 0;
@@ -18,7 +18,7 @@ export function termAsLeader(node: ReplicatedNode): number {
 }
 
 /** Returns the leader's node ID, or 0 if it is unknown. */
-export function leaderOf(node: ReplicatedNode): number {
+export function leaderOf(node: Pick<ReplicatedNode, "status">): number {
   try {
     return node.status().leaderNodeId;
   } catch {
@@ -27,6 +27,6 @@ export function leaderOf(node: ReplicatedNode): number {
 }
 
 /** Whether this member knows a leader. */
-export function knowsLeader(node: ReplicatedNode): boolean {
+export function knowsLeader(node: Pick<ReplicatedNode, "status">): boolean {
   return leaderOf(node) !== 0;
 }

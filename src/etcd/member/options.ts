@@ -359,6 +359,20 @@ export type CheckedServerOptions =
   >
   & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">;
 
+/** The options of the services that do not depend on the key-value store. */
+export type MemberOptions =
+  & Pick<CheckedServerOptions, "clusterId" | "members" | "membership" | "version" | "logger">
+  & Pick<CheckedServerOptions, "counters" | "durations" | "listen" | "tls">
+  & Pick<CheckedServerOptions, "hostNames" | "requestTimeoutMs" | "snapshotStallMs">
+  & { readonly node: Pick<ReplicatedNode, "read" | "status" | "transferLeader"> };
+
+/** Default timeouts of the client port and the admin port. */
+export const TIMEOUT_DEFAULTS = {
+  requestTimeoutMs: 7_000,
+  snapshotStallMs: 30_000,
+  closeGraceMs: 500,
+} as const;
+
 /**
  * Validates server options and applies defaults.
  *
@@ -371,17 +385,17 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     requestBytesMax: options.requestBytesMax ?? 1.5 * 1024 * 1024,
     responseBytesMax: options.responseBytesMax ?? memoryBudget(RESPONSE_BYTES_DEFAULT),
     quotaBackendBytes: options.quotaBackendBytes ?? 0,
-    requestTimeoutMs: options.requestTimeoutMs ?? 7_000,
+    requestTimeoutMs: options.requestTimeoutMs ?? TIMEOUT_DEFAULTS.requestTimeoutMs,
     txnOperationsMax: options.txnOperationsMax ?? 128,
     limits: options.limits ?? {},
     hostNames: options.hostNames ?? [],
-    snapshotStallMs: options.snapshotStallMs ?? 30_000,
+    snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
     corruptCheckMs: options.corruptCheckMs ?? 0,
     watchProgressMs: options.watchProgressMs ?? 600_000,
     leaseTtlMin: options.leaseTtlMin ?? 2,
     authToken: options.authToken ?? "simple",
     authTokenTtlMs: options.authTokenTtlMs ?? 300_000,
-    closeGraceMs: options.closeGraceMs ?? 500,
+    closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,
     counters: options.counters ?? (() => ({})),
     durations: options.durations ?? (() => ({})),
     paths: options.paths ?? {},

@@ -8,12 +8,12 @@ import { setTimeout } from "node:timers";
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
-import { type EtcdHandlers, listMembers } from "./kv.ts";
+import { listMembers, type MemberHandlers } from "../member/handlers.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, MemberAddResponse, MemberListResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
-import type { AsyncMethods } from "../member/async_methods.ts";
-import type { CheckedServerOptions, ClusterMembership } from "../member/options.ts";
+import type { MemberMethods } from "../member/async_methods.ts";
+import type { ClusterMembership, MemberOptions } from "../member/options.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
 /** Delay before retrying a membership change while another change is in progress. */
@@ -25,15 +25,22 @@ const CATCH_UP_MS_MAX = 2_000;
 /** Maximum number of characters of an invalid URL to quote in an error. */
 const URL_LENGTH_SHOWN = 300;
 
+/** Throws if the caller may not change the membership. */
+export type Authorize = (call: Call) => void;
+
 /** Registers the Cluster service. Without the `membership` option, only `MemberList` is served. */
-export function addClusterMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
+export function addClusterMethods(
+  methods: MemberMethods,
+  options: MemberOptions,
+  authorize?: Authorize,
+): void {
   const { handlers } = methods;
   methods.add(METHODS.memberList, async ({ linearizable }, call) => {
     if (linearizable) await methods.barrier(call);
     return { header: handlers.memberHeader(), members: listMembers(options) };
   });
   if (options.membership === undefined) return;
-  const cluster = new ClusterHandlers(options, options.membership, handlers);
+  const cluster = new ClusterHandlers(options, options.membership, handlers, authorize);
   methods.add(METHODS.memberAdd, cluster.add.bind(cluster));
   methods.add(METHODS.memberUpdate, cluster.update.bind(cluster));
   methods.add(METHODS.memberPromote, cluster.promote.bind(cluster));
@@ -42,18 +49,21 @@ export function addClusterMethods(methods: AsyncMethods, options: CheckedServerO
 
 /** Handlers for the Cluster methods that change membership. */
 class ClusterHandlers {
-  readonly #options: CheckedServerOptions;
+  readonly #options: MemberOptions;
   readonly #membership: ClusterMembership;
-  readonly #handlers: EtcdHandlers;
+  readonly #handlers: MemberHandlers;
+  readonly #authorize: Authorize | undefined;
 
   constructor(
-    options: CheckedServerOptions,
+    options: MemberOptions,
     membership: ClusterMembership,
-    handlers: EtcdHandlers,
+    handlers: MemberHandlers,
+    authorize: Authorize | undefined,
   ) {
     this.#options = options;
     this.#membership = membership;
     this.#handlers = handlers;
+    this.#authorize = authorize;
   }
 
   /** `Cluster.MemberAdd`. The member always starts as a learner, so the quorum is unaffected. */
@@ -139,9 +149,8 @@ class ClusterHandlers {
    * @throws KvAccessError if the caller no longer has the root role.
    */
   async #currentMembers(call: Call): Promise<Member[]> {
-    const { node, store } = this.#options;
-    await node.read({ deadlineMs: this.#handlers.remaining(call) });
-    store.as(this.#handlers.authenticator.of(call)).requirePrivilege("root");
+    await this.#options.node.read({ deadlineMs: this.#handlers.remaining(call) });
+    this.#authorize?.(call);
     return listMembers(this.#options);
   }
 

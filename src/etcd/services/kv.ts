@@ -6,7 +6,6 @@
  */
 
 import pLimit from "p-limit";
-import { createHash } from "node:crypto";
 import {
   AlarmType,
   type Caller,
@@ -30,37 +29,24 @@ import { type Call, CallRejection, type Respond, type StatusError } from "../../
 import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
-import { knowsLeader } from "../member/leader_lookup.ts";
+import { MemberHandlers } from "../member/handlers.ts";
 import { type LargeResponse, measureDeletion, measureRange } from "./large_range.ts";
-import { memberIdOf } from "../api/member_id.ts";
-import type { Member, ResponseHeader, StatusResponse } from "../api/messages.ts";
+import type { StatusResponse } from "../api/messages.ts";
 import { Quota } from "../member/quota.ts";
 import { ReadScheduler } from "../member/read_scheduler.ts";
 import { responseOf } from "./responses.ts";
-import {
-  type CheckedServerOptions,
-  type ClusterMember,
-  type ReadableStore,
-  type ReplicatedNodeStatus,
-  STORAGE_VERSION,
-} from "../member/options.ts";
+import type { CheckedServerOptions, ReadableStore } from "../member/options.ts";
 import { EtcdStatus } from "../api/statuses.ts";
-import { InternalErrors, statusOfError, statusOfFailure } from "../member/status_errors.ts";
+import { statusOfFailure } from "../member/status_errors.ts";
 import { COSTLY_WRITES_MAX, isCostly, storedBytes } from "./write_cost.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validation.ts";
-
-/** Maximum age of the cached Raft term in the headers of read responses. */
-const TERM_AGE_MS_MAX = 100;
 
 /** A KV request that goes through the log. */
 type Write = Extract<TxnOperation, { kind: "put" | "delete-range" | "txn" }>;
 
 /** Handlers for the KV methods and `Maintenance.Status`, with helpers for the other services. */
-export class EtcdHandlers {
+export class EtcdHandlers extends MemberHandlers {
   readonly #options: CheckedServerOptions;
-  readonly #clusterId: bigint;
-  readonly #memberId: bigint;
-  readonly #internalErrors: InternalErrors;
   /** Scheduler that interleaves long reads. */
   readonly reads: ReadScheduler = new ReadScheduler();
   readonly #costlyWrites = pLimit(COSTLY_WRITES_MAX);
@@ -70,16 +56,12 @@ export class EtcdHandlers {
   readonly authenticator: Authenticator;
   /** Number of client proposals that have failed. */
   proposalsFailed = 0;
-  #term = 0;
-  #termReadAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: CheckedServerOptions) {
+    super(options, options.store);
     this.#options = options;
-    this.#internalErrors = new InternalErrors(options.logger);
     this.quota = new Quota(options);
     this.authenticator = new Authenticator(options);
-    this.#clusterId = clusterIdNumber(options.clusterId);
-    this.#memberId = memberIdOf(options.clusterId, options.node.status().nodeId);
   }
 
   /** `KV.Range`: linearizable, unless the request sets `serializable`. */
@@ -176,29 +158,13 @@ export class EtcdHandlers {
     });
   }
 
-  /** `Maintenance.Status`, from this member's local state. */
-  status(): StatusResponse {
-    const status = this.#options.node.status();
-    const size = this.#options.store.size();
+  /** `Maintenance.Status`, with the store's quota and alarms. */
+  override status(): StatusResponse {
+    const status = super.status();
     return {
-      header: this.header(status.term),
-      version: this.#options.version,
-      dbSizeBytes: size.bytes,
-      dbSizeInUseBytes: size.inUseBytes,
+      ...status,
       dbSizeQuotaBytes: this.quota.bytesMax === Infinity ? 0 : this.quota.bytesMax,
-      leader: status.leaderNodeId === 0
-        ? 0n
-        : memberIdOf(this.#options.clusterId, status.leaderNodeId),
-      raftIndex: status.commitIndex,
-      raftTerm: status.term,
-      raftAppliedIndex: status.lastApplied,
-      errors: [...errorsOf(status), ...alarmsOf(this.#options.store)],
-      isLearner: status.learners.includes(status.peerId),
-      storageVersion: STORAGE_VERSION,
-      // Clients expect this field even when no downgrade is in progress.
-      downgradeInfo: { enabled: false, targetVersion: "" },
-      nodeId: status.nodeId,
-      leaderNodeId: status.leaderNodeId,
+      errors: [...status.errors, ...alarmsOf(this.#options.store)],
     };
   }
 
@@ -353,63 +319,6 @@ export class EtcdHandlers {
       error instanceof KvReadError && error.code !== "KV_READ_INTERRUPTED";
     return isGone ? EtcdStatus.resultForgotten : this.statusOf(error);
   }
-
-  /** Maps an error to the gRPC status that the client receives. */
-  statusOf(error: unknown): StatusError {
-    if (error instanceof CallRejection) return error.status;
-    return statusOfError(error, () => knowsLeader(this.#options.node)) ??
-      this.#internalErrors.status(error);
-  }
-
-  /** Returns the milliseconds until a call's deadline, capped at `requestTimeoutMs`. */
-  remaining({ deadline }: Pick<Call, "deadline">): number {
-    return Math.max(0, Math.min(deadline - Date.now(), this.#options.requestTimeoutMs));
-  }
-
-  /** Builds a response header, by default with the current term and revision. */
-  header(
-    raftTerm: number = this.#recentTerm(),
-    revision: number = this.#options.store.revision,
-  ): ResponseHeader {
-    return { clusterId: this.#clusterId, memberId: this.#memberId, revision, raftTerm };
-  }
-
-  /** Builds the header of a Cluster response, whose revision is 0 as in etcd. */
-  memberHeader(): ResponseHeader {
-    return this.header(undefined, 0);
-  }
-
-  /** Returns a cached Raft term, because `node.status()` is too expensive for every read. */
-  #recentTerm(): number {
-    const now = Date.now();
-    if (Math.abs(now - this.#termReadAt) > TERM_AGE_MS_MAX) {
-      this.#term = this.#options.node.status().term;
-      this.#termReadAt = now;
-    }
-    return this.#term;
-  }
-}
-
-/** Derives the numeric cluster ID in response headers: the first 53 bits of the ID's SHA-256. */
-export function clusterIdNumber(clusterId: string): bigint {
-  return createHash("sha256").update(clusterId).digest().readBigUInt64BE(0) >> 11n;
-}
-
-/** Lists the current members in node ID order. */
-export function listMembers({ clusterId, members }: CheckedServerOptions): Member[] {
-  return members().map((member) => toMember(clusterId, member)).sort((a, b) => a.nodeId - b.nodeId);
-}
-
-function toMember(clusterId: string, member: ClusterMember): Member {
-  return {
-    id: memberIdOf(clusterId, member.nodeId),
-    name: member.name,
-    peerUrls: member.peerUrls,
-    clientUrls: member.clientUrls,
-    isLearner: member.isLearner ?? false,
-    nodeId: member.nodeId,
-    votesOnlyAmong: member.votesOnlyAmong ?? "",
-  };
 }
 
 /** Formats the active alarms as etcd does in `StatusResponse.errors`. */
@@ -420,13 +329,4 @@ function alarmsOf({ alarms }: Pick<ReadableStore, "alarms">): string[] {
 /** Returns etcd's name for an alarm type. */
 export function alarmName(type: number): string {
   return type === AlarmType.noSpace ? "NOSPACE" : "CORRUPT";
-}
-
-/** Lists the problems that prevent a member from serving requests. */
-function errorsOf({ waitsFor, problem, leaderNodeId }: ReplicatedNodeStatus) {
-  if (waitsFor !== undefined) return [`flaredb: the cluster is not bootstrapped: ${waitsFor}`];
-  return [
-    ...(leaderNodeId === 0 ? [EtcdStatus.noLeader.details] : []),
-    ...(problem === undefined ? [] : [`flaredb: ${problem}`]),
-  ];
 }

@@ -1,6 +1,6 @@
 /**
  * Maintenance methods: `KV.Compact`, and `Maintenance.Alarm`, `Defragment`, `Downgrade`, `Hash`,
- * `HashKV` and `MoveLeader`.
+ * `HashKV`, `MoveLeader` and `Status`.
  *
  * @module
  */
@@ -8,17 +8,18 @@
 import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../kv/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
-import { listMembers } from "./kv.ts";
+import { listMembers } from "../member/handlers.ts";
 import type { AlarmResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
-import type { AsyncMethods } from "../member/async_methods.ts";
+import type { AsyncMethods, MemberMethods } from "../member/async_methods.ts";
 import {
   type CheckedServerOptions,
+  type MemberOptions,
   type ReadableStore,
   SERVER_VERSION,
 } from "../member/options.ts";
 
-/** Registers `KV.Compact` and the unary Maintenance methods other than `Status`. */
+/** Registers `KV.Compact` and the unary Maintenance methods that use the store. */
 export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
   const { store } = options;
   methods.add(METHODS.compact, async (request, call) => {
@@ -50,6 +51,15 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
     const header = methods.handlers.header();
     return { header, hash, compactRevision: compactedRevision, hashRevision: revision };
   });
+}
+
+/** Registers `Status`, `MoveLeader` and `Diagnostics.Counters`, which need no store. */
+export function addMemberMethods(methods: MemberMethods, options: MemberOptions): void {
+  methods.add(METHODS.status, () => methods.handlers.status());
+  methods.add(METHODS.counters, () => {
+    const counters = Object.entries(options.counters());
+    return { counters: counters.map(([name, value]) => ({ name, value })) };
+  });
   methods.add(METHODS.moveLeader, async (request, call) => {
     await moveLeader(options, request.id, methods.handlers.remaining(call));
     return {};
@@ -63,7 +73,7 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
  * @throws CallRejection if the target is not a voter or transfers are unsupported.
  */
 async function moveLeader(
-  options: CheckedServerOptions,
+  options: MemberOptions,
   targetId: bigint,
   deadlineMs: number,
 ): Promise<void> {

@@ -7,17 +7,55 @@
 
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
-import { backupChunks } from "../../node/backup/format.ts";
-import type { Authenticator } from "../auth/authenticator.ts";
+import {
+  type Call,
+  CallRejection,
+  GrpcStatus,
+  type StreamCall,
+  type StreamMethod,
+} from "../../grpc/mod.ts";
+import { type BackupChunk, backupChunks } from "../../node/backup/format.ts";
+import type { StoreView } from "../../kv/mod.ts";
 import { METHODS } from "../api/methods.ts";
 import { CLIENT_SNAPSHOTS_MAX, SnapshotMonitor } from "./snapshot_deadline.ts";
-import { type CheckedServerOptions, STORAGE_VERSION } from "../member/options.ts";
+import {
+  type CheckedServerOptions,
+  type MemberOptions,
+  STORAGE_VERSION,
+} from "../member/options.ts";
+
+/** A backup to stream to one client. */
+export interface BackupSource {
+  readonly chunks: AsyncIterable<BackupChunk>;
+  /** Approximate size of the backup, for progress reports. */
+  readonly estimatedBytes: number;
+  /** Returns the size of the write-ahead log that grows while the backup is open. */
+  readonly logBytes: () => number;
+}
+
+/** Opens a backup of the key-value store through a caller's view. */
+export function storeBackup(
+  { store, clusterId }: CheckedServerOptions,
+  view: StoreView,
+): BackupSource {
+  const description = {
+    clusterId,
+    index: store.lastApplied(),
+    regionId: 1,
+    format: "kv",
+    hasSessions: true,
+  };
+  return {
+    chunks: backupChunks(description, view.snapshot()),
+    estimatedBytes: store.size().inUseBytes,
+    logBytes: () => store.logBytes(),
+  };
+}
 
 /** Creates the `Maintenance.Snapshot` method. */
 export function snapshotMethod(
-  options: CheckedServerOptions,
-  authenticator: Authenticator,
+  options: MemberOptions,
+  open: (call: Call) => BackupSource,
 ): StreamMethod<undefined, Uint8Array> {
   let inFlight = 0;
   return {
@@ -31,7 +69,7 @@ export function snapshotMethod(
       }
       inFlight++;
       try {
-        await serveSnapshot(call, options, authenticator);
+        await serveSnapshot(call, options, open(call));
       } finally {
         inFlight--;
       }
@@ -41,19 +79,10 @@ export function snapshotMethod(
 
 async function serveSnapshot(
   call: StreamCall<undefined, Uint8Array>,
-  { store, clusterId, snapshotStallMs, logger }: CheckedServerOptions,
-  authenticator: Authenticator,
+  { snapshotStallMs, logger }: MemberOptions,
+  { chunks, estimatedBytes, logBytes }: BackupSource,
 ): Promise<void> {
-  const description = {
-    clusterId,
-    index: store.lastApplied(),
-    regionId: 1,
-    format: "kv",
-    hasSessions: true,
-  };
-  const state = store.as(authenticator.of(call)).snapshot();
-  const { inUseBytes } = store.size();
-  const monitor = new SnapshotMonitor(() => store.logBytes(), performance.now());
+  const monitor = new SnapshotMonitor(logBytes, performance.now());
   const abort = (reason: string): never => {
     logger.warn(`Aborted the snapshot for ${call.peer} after ${sentBytes} bytes: ${reason}`);
     const details = `snapshot aborted: ${reason}`;
@@ -61,12 +90,12 @@ async function serveSnapshot(
   };
   let sentBytes = 0;
   // Any exit from this loop closes the store snapshot and releases its resources.
-  for await (const { bytes, isEnd } of backupChunks(description, state)) {
+  for await (const { bytes, isEnd } of chunks) {
     if (call.signal.aborted) return;
     sentBytes += bytes.length;
     // Estimate the remainder from the database size, but report 0 only at the end: some clients
     // read until `remainingBytes` is 0 and then expect the checksum.
-    const remainingBytes = isEnd ? 0 : Math.max(1, inUseBytes - sentBytes);
+    const remainingBytes = isEnd ? 0 : Math.max(1, estimatedBytes - sentBytes);
     // The response has no header, because its revision would be meaningless.
     const response = { remainingBytes, blob: bytes, version: STORAGE_VERSION };
     const drained = call.send(METHODS.snapshot.response.encode(response));

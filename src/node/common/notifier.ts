@@ -8,6 +8,7 @@
 import type { Logger, PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LeaderState } from "../contract/events.ts";
 import type { ObservedPeer, Observer } from "../contract/observer.ts";
+import type { NodeCounters } from "../contract/status.ts";
 import type { ApplyBatch } from "../contract/state_machine.ts";
 
 const ONCE_MAX = 1_024;
@@ -22,15 +23,17 @@ export class Notifier {
   readonly #nodeId: number;
   readonly #logger: Logger;
   readonly #observer: Observer;
+  readonly #counters: NodeCounters;
   readonly #once = new Set<string>();
   /** Role and leader last reported to the observer, by region ID. */
   readonly #roles = new Map<number, Role>();
   readonly #leaders = new Map<number, string>();
 
-  constructor(nodeId: number, logger: Logger, observer: Observer) {
+  constructor(nodeId: number, logger: Logger, observer: Observer, counters: NodeCounters) {
     this.#nodeId = nodeId;
     this.#logger = logger;
     this.#observer = observer;
+    this.#counters = counters;
   }
 
   /** Logs a warning once per `key`, for up to 1,024 distinct keys. */
@@ -69,6 +72,7 @@ export class Notifier {
     const leader = `${leaderPeerId}/${leaderPeerId === 0 ? 0 : term}`;
     if (this.#leaders.get(peer.regionId) === leader) return;
     this.#leaders.set(peer.regionId, leader);
+    if (leaderPeerId !== 0) this.#counters.leaderChanges++;
     this.#logger.info(
       leaderPeerId === 0
         ? `region ${peer.regionId} peer ${peer.id}: no leader is known in term ${term}`

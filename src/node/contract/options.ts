@@ -158,6 +158,11 @@ export interface NodeOptions {
   /** Receives node events, such as leader changes. */
   readonly observer?: Observer | undefined;
   /**
+   * Closes services that depend on the node. Awaited when the node stops or fails, after requests
+   * are rejected and before the state machines and storage close. Must not wait for `stop()`.
+   */
+  readonly onStop?: (() => void | Promise<void>) | undefined;
+  /**
    * Seed for randomized election timeouts, a non-negative integer.
    * @default a random seed
    */

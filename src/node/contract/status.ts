@@ -147,6 +147,8 @@ export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number)
 
 /** Counters of a node since its start. */
 export class NodeCounters {
+  /** Times a replica learned of a new leader. */
+  leaderChanges = 0;
   /** Number of event loop iterations that processed at least one event. */
   eventLoopTicks = 0;
   /** Message batches passed to the transport. */

@@ -44,12 +44,9 @@ export type MemberReport = ReturnType<typeof reportOf>;
 /** Node observer that records recent election events. */
 export class ElectionLog implements Observer {
   readonly steps: ElectionStep[] = [];
-  /** Number of leader changes seen since this member started. */
-  leaderChanges = 0;
 
   leaderChanged(...[, { leaderNodeId, term }]: Parameters<Required<Observer>["leaderChanged"]>) {
     if (leaderNodeId === 0) return;
-    this.leaderChanges++;
     this.#add(term, leaderNodeId, "leader");
   }
 

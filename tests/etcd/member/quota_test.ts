@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DiskSpaceMonitor } from "../../../src/server/disk_space.ts";
+import { DiskSpaceMonitor } from "../../../src/monitor/disk_space.ts";
 import { TimedOutError } from "../../../src/node/mod.ts";
 import type { Logger } from "../../../src/raft/mod.ts";
 import { withReference } from "../oracle.ts";

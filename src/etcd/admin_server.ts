@@ -1,0 +1,74 @@
+/**
+ * The subset of the client port that works with any state machine: status, membership, backups,
+ * health checks and metrics. Without a store there are no users, so TLS alone authenticates.
+ *
+ * @module
+ */
+
+import { GrpcServer, type Method, SMALL_REQUEST_BYTES } from "../grpc/mod.ts";
+import { EMBEDDED_SUFFIX } from "./api/embedded.ts";
+import { METHODS } from "./api/methods.ts";
+import { API_METHODS } from "./api/services.ts";
+import { memberMetrics } from "./http/metrics.ts";
+import { isHostName, monitoringHandler } from "./http/routes.ts";
+import { MemberMethods } from "./member/async_methods.ts";
+import { unimplementedMethod } from "./member/grpc_methods.ts";
+import { MemberHandlers } from "./member/handlers.ts";
+import { listenOn, serverTls } from "./member/listener.ts";
+import { type MemberOptions, SERVER_VERSION, TIMEOUT_DEFAULTS } from "./member/options.ts";
+import { addClusterMethods } from "./services/cluster.ts";
+import { HEALTH_METHODS } from "./services/health.ts";
+import { addMemberMethods } from "./services/maintenance.ts";
+import { type BackupSource, snapshotMethod } from "./services/snapshot_stream.ts";
+
+/** Options of {@linkcode serveAdmin}. */
+export interface AdminServerOptions
+  extends Omit<MemberOptions, "version" | keyof typeof TIMEOUT_DEFAULTS> {
+  /** Returns the size of the node's data in bytes. */
+  readonly dataBytes: () => number;
+  /** Opens a backup of the local state. */
+  readonly backup: () => BackupSource;
+}
+
+/**
+ * Starts an admin server and returns a function that closes it.
+ *
+ * @throws ListenError if the address cannot be bound.
+ */
+export async function serveAdmin(given: AdminServerOptions): Promise<() => Promise<void>> {
+  const options = { ...given, ...TIMEOUT_DEFAULTS, version: SERVER_VERSION + EMBEDDED_SUFFIX };
+  const size = () => {
+    const bytes = options.dataBytes();
+    return { bytes, inUseBytes: bytes };
+  };
+  const handlers = new MemberHandlers(options, { revision: 0, size });
+  const served = new Map<string, Method>(HEALTH_METHODS);
+  const methods = new MemberMethods(served, handlers, options);
+  addMemberMethods(methods, options);
+  addClusterMethods(methods, options);
+  served.set(METHODS.snapshot.path, snapshotMethod(options, options.backup));
+  for (const path of API_METHODS.keys()) {
+    if (!served.has(path)) served.set(path, unimplementedMethod(path, "flaredb: an embedded node"));
+  }
+  const server: GrpcServer = new GrpcServer({
+    tls: serverTls(options),
+    methods: served,
+    http: monitoringHandler(options, handlers, {
+      read: () => options.node.status(),
+      alarms: () => [],
+      metrics: () => memberMetrics(options, server.counts()),
+    }),
+    isKnownAs: (name) => isHostName(name, options),
+    statusOf: (error) => handlers.statusOf(error),
+    limits: { messageBytesMax: SMALL_REQUEST_BYTES },
+    logger: options.logger,
+  });
+  const close = () => server.close(options.closeGraceMs);
+  try {
+    await listenOn(server, options.listen);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return close;
+}

@@ -1,0 +1,127 @@
+/**
+ * Bundles a program with the built package, as `docs/guides/bundling.md` describes, and runs it
+ * without `node_modules`.
+ */
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { type BuildOptions, buildSync } from "esbuild";
+import { cachedBuild } from "../../scripts/npm/cached_build.ts";
+import { linkPackage } from "../../scripts/npm/consumer.ts";
+import { currentRuntime, findRuntime, runArguments, RUNTIMES } from "../../scripts/npm/runtimes.ts";
+import { readSource } from "../../scripts/project_files.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { type Sandbox, withSandbox } from "../process/support.ts";
+
+const LONG = { timeout: 300_000 };
+
+/** Replicates a row between two nodes, then starts a store. All use the log writer thread. */
+const PROGRAM = `
+import process from "node:process";
+import { open } from "@flaredb/raft";
+import { adminPort } from "@flaredb/raft/admin";
+import { serve } from "@flaredb/raft/server";
+import { SqliteMachine } from "@flaredb/raft/sqlite";
+
+async function main(directory, first, second, admin, peer, client) {
+  const logger = { debug() {}, info: console.log, warn: console.log, error: console.log };
+  const common = { storageWriter: "worker", tickMs: 30, logger };
+  const machines = [1, 2].map((id) => new SqliteMachine({
+    path: directory + "/" + id + "/app.db",
+    schema: "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)",
+    apply: (db, text) => db.run("INSERT INTO notes (text) VALUES (?)", text),
+  }));
+  const nodes = await Promise.all([1, 2].map((id) => open({
+    ...common,
+    id,
+    cluster: "bundle",
+    data: directory + "/" + id,
+    members: { 1: first, 2: second },
+    machine: machines[id - 1],
+    admin: id === 1 ? adminPort({ address: admin }) : undefined,
+  })));
+  await nodes[0].propose("hello", { deadlineMs: 60000 });
+  await nodes[1].read({ deadlineMs: 60000 });
+  console.log("replicated", machines[1].db.get("SELECT text FROM notes").text);
+  const store = await serve({
+    ...common,
+    nodeId: 1,
+    clusterId: "store",
+    data: directory + "/store",
+    members: [{ nodeId: 1, peer, client }],
+  });
+  for (const address of [admin, client]) {
+    console.log(await (await fetch("http://" + address + "/metrics")).text());
+  }
+  await Promise.all([store, ...nodes].map((running) => running.stop()));
+}
+main(...process.argv.slice(2));
+`;
+
+function writeProgram({ directory }: Sandbox): string {
+  const source = join(directory, "source");
+  linkPackage(source, cachedBuild());
+  writeFileSync(join(source, "main.mjs"), PROGRAM);
+  return join(source, "main.mjs");
+}
+
+async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Promise<void> {
+  rmSync(join(sandbox.directory, "source"), { recursive: true });
+  const addresses = (await reservePorts(5)).map((port) => `127.0.0.1:${port}`);
+  const { code, stdout, stderr } = await sandbox.runProgram(program, [
+    ...args,
+    sandbox.directory,
+    ...addresses,
+  ]);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^replicated hello$/m);
+  assert.equal(stdout.match(/in a worker thread: as configured/g)?.length, 3, stdout);
+  assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
+}
+
+const banner = { js: /--banner:js='(.*)'/.exec(readSource("docs/guides/bundling.md"))![1] };
+
+const VARIANTS: Readonly<Record<string, BuildOptions>> = {
+  "CommonJS": { format: "cjs" },
+  "ESM": { format: "esm", banner },
+  "minified, split ESM": { format: "esm", banner, splitting: true, minify: true, keepNames: true },
+};
+
+for (const [name, options] of Object.entries(VARIANTS)) {
+  fullTest(
+    `an esbuild bundle runs nodes and serves metrics: ${name}`,
+    LONG,
+    () =>
+      withSandbox(async (sandbox) => {
+        const extension = options.format === "cjs" ? ".cjs" : ".mjs";
+        const { warnings } = buildSync({
+          ...options,
+          entryPoints: [writeProgram(sandbox)],
+          bundle: true,
+          platform: "node",
+          outdir: sandbox.directory,
+          outExtension: { ".js": extension },
+        });
+        assert.deepEqual(warnings, []);
+        const bundle = join(sandbox.directory, `main${extension}`);
+        await assertRuns(sandbox, process.execPath, runArguments(currentRuntime().name, bundle));
+      }),
+  );
+}
+
+fullTest(
+  "an executable from bun build --compile runs nodes and serves metrics",
+  LONG,
+  () =>
+    withSandbox(async (sandbox) => {
+      const bun = findRuntime(RUNTIMES.bun);
+      if ("missing" in bun) assert.fail(bun.missing);
+      const executable = join(sandbox.directory, "main");
+      const args = ["build", "--compile", writeProgram(sandbox), "--outfile", executable];
+      const { code, stderr } = await sandbox.runProgram(bun.path, args);
+      assert.equal(code, 0, stderr);
+      await assertRuns(sandbox, executable, []);
+    }),
+);
