@@ -70,7 +70,10 @@ export interface SqliteMachineOptions<Command, Result> {
   readonly compatibleBuilds?: readonly string[] | undefined;
 }
 
-/** A statement failure that is the same on every member. `apply` may catch it and continue. */
+/**
+ * A statement failure that is the same on every member. `apply` may catch it and continue, but a
+ * disallowed function call or virtual table rowid fails the command regardless.
+ */
 export class SqlError extends Error {
   /** SQLite's extended result code, such as 2067 for a UNIQUE violation. 1 is a generic error. */
   readonly errcode: number;

@@ -1,6 +1,6 @@
 /**
  * Keeps the largest rowid out of all tables. Once a table holds it, SQLite picks new rowids at
- * random.
+ * random or, with AUTOINCREMENT, reports a full disk, which would stop every member.
  *
  * @module
  */
@@ -8,12 +8,20 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { SqlError } from "./contract.ts";
 import { quote } from "./queries.ts";
+import { parseScript } from "./statements.ts";
 
 const ROWID_MAX = 2n ** 63n - 1n;
-const MESSAGE = `rowid ${ROWID_MAX} would make later rowids random: use a smaller one`;
+/** Bound on explicit AUTOINCREMENT keys. It leaves room, because ignored rows use up keys too. */
+const SEQUENCE_BOUND = ROWID_MAX - 2n ** 48n;
+const MESSAGE =
+  "the rowid is too close to 2^63, which makes later rowids random: use a smaller one";
 
-const TABLES_SQL = "SELECT name, type FROM pragma_table_list WHERE schema = 'main' AND NOT wr " +
-  "AND type IN ('table', 'shadow') AND name NOT GLOB 'sqlite_*' ORDER BY name";
+const TABLES_SQL = `
+  SELECT name, list.type, sql
+  FROM pragma_table_list AS list JOIN main.sqlite_schema AS definition USING (name)
+  WHERE schema = 'main' AND NOT wr AND list.type IN ('table', 'shadow')
+    AND definition.type = 'table' AND name NOT GLOB 'sqlite_*'
+  ORDER BY name`;
 
 /** Temporary triggers on ordinary tables, and queries for virtual tables, which allow none. */
 export class RowidGuard {
@@ -27,16 +35,18 @@ export class RowidGuard {
   /** Guards the tables that exist now. */
   install(): void {
     this.remove();
-    for (const { name, type } of this.#all(TABLES_SQL)) {
+    for (const { name, type, sql: definition } of this.#all(TABLES_SQL)) {
       if (type === "shadow") {
         const sql = `SELECT 1 FROM ${quote(name)} WHERE _rowid_ = ${ROWID_MAX}`;
         this.#probes.push(this.#connection.prepare(sql));
         continue;
       }
+      const hasSequence = parseScript(String(definition))[0].tokens.includes("autoincrement");
+      const [when, bound] = hasSequence ? ["BEFORE", SEQUENCE_BOUND] : ["AFTER", ROWID_MAX];
       for (const event of ["INSERT", "UPDATE"]) {
         this.#all(
-          `CREATE TEMP TRIGGER ${quote(`_flaredb_${event}_${name}`)} AFTER ${event} ` +
-            `ON main.${quote(name)} WHEN new._rowid_ = ${ROWID_MAX} ` +
+          `CREATE TEMP TRIGGER ${quote(`_flaredb_${event}_${name}`)} ${when} ${event} ` +
+            `ON main.${quote(name)} WHEN new._rowid_ >= ${bound} ` +
             `BEGIN SELECT RAISE(ABORT, '${MESSAGE}'); END`,
         );
       }

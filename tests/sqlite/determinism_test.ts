@@ -151,6 +151,9 @@ test(
       ].map((sql) => db.run(sql))
     );
     assert.deepEqual(counts, [2, 0, 1, 0]);
+    const caught: Work = (db) => assert.throws(() => db.run("INSERT INTO t VALUES (changes())"));
+    assert.throws(() => replica.run(caught), rejected(/differs after a restart/));
+    assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [2]);
     for (const name of ["last_insert_rowid", "changes", "total_changes"]) {
       assert.throws(() => replica.sql(`SELECT ${name}()`), rejected(/differs after a restart/));
     }
@@ -226,9 +229,13 @@ test(
   "no table can hold the largest rowid",
   withReplicas((create) => {
     const replica = create(`${TABLE} CREATE VIRTUAL TABLE v USING fts5(a);
-    CREATE TABLE s (id INTEGER PRIMARY KEY AUTOINCREMENT, a);
+    CREATE TABLE s (id INTEGER PRIMARY KEY AUTOINCREMENT, a NOT NULL);
     CREATE TRIGGER skip AFTER INSERT ON t BEGIN SELECT RAISE(IGNORE); END`);
-    for (const table of ["t", "v", "s"]) {
+    const ignored = `INSERT OR IGNORE INTO s VALUES (${ROWID_MAX}, NULL)`;
+    assert.throws(() => replica.sql(ignored), rejected(/too close/));
+    assert.deepEqual(replica.sql("INSERT INTO s (a) VALUES (1) RETURNING id"), [1]);
+    assert.throws(() => replica.sql("UPDATE s SET id = ?", ROWID_MAX - 1n), rejected(/too close/));
+    for (const table of ["t", "v"]) {
       replica.sql(`INSERT INTO ${table} (rowid, a) VALUES (?, 1)`, ROWID_MAX - 1n);
       for (
         const sql of [

@@ -10,6 +10,7 @@ import { benchCodec } from "./codec.ts";
 import { benchCore } from "./core.ts";
 import { benchLog } from "./log.ts";
 import type { Comparison } from "./measure.ts";
+import { benchSqlite } from "./sqlite.ts";
 import { benchStore } from "./store.ts";
 
 /** Microbenchmarks by name. */
@@ -18,6 +19,7 @@ export const BENCHMARKS: Readonly<Record<string, () => Promise<Comparison[]>>> =
   log: benchLog,
   codec: benchCodec,
   store: benchStore,
+  sqlite: benchSqlite,
   call: benchCall,
 };
 

@@ -1,6 +1,6 @@
 /**
  * The receiving process: joins with an empty log and reports its final state. It can join several
- * leaders in turn, each time with a new data directory.
+ * leaders in turn, each time with a new data directory. The only argument is the state machine.
  *
  * @module
  */
@@ -44,6 +44,7 @@ export interface FollowerReport {
 
 function start(directory: string, leader: string): Promise<RunningMember> {
   return startMember({
+    machine: process.argv[2],
     nodeId: 2,
     directory,
     members: [{ peerId: 1, address: leader }],

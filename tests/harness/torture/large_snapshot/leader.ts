@@ -1,6 +1,6 @@
 /**
  * The sending process: a single voter that accepts writes and adds a follower that needs a
- * snapshot. The only argument is the data directory.
+ * snapshot. The arguments are the state machine and the data directory.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import type { Node } from "../../../../src/node/mod.ts";
-import { digest, fill, startMember, stderrLogger } from "./member.ts";
+import { digest, fill, sizeOf, startMember, stderrLogger } from "./member.ts";
 import { type ProcessReport, ProcessWatch } from "./memory.ts";
 import { serve } from "./partner.ts";
 import { type Latencies, Writers } from "./writers.ts";
@@ -64,9 +64,10 @@ async function untilSent(node: Node): Promise<number> {
 }
 
 if (import.meta.main) {
-  const { node, store, transport } = await startMember({
+  const { node, store, put, transport } = await startMember({
     nodeId: 1,
-    directory: process.argv[2],
+    machine: process.argv[2],
+    directory: process.argv[3],
     members: [{ peerId: 1, address: "127.0.0.1:1" }],
     join: false,
     logger: stderrLogger("leader"),
@@ -76,15 +77,15 @@ if (import.meta.main) {
   await serve(async (request: LeaderRequest) => {
     switch (request.type) {
       case "fill":
-        await fill(node, request.bytes, request.valueBytes);
-        return store.size();
+        await fill(put, request.bytes, request.valueBytes);
+        return sizeOf(store);
       case "address":
         while (node.status().role !== "leader") await setTimeout(20);
         return { address: transport.address() };
       case "idle":
         return watch.idle();
       case "writes": {
-        writers = new Writers(node, request.writers);
+        writers = new Writers(put, request.writers);
         await setTimeout(request.forMs);
         await writers.stop();
         const report: WritesReport = { writes: writers.report(), process: watch.report() };
@@ -92,7 +93,7 @@ if (import.meta.main) {
       }
       case "send": {
         const startMs = performance.now();
-        writers = new Writers(node, request.writers);
+        writers = new Writers(put, request.writers);
         await node.addLearner({ peerId: 2, address: request.address });
         const resumptions = await untilSent(node);
         const forMs = Math.round(performance.now() - startMs);

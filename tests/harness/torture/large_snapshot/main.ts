@@ -12,7 +12,8 @@ import { integer, task } from "../../../../scripts/options.ts";
 import { exceededBounds } from "./bounds.ts";
 import { runLargeSnapshot } from "./run.ts";
 
-const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("torture large-snapshot")
+const { json, mib, sqlite, ...rest } = task("torture large-snapshot")
+  .option("--sqlite", "replicate a SqliteMachine instead of the key-value store")
   .option("--mib <n>", "snapshot size", integer(1, 1024 * 1024), 1024)
   .option("--value-bytes <n>", "value size", integer(1, 1024 * 1024), 16384)
   .option("--cuts <n>", "dropped connections", integer(0, 1000), 3)
@@ -26,7 +27,7 @@ const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = task("torture 
   )
   .option("--json", "print only a one-line report; check the follower's data but no bounds")
   .parse().opts();
-const options = { bytes: mib * 1024 * 1024, valueBytes, cuts, writers, beforeMs, loads };
+const options = { ...rest, machine: sqlite ? "sqlite" : "kv", bytes: mib * 1024 * 1024 };
 const report = await runLargeSnapshot({ ...options, log: (text) => console.error(text) });
 console.log(JSON.stringify(report, undefined, json ? undefined : 2));
 if (!json) {

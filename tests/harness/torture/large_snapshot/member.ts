@@ -7,9 +7,9 @@
 import { mkdirSync } from "node:fs";
 import { createHash } from "node:crypto";
 import process from "node:process";
+import { joinBytes } from "../../../../src/base/join_bytes.ts";
 import {
   encodeCommand,
-  type KvOutcome,
   KvStore,
   MEMBER,
   putRequest,
@@ -17,21 +17,31 @@ import {
 } from "../../../../src/kv/mod.ts";
 import { type Member, Node } from "../../../../src/node/mod.ts";
 import type { Logger } from "../../../../src/raft/mod.ts";
+import { SqliteMachine } from "../../../../src/sqlite/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";
 
 const encoder = new TextEncoder();
 const CLUSTER_ID = "snapshot-large";
 
+type Store = KvStore | SqliteMachine<Uint8Array>;
+
+/** Proposes one key-value pair. */
+export type Put = (key: string, value: Uint8Array) => Promise<unknown>;
+
 /** A running member. */
 export interface RunningMember {
   readonly node: Node;
-  readonly store: KvStore;
+  readonly store: Store;
+  /** Puts one pair. */
+  readonly put: Put;
   readonly transport: GrpcTransport;
 }
 
 /** Options for {@linkcode startMember}. */
 export interface MemberOptions {
+  /** State machine: `kv` or `sqlite`. */
+  readonly machine: string;
   readonly nodeId: number;
   readonly directory: string;
   readonly members: readonly Member[];
@@ -51,7 +61,9 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   mkdirSync(directory, { recursive: true });
   const identity = { clusterId: CLUSTER_ID, nodeId };
   const storage = await SqliteNodeStorage.open({ directory, identity });
-  const store = KvStore.open({ directory, cacheBytes: 4 * 1024 * 1024 });
+  const store = options.machine === "sqlite"
+    ? openTable(directory)
+    : KvStore.open({ directory, cacheBytes: 4 * 1024 * 1024 });
   const listen = options.listen ?? "127.0.0.1:0";
   const transport = new GrpcTransport({ ...identity, listen, insecure: true });
   const node = await Node.open({
@@ -63,7 +75,26 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     requestTimeoutMs: 60_000,
     logger,
   });
-  return { node, store, transport };
+  const put: Put = (key, value) =>
+    node.propose(
+      store instanceof KvStore
+        ? encodeCommand("put", putRequest({ key: encoder.encode(key), value }))
+        : joinBytes([Uint8Array.of(key.length), encoder.encode(key), value]),
+    );
+  return { node, store, put, transport };
+}
+
+/** Opens a table of pairs. A command is the length of the key (1 byte), the key and the value. */
+function openTable(directory: string): SqliteMachine<Uint8Array> {
+  return new SqliteMachine<Uint8Array>({
+    path: `${directory}/app.db`,
+    schema: "CREATE TABLE pairs (key BLOB PRIMARY KEY, value BLOB)",
+    commands: { encode: (bytes) => bytes, decode: (bytes) => bytes },
+    apply(db, bytes) {
+      const end = 1 + bytes[0];
+      db.run("REPLACE INTO pairs VALUES (?, ?)", bytes.subarray(1, end), bytes.subarray(end));
+    },
+  });
 }
 
 /** Returns a logger that writes info level and above to standard error. */
@@ -72,14 +103,16 @@ export function stderrLogger(prefix: string): Logger {
   return { debug() {}, info: log, warn: log, error: log };
 }
 
-/** Puts one pair. */
-export function put(node: Node, key: string, value: Uint8Array): Promise<unknown> {
-  const command = encodeCommand("put", putRequest({ key: encoder.encode(key), value }));
-  return node.propose<KvOutcome>(command);
+/** Returns the size of the database. */
+export function sizeOf(store: Store): { inUseBytes: number } {
+  if (store instanceof KvStore) return store.size();
+  const sql =
+    "SELECT page_count * page_size AS inUseBytes FROM pragma_page_count, pragma_page_size";
+  return store.db.get<{ inUseBytes: number }>(sql)!;
 }
 
 /** Writes incompressible values of `valueBytes` each, totalling `bytes`. */
-export async function fill(node: Node, bytes: number, valueBytes: number): Promise<void> {
+export async function fill(put: Put, bytes: number, valueBytes: number): Promise<void> {
   let next = 0;
   const count = Math.ceil(bytes / valueBytes);
   const writer = async (): Promise<void> => {
@@ -91,14 +124,15 @@ export async function fill(node: Node, bytes: number, valueBytes: number): Promi
         state = (Math.imul(state, 1_103_515_245) + 12_345) | 0;
         value[i] = state >>> 16;
       }
-      await put(node, `large/${String(at).padStart(9, "0")}`, value);
+      await put(`large/${String(at).padStart(9, "0")}`, value);
     }
   };
   await Promise.all(Array.from({ length: 32 }, writer));
 }
 
-/** The digest of all pairs whose key begins with `large/`. */
-export function digest(store: KvStore): string {
+/** The digest of the whole table, or of the pairs whose key begins with `large/`. */
+export function digest(store: Store): string {
+  if (store instanceof SqliteMachine) return store.digest();
   const hash = createHash("sha256");
   let key = encoder.encode("large/");
   for (;;) {

@@ -20,6 +20,8 @@ import { Partner } from "./partner.ts";
 
 /** Options for {@linkcode runLargeSnapshot}. */
 export interface LargeSnapshotOptions {
+  /** State machine: `kv` or `sqlite`. */
+  readonly machine: string;
   readonly bytes: number;
   readonly valueBytes: number;
   /** Number of times to drop the connection. */
@@ -209,7 +211,7 @@ class Run {
   }
 
   #start(program: string, ...args: string[]): Partner {
-    const partner = new Partner(program, ...args);
+    const partner = new Partner(program, this.#options.machine, ...args);
     this.#started.push(partner);
     return partner;
   }

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { Node } from "../../../../src/node/mod.ts";
-import { put } from "./member.ts";
+import type { Put } from "./member.ts";
 
 /** Latencies of writes, in milliseconds. */
 export interface Latencies {
@@ -16,14 +15,14 @@ export interface Latencies {
 
 /** Clients that write until stopped. */
 export class Writers {
-  readonly #node: Node;
+  readonly #put: Put;
   readonly #all: Promise<unknown>;
   #latencies: number[] = [];
   #over = false;
 
   /** Starts `count` clients. */
-  constructor(node: Node, count: number) {
-    this.#node = node;
+  constructor(put: Put, count: number) {
+    this.#put = put;
     this.#all = Promise.all(Array.from({ length: count }, (_, client) => this.#write(client)));
   }
 
@@ -46,7 +45,7 @@ export class Writers {
     const value = new Uint8Array(256).fill(client);
     while (!this.#over) {
       const start = performance.now();
-      await put(this.#node, `small/${client}`, value);
+      await this.#put(`small/${client}`, value);
       this.#latencies.push(performance.now() - start);
     }
   }
