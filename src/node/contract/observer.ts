@@ -33,7 +33,7 @@ export interface Observer {
   ): void;
   /** The replica's role changed. */
   roleChanged?(peer: ObservedPeer, role: Role, term: number): void;
-  /** One or more commands were committed and are about to be applied. */
+  /** Commands were committed and are about to be applied. Here, `timeMs` can still decrease. */
   committed?(peer: ObservedPeer, commands: readonly LogCommand[]): void;
   /** A batch has been applied to the state machine. */
   applied?(
