@@ -12,7 +12,7 @@ import { integer, task } from "../../../../scripts/options.ts";
 import { exceededBounds } from "./bounds.ts";
 import { runLargeSnapshot } from "./run.ts";
 
-const { json, mib, sqlite, ...rest } = task("torture large-snapshot")
+const flags = task("torture large-snapshot")
   .option("--sqlite", "replicate a SqliteMachine instead of the key-value store")
   .option("--mib <n>", "snapshot size", integer(1, 1024 * 1024), 1024)
   .option("--value-bytes <n>", "value size", integer(1, 1024 * 1024), 16384)
@@ -27,7 +27,9 @@ const { json, mib, sqlite, ...rest } = task("torture large-snapshot")
   )
   .option("--json", "print only a one-line report; check the follower's data but no bounds")
   .parse().opts();
-const options = { ...rest, machine: sqlite ? "sqlite" : "kv", bytes: mib * 1024 * 1024 };
+const { json, mib, valueBytes, cuts, writers, beforeMs, loads } = flags;
+const machine = flags.sqlite ? "sqlite" : "kv";
+const options = { machine, bytes: mib * 1024 * 1024, valueBytes, cuts, writers, beforeMs, loads };
 const report = await runLargeSnapshot({ ...options, log: (text) => console.error(text) });
 console.log(JSON.stringify(report, undefined, json ? undefined : 2));
 if (!json) {
