@@ -20,6 +20,7 @@ import {
 import { connect, type SqlValue } from "../../../src/base/sqlite.ts";
 import { StatementBatch } from "../../../src/storage/sqlite/writer/statement_batch.ts";
 import { BatchReader, RUN } from "../../../src/storage/sqlite/writer/log_writer_thread.ts";
+import { WorkerWriter } from "../../../src/storage/sqlite/writer/worker_writer.ts";
 import { excessPages, VacuumPlan } from "../../../src/storage/sqlite/tools/vacuum.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
@@ -247,11 +248,21 @@ test(
       const bundle: { SqliteNodeStorage: typeof SqliteNodeStorage } = await import(
         pathToFileURL(outfile).href
       );
-      const open = bundle.SqliteNodeStorage.open({
+      const storage = await bundle.SqliteNodeStorage.open({
         directory: join(root, "data"),
         identity,
         writer: "worker",
       });
-      await assert.rejects(open, { code: "STORAGE_IO" });
+      await storage.close();
+      assert.equal(storage.writer.mode, "worker");
     }),
+);
+
+test(
+  "WorkerWriter.start() rejects if the thread cannot open the database",
+  SLOW,
+  () =>
+    withDirectory((root) =>
+      assert.rejects(WorkerWriter.start(join(root, "missing/raft.db"), 2 ** 30), StorageError)
+    ),
 );
