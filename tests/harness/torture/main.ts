@@ -57,6 +57,7 @@ function describe(report: TortureReport): string {
     `${report.snapshotsToNew} to new members, ${report.snapshotsResumed} resumed after a kill`,
     `  at least ${report.readRoundsPipelined} pipelined ReadIndex rounds`,
     `  ${report.membersChanged} members changed`,
+    `  ${report.leaseRenewals} lease renewals, ${report.leaseExpiries} lease expiries`,
     `  longest unavailability ${report.longestSilenceMs.toFixed(0)} ms, longest recovery ` +
     `after the faults ${report.longestRecoveryMs.toFixed(0)} ms`,
     `  histories checked in ${report.checkMs.toFixed(0)} ms, ${report.checkSteps} steps`,
