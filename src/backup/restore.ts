@@ -4,10 +4,8 @@
  * @module
  */
 
-import { BackupError } from "../node/backup/errors.ts";
 import { openBackup } from "../node/backup/format.ts";
 import { seedStorage } from "../node/backup/seed.ts";
-import { INITIAL_INDEX } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { createDataDirectory } from "./staging.ts";
@@ -50,12 +48,6 @@ export async function restoreBackup(options: RestoreOptions): Promise<number> {
     throw new ConfigError(
       `cluster ID "${clusterId}" must differ from the ID in the backup, so that nodes of the ` +
         "two clusters cannot be confused",
-    );
-  }
-  if (backup.index <= INITIAL_INDEX) {
-    throw new BackupError(
-      "BACKUP",
-      `${file} was saved before its member had applied any entry: use another backup`,
     );
   }
   return await createDataDirectory(options.data, async (directory) => {

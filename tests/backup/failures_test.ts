@@ -5,12 +5,14 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { test } from "node:test";
 import {
   inspectSurvivor,
+  openBackup,
   recoverCluster,
   restoreBackup,
   saveBackup,
   verifyDataDirectory,
 } from "../../src/backup/mod.ts";
 import { PAGE_BYTES } from "../../src/base/sqlite.ts";
+import { backupChunks } from "../../src/node/backup/format.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { command, ListMachine } from "../node/support/machines.ts";
@@ -224,4 +226,22 @@ test("sqlite: verification detects a missing or corrupt database, and follows a 
     assert.deepEqual([verify().problems, verify().notes], [[], []]);
     flipByte(moved, readFileSync(moved).length - PAGE_BYTES);
     assert.match(verify().problems.join(), /^In .*moved\.db, /);
+  }));
+
+test("an empty backup is not saved, and a file that changes after verification is not read", () =>
+  withSite(async ({ path }) => {
+    const description = { clusterId: "a", regionId: 1, format: "custom", hasSessions: false };
+    const save = (index: number) =>
+      saveBackup({
+        async *backup() {
+          const state = new ListMachine().snapshot();
+          for await (const { bytes } of backupChunks({ ...description, index }, state)) yield bytes;
+        },
+      }, path("backup"));
+    await save(2);
+    await assert.rejects(save(0), /the backup is empty/);
+    const backup = await openBackup(path("backup"));
+    assert.equal(backup.index, 2);
+    await save(3);
+    await assert.rejects(Array.fromAsync(backup.state()), /changed while it was read/);
   }));

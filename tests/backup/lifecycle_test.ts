@@ -41,7 +41,9 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
 
           const [survivor, data] = [path(`old-${source}`), path("recovered")];
           await succeeds("storage", "verify", survivor);
-          assert.doesNotMatch((await flaredb("doctor", survivor)).text, /replace|state machine/);
+          const { text } = await flaredb("doctor", survivor);
+          assert.doesNotMatch(text, /^! .*(replace|state machine)/m);
+          assert.equal(text.includes("Only the log was verified"), kind === "custom");
           await succeeds("recover", survivor, "--data", data, "--yes");
           await succeeds("storage", "verify", data);
           const recovered = await start(application, "old", source, [1, 2], { data });

@@ -113,6 +113,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
+    await run("put", "a", "1", "--endpoints", old[0].client);
     const file = join(directory, "backup.db");
     const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
     assert.equal(saved.code, 0, saved.errors);
@@ -145,6 +146,7 @@ fullTest(
     const [member] = await freeMembers(1);
     const server = await start([member], 1, "old", join(directory, "node"));
     try {
+      await run("put", "a", "1", "--endpoints", member.client);
       const backups = join(directory, "backups");
       await mkdir(backups);
       const file = join(backups, "backup.db");

@@ -41,12 +41,18 @@ export function defineDoctor(command: Command, terminal: Terminal, setExitCode: 
     )
     .action(async (target, flags) => {
       const findings = existsSync(target)
-        ? diagnoseDirectory(await examineDirectory(resolve(target)))
+        ? diagnoseDirectory(await directory(target, terminal))
         : diagnoseCluster(await cluster(target, flags, terminal));
       for (const finding of findings) terminal.out(`! ${finding}\n`);
       if (findings.length === 0) terminal.out(`${target}: no problems found\n`);
       else setExitCode(EXIT_CODE.failed);
     });
+}
+
+async function directory(target: string, terminal: Terminal) {
+  const report = await examineDirectory(resolve(target));
+  for (const note of report.data.notes) terminal.out(`Note: ${note}\n`);
+  return report;
 }
 
 async function cluster(target: string, flags: CallFlags, terminal: Terminal) {

@@ -28,7 +28,9 @@ export interface DirectoryReport {
  *
  * @throws StorageError if the directory contains no node data.
  */
-export async function examineDirectory(directory: string): Promise<DirectoryReport> {
+export async function examineDirectory(
+  directory: string,
+): Promise<DirectoryReport & { readonly data: DataDirectoryReport }> {
   const data = verifyDataDirectory(directory);
   // Some file systems do not support statfs.
   const { free, total } = await readSpace(directory).catch(() => ({ free: 1, total: 1 }));

@@ -142,7 +142,13 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   const start = head.length + descriptionBytes;
   if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
   const { clusterId, index, regionId, format, hasSessions } = description;
-  const state = () => readRange(path, start, stateBytes);
+  if (index === 0) {
+    throw new BackupError(
+      "BACKUP",
+      "the backup is empty because its member had not caught up: save it again, or from another member",
+    );
+  }
+  const state = () => readState(path, { size, sha256 }, start, start + stateBytes);
   return { clusterId, index, regionId, format, hasSessions, sha256, state };
 }
 
@@ -161,15 +167,24 @@ async function verifyChecksum(path: string, handle: FileHandle, size: number): P
   return digest.toString("hex");
 }
 
-async function* readRange(
+/** Streams a byte range. Verifies the checksum again, in case a newer backup replaced the file. */
+async function* readState(
   path: string,
+  expected: { size: number; sha256: string },
   start: number,
-  length: number,
+  end: number,
 ): AsyncGenerator<Uint8Array> {
   const handle = await open(path, "r");
   try {
-    for (let at = 0; at < length; at += READ_BYTES) {
-      yield await readAt(path, handle, start + at, Math.min(READ_BYTES, length - at));
+    const hash = createHash("sha256").update(await readAt(path, handle, 0, start));
+    for (let at = start; at < end; at += READ_BYTES) {
+      const chunk = await readAt(path, handle, at, Math.min(READ_BYTES, end - at));
+      hash.update(chunk);
+      yield chunk;
+    }
+    hash.update(await readAt(path, handle, end, expected.size - SHA256_BYTES - end));
+    if (hash.digest("hex") !== expected.sha256) {
+      throw new BackupError("BACKUP", `Cannot read ${path}: the file changed while it was read`);
     }
   } finally {
     await handle.close();

@@ -79,6 +79,25 @@ test("bootstrap tolerates restarts and disk loss before it completes", async () 
   });
 });
 
+test("a node does not complete bootstrap with another state than it reported", async () => {
+  await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+    const start = (id: number, digest: string) => {
+      const stateMachine = Object.assign(new ListMachine(), { digest: () => digest });
+      return cluster.start(id, { regions: [{ members: cluster.members, stateMachine }] });
+    };
+    for (const id of [1, 2, 3]) await start(id, "empty");
+    await cluster.until("bootstrap", () => cluster.node(1).status().waitsFor === undefined);
+    await cluster.crash(1);
+    // Simulate a crash just before the final record was saved.
+    const disk = cluster.disk(1);
+    const record = { ...JSON.parse(disk.bootstrapRecord!), isBootstrapped: false };
+    disk.bootstrapRecord = JSON.stringify(record);
+    disk.regions.clear();
+    await assert.rejects(start(1, "seeded"), { code: "INITIAL_STATE_DIFFERS" });
+    await start(1, "empty");
+  });
+});
+
 test("a node rejects requests from another cluster with the same name", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const stranger = await cluster.stranger(9);
