@@ -24,7 +24,10 @@ const MODULES = {
   },
   storage: { imports: ["raft", "proto", "base", "wire"] },
   tls: { imports: ["raft", "base/error_message.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
-  grpc: { imports: ["raft", "proto", "base/churn_map.ts", "tls"], packages: ["@grpc/grpc-js"] },
+  grpc: {
+    imports: ["raft", "proto", "base/churn_map.ts", "base/memory.ts", "tls"],
+    packages: ["@grpc/grpc-js"],
+  },
   transport: {
     imports: [
       "raft",

@@ -17,46 +17,56 @@ const KEYS_PER_TXN = 125;
 const RANGE = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
 
 const HEAP_FLAG = "--max-old-space-size=256";
-const RUNTIME_FLAGS = process.versions.deno === undefined
+/** Bun has no heap limit, so there the member runs with its full budgets. */
+const HAS_HEAP_LIMIT = process.versions.bun === undefined;
+const RUNTIME_FLAGS = process.versions.deno !== undefined
+  ? ["run", "-A", `--v8-flags=${HEAP_FLAG}`]
+  : HAS_HEAP_LIMIT
   ? [HEAP_FLAG]
-  : ["run", "-A", `--v8-flags=${HEAP_FLAG}`];
+  : [];
 
-fullTest("a member with a 256 MiB heap serves a watched deletion of 300,000 keys", {
-  skip: process.versions.bun !== undefined && "Bun has no heap limit",
-}, () =>
-  withDirectory(async (directory) => {
-    const members = await allocateMembers(directory, 1);
-    const main = [...RUNTIME_FLAGS, join(PROJECT_ROOT, "src/cli/main.ts")];
-    const cluster = new ProcessCluster(members, (member) =>
-      new TestProcess(process.execPath, [...main, ...flaredbArguments("small", member, members)]));
-    const client = new EtcdClient({ endpoints: cluster.endpoints, deadlineMs: 300_000 });
-    try {
-      await cluster.leader();
-      const metrics = await (await fetch(`http://${members[0].client}/metrics`)).text();
-      assert.ok(Number(/limit_bytes\{budget="responses"\} (\d+)/.exec(metrics)![1]) <= 2 ** 24);
-      for (let first = 0; first < KEYS; first += KEYS_PER_TXN) {
-        const success = Array.from({ length: KEYS_PER_TXN }, (_, i) => ({
-          kind: "put" as const,
-          request: putRequest({ key: Buffer.from(`k${1e6 + first + i}`), value: Buffer.alloc(20) }),
-        }));
-        await client.txn({ compare: [], success, failure: [] });
+fullTest(
+  "a member with a 256 MiB heap serves a watched deletion of 300,000 keys",
+  () =>
+    withDirectory(async (directory) => {
+      const members = await allocateMembers(directory, 1);
+      const main = [...RUNTIME_FLAGS, join(PROJECT_ROOT, "src/cli/main.ts")];
+      const cluster = new ProcessCluster(members, (member) =>
+        new TestProcess(process.execPath, [
+          ...main,
+          ...flaredbArguments("small", member, members),
+        ]));
+      const client = new EtcdClient({ endpoints: cluster.endpoints, deadlineMs: 300_000 });
+      try {
+        await cluster.leader();
+        const metrics = await (await fetch(`http://${members[0].client}/metrics`)).text();
+        const budget = Number(/limit_bytes\{budget="responses"\} (\d+)/.exec(metrics)![1]);
+        if (HAS_HEAP_LIMIT) assert.ok(budget <= 2 ** 24);
+        for (let first = 0; first < KEYS; first += KEYS_PER_TXN) {
+          const success = Array.from({ length: KEYS_PER_TXN }, (_, i) => ({
+            kind: "put" as const,
+            request: putRequest({
+              key: Buffer.from(`k${1e6 + first + i}`),
+              value: Buffer.alloc(20),
+            }),
+          }));
+          await client.txn({ compare: [], success, failure: [] });
+        }
+        assert.equal((await client.range(rangeRequest(RANGE))).kvs.length, KEYS);
+        const watch = client.watch("k", { prefix: true, prevKv: true });
+        await watch.created;
+        // On a slow machine the call times out, but the deletion is still applied.
+        await client.delete("k", { prefix: true }).catch(() => cluster.checkRunning());
+        let count = 0;
+        for await (const { kv, prevKv } of watch) {
+          assert.equal(`${Buffer.from(kv.key)} ${prevKv?.value.length}`, `k${1e6 + count} 20`);
+          if (++count === KEYS) break;
+        }
+        assert.equal(count, KEYS);
+        cluster.checkRunning();
+      } finally {
+        client.close();
+        await cluster.killAll();
       }
-      assert.equal((await client.range(rangeRequest(RANGE))).kvs.length, KEYS);
-      const watch = client.watch("k", { prefix: true, prevKv: true });
-      await watch.created;
-      // On a slow machine the call times out, but the deletion is still applied.
-      await client.delete("k", { prefix: true }).catch(() =>
-        cluster.checkRunning()
-      );
-      let count = 0;
-      for await (const { kv, prevKv } of watch) {
-        assert.equal(`${Buffer.from(kv.key)} ${prevKv?.value.length}`, `k${1e6 + count} 20`);
-        if (++count === KEYS) break;
-      }
-      assert.equal(count, KEYS);
-      cluster.checkRunning();
-    } finally {
-      client.close();
-      await cluster.killAll();
-    }
-  }));
+    }),
+);

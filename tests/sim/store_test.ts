@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { missedEvents } from "../harness/sim/report.ts";
 import { runStoreSeeds } from "../harness/sim/store/seeds.ts";
 import { simulateStore } from "../harness/sim/store/simulate_store.ts";
-import { STORE_EVENTS } from "../harness/sim/store/store_world.ts";
+import { STORE_EVENTS } from "../harness/sim/store/store_events.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 const SEEDS = 80;

@@ -7,7 +7,7 @@
 import { type Command, Option, type OptionValues } from "commander";
 import { integer, list, task } from "../../../scripts/options.ts";
 import { RARE_EVENTS, type SimulationOptions } from "../../../src/sim/mod.ts";
-import { STORE_EVENTS } from "./store/store_world.ts";
+import { STORE_EVENTS } from "./store/store_events.ts";
 import { parseWorld } from "./world_settings.ts";
 
 /** A parsed command line. */

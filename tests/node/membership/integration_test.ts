@@ -8,7 +8,6 @@ import { test } from "node:test";
 import {
   digest,
   fill,
-  put,
   type RunningMember,
   startMember,
 } from "../../harness/torture/large_snapshot/member.ts";
@@ -34,6 +33,7 @@ class RealCluster {
 
   async start(peerId: number, joins = false): Promise<void> {
     const member = await startMember({
+      machine: "kv",
       nodeId: peerId,
       directory: join(this.#directory, `${peerId}`),
       members: [1, 2, 3].map((id) => this.member(id)),
@@ -85,7 +85,7 @@ test(
     try {
       for (const peerId of [1, 2, 3]) await cluster.start(peerId);
       let leader = await cluster.leader();
-      await fill(leader.node, 2 * 1024 * 1024, 8 * 1024);
+      await fill(leader.put, 2 * 1024 * 1024, 8 * 1024);
 
       const options = { deadlineMs: DEADLINE_MS };
       await leader.node.addLearner(cluster.member(4), options);
@@ -106,14 +106,14 @@ test(
       await cluster.start(5, true);
       await leader.node.replace(replaced, cluster.member(5), options);
       await cluster.stop(replaced);
-      await fill(leader.node, 64 * 1024, 1024);
+      await fill(leader.put, 64 * 1024, 1024);
       await cluster.equal();
 
       const kept = [...cluster.running.keys()];
       for (const peerId of kept) await cluster.stop(peerId);
       for (const peerId of kept) await cluster.start(peerId, peerId > 3);
       leader = await cluster.leader();
-      await put(leader.node, "large/after", Uint8Array.of(1));
+      await leader.put("large/after", Uint8Array.of(1));
       await cluster.equal();
       const expected = kept.sort((a, b) => a - b).join(" ");
       for (const { node } of cluster.running.values()) assert.equal(ids(node.members()), expected);

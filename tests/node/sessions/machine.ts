@@ -67,7 +67,9 @@ export class SessionListMachine implements DurableStateMachine<number> {
   async *snapshot(): AsyncIterable<Uint8Array> {
     const { lastApplied, applied, sessionRows } = this.state;
     const rows = [...sessionRows!].map(([key, value]) => [key, [...value]]);
-    yield await Promise.resolve(encoder.encode(JSON.stringify({ lastApplied, applied, rows })));
+    // Without sessions the snapshot equals a `ListMachine`'s, so both can bootstrap one cluster.
+    const state = { lastApplied, applied, ...(rows.length > 0 && { rows }) };
+    yield await Promise.resolve(encoder.encode(JSON.stringify(state)));
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>, lastApplied: number): Promise<void> {
@@ -76,7 +78,7 @@ export class SessionListMachine implements DurableStateMachine<number> {
     const saved = JSON.parse(Buffer.concat(parts).toString());
     this.state.applied.splice(0, this.state.applied.length, ...saved.applied);
     this.state.sessionRows = new Map(
-      saved.rows.map(([key, value]: [string, number[]]) => [key, Uint8Array.from(value)]),
+      (saved.rows ?? []).map(([key, value]: [string, number[]]) => [key, Uint8Array.from(value)]),
     );
     this.state.lastApplied = lastApplied;
   }

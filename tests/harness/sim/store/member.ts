@@ -21,9 +21,12 @@ import type { Network } from "../../../../src/sim/cluster/network.ts";
 import { inspectRead } from "../../../../src/sim/checks/effect_checks.ts";
 import type { Replica } from "../../../../src/sim/cluster/replica.ts";
 import { unmarkCommand } from "../../../../src/sim/cluster/replicated_state.ts";
+import type { RandomStream } from "../../../../src/sim/world/random.ts";
+import type { World } from "../../../../src/sim/world/world.ts";
 import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
-import type { StoreWorld } from "./store_world.ts";
+import type { StoreEvent } from "./store_events.ts";
+import type { StoreOracle } from "./store_oracle.ts";
 
 /** Default request timeout, in milliseconds. */
 const DEADLINE_MS = 5_000;
@@ -46,7 +49,14 @@ export interface MemberDependencies {
   readonly store: KvStore;
   readonly clock: MemberClock;
   readonly network: Network;
-  readonly world: StoreWorld;
+  readonly world: {
+    readonly world: World;
+    readonly random: RandomStream;
+    readonly oracle: StoreOracle;
+    readonly members: ReadonlyMap<number, Member>;
+    count(event: StoreEvent): void;
+    attempt(action: () => void): void;
+  };
 }
 
 /** A simulated etcd server process. */

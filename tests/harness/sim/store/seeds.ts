@@ -6,7 +6,7 @@
 
 import { addSummary, emptySummary, type Summary } from "../seeds.ts";
 import { simulateStore, type StoreRunOptions, type StoreRunResult } from "./simulate_store.ts";
-import { STORE_EVENTS } from "./store_world.ts";
+import { STORE_EVENTS } from "./store_events.ts";
 
 /** Returns the shell command that reproduces a run. */
 function commandOf(seed: number): string {

@@ -27,7 +27,8 @@ import { StoreCluster } from "./store_cluster.ts";
 import { StoreMachine } from "./store_machine.ts";
 import { StoreOracle } from "./store_oracle.ts";
 import { StoreWatcher } from "./store_watcher.ts";
-import { type StoreCounts, StoreWorld } from "./store_world.ts";
+import type { StoreCounts } from "./store_events.ts";
+import { StoreWorld } from "./store_world.ts";
 
 /** Options for {@link simulateStore}. */
 export interface StoreRunOptions {
