@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";

@@ -49,7 +49,7 @@ class RealCluster {
   }
 
   /** Waits until all running nodes agree on a leader. */
-  async leader(): Promise<{ id: number; node: RunningMember["node"] }> {
+  async leader(): Promise<RunningMember & { id: number }> {
     let id = 0;
     await until("a leader", () => {
       const seen = [...this.running.values()].map(({ node }) => node.status().leaderNodeId);
@@ -57,7 +57,7 @@ class RealCluster {
       return this.running.has(id) && seen.every((leaderId) => leaderId === id) &&
         this.running.get(id)!.node.status().role === "leader";
     });
-    return { id, node: this.running.get(id)!.node };
+    return { id, ...this.running.get(id)! };
   }
 
   async equal(): Promise<void> {
