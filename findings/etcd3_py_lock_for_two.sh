@@ -65,7 +65,7 @@ try:
 finally:
     etcd.kill()
     etcd.wait()
-print(f"while the first holds the lock: {before}; after its release hold it: {sorted(holders[1:])}")
+print(f"lock holders before the release: {before}; after the release: {sorted(holders[1:])}")
 sys.exit(0 if before == 1 and len(holders) == 3 else 1)
 END
 python/bin/python -W ignore run.py 2> /dev/null

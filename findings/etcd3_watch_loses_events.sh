@@ -65,7 +65,7 @@ const last = new Promise((resolve) =>
 await new Promise((resolve) => watcher.on("disconnected", () => watcher.once("connected", resolve)));
 await writer.put("key/last").value("");
 await last;
-console.log(`1501 keys were written, the watch told of ${seen.size}`);
+console.log(`1501 keys were written, the watch delivered ${seen.size}`);
 process.exit(seen.size === 1001 ? 0 : 1);
 END
 node run.mjs

@@ -93,7 +93,7 @@ func main() {
 		server = next
 		seen += ", " + call()
 	}
-	fmt.Println("at first, after an outage, after one with a compaction:", seen)
+	fmt.Println("initially, after an outage, after an outage with a compaction:", seen)
 	if seen != "OK, OK, DeadlineExceeded" {
 		os.Exit(1)
 	}

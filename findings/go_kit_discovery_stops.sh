@@ -62,7 +62,7 @@ func main() {
 	etcdv3.NewRegistrar(client, etcdv3.Service{Key: "/shop/1", Value: "10.0.0.9:80"}, logger).Register()
 	must(other.Put(ctx, "/billing/2", "10.0.0.2:80"))
 	after := hears(2)
-	fmt.Printf("hears of the first: %t, of the second: %t; uses %v\n", before, after, instances)
+	fmt.Printf("first instance discovered: %t, second: %t; instances: %v\n", before, after, instances)
 	if !before || after {
 		os.Exit(1)
 	}

@@ -82,7 +82,7 @@ func main() {
 	time.Sleep(time.Second) // so that the client notices the outage
 	connect()
 	outage := service(3)
-	fmt.Println("changed in calm:", calm)
+	fmt.Println("changed without an outage:", calm)
 	fmt.Println("changed during an outage:", outage)
 	if calm != "{2} <nil> [10.0.0.2:80]" || outage != "{0} empty config value []" {
 		os.Exit(1)

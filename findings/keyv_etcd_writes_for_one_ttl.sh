@@ -30,7 +30,7 @@ cache.on("error", (error) => errors.push(error.message));
 const first = await cache.set("page", "one");
 while (await etcd.get("keyv:page")) await new Promise((resolve) => setTimeout(resolve, 100));
 const later = await cache.set("page", "two");
-console.log(`written at first: ${first}, after the time to live: ${later}`, errors);
+console.log(`first write succeeded: ${first}, write after the TTL: ${later}`, errors);
 process.exit(first && !later && errors[0].includes("requested lease not found") ? 0 : 1);
 END
 ./etcd --data-dir data --log-level fatal --listen-peer-urls http://127.0.0.1:23792 \

@@ -320,7 +320,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   #query(sql: string, args: readonly SqlArgument[]): unknown[] {
     const { executor, reads } = this.#live;
     if (executor.isActive) {
-      throw new SqlError("machine.db does not see the current batch: use the db passed to apply");
+      throw new SqlError("machine.db cannot be used during apply: use the db passed to apply");
     }
     try {
       return reads.get(sql).all(args);

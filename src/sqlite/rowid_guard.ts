@@ -11,7 +11,7 @@ import { quote } from "./queries.ts";
 import { parseScript } from "./statements.ts";
 
 const ROWID_MAX = 2n ** 63n - 1n;
-/** Bound on explicit AUTOINCREMENT keys. It leaves room, because ignored rows use up keys too. */
+/** Bound on explicit AUTOINCREMENT keys. It leaves headroom, as ignored rows also consume keys. */
 const SEQUENCE_BOUND = ROWID_MAX - 2n ** 48n;
 const MESSAGE =
   "the rowid is too close to 2^63, which makes later rowids random: use a smaller one";

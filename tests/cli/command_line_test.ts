@@ -162,7 +162,7 @@ test("an unreachable endpoint results in exit code 3 and a hint", async () => {
 
 test("load aborts and reports the failed record when no endpoint is reachable", async () => {
   const [port] = await reservePorts(1);
-  const options = ["--endpoints", `127.0.0.1:${port}`, "--patience-ms", "200", "--json"];
+  const options = ["--endpoints", `127.0.0.1:${port}`, "--stall-timeout-ms", "200", "--json"];
   const { code, errors } = await run(["load", "-", ...options], "a\t1\n");
   assert.equal(code, EXIT_CODE.failed);
   assert.match(errors, /line 1 failed: cannot connect/);

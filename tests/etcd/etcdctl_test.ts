@@ -159,7 +159,7 @@ test(
   { skip },
   () =>
     withServer(async (served) => {
-      // The server of this test cannot change its members.
+      // The test server does not support membership changes.
       const removal = await etcdctl(served, "member", "remove", "1234");
       assert.notEqual(removal.code, 0);
       assert.match(removal.err, /Unimplemented.*flaredb does not implement/);

@@ -41,13 +41,13 @@ test("the server enforces connectionsMax and frees the slot of a closed connecti
     }
   }, { limits: { connectionsMax: 2 } }));
 
-test("calls beyond the announced stream limit of a connection wait", () =>
+test("calls are queued when a connection reaches its HTTP/2 stream limit", () =>
   withServer(async ({ address, node }) => {
     const waiting: (() => void)[] = [];
     node.read = () => new Promise((resolve) => waiting.push(() => resolve()));
     const client = new EtcdClient({ endpoints: [address], deadlineMs: 20_000 });
     try {
-      // The first call makes the connection, on which the server announces its limit.
+      // The first call opens the connection and receives the server's stream limit.
       const first = client.get("a");
       await until("the first call", () => waiting.length === 1);
       const others = ["b", "c"].map((key) => client.get(key));
@@ -97,7 +97,7 @@ test("requestBytesMax is an inclusive limit", () => {
   }, { requestBytesMax });
 });
 
-test("limits of a server must be positive integers", () => {
+test("server limits must be positive integers", () => {
   for (const value of [0, -1, 1.5, Number.NaN, 2 ** 53]) {
     for (const name of ["requestBytesMax", "txnOperationsMax"]) {
       const options = { listen: "127.0.0.1:0", [name]: value } as unknown as EtcdServerOptions;
@@ -140,7 +140,7 @@ test("a read-only transaction uses a read barrier instead of the log", () =>
     assert.deepEqual([store.lastApplied(), node.reads], [applied, barriers + 1]);
   }));
 
-test("a multi-chunk response arrives intact beside a concurrent write", () =>
+test("a multi-chunk response arrives intact during a concurrent write", () =>
   withServer(async ({ client, store }) => {
     const value = (i: number) => new Uint8Array(1_000_000).fill(i);
     for (let i = 0; i < 5; i++) await client.put(`key-${i}`, value(i));

@@ -229,7 +229,7 @@ test("a stalled client is disconnected when another needs its memory", () => {
   }, { logger, limits: { responsesBytesMax: 64 * 1024, stallTimeoutMs: 100 } });
 });
 
-test("a member without memory for short responses is alive but not ready", () =>
+test("a member with an exhausted response budget is live but not ready", () =>
   withFixture(async (f) => {
     await f.fill(1, 500_000);
     const request = pb.RangeRequest.encode({ key: Buffer.from("k10000") });

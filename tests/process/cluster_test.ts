@@ -163,7 +163,7 @@ fullTest(
 
       killPid(again.pid);
       for (const { pid } of living) killPid(pid);
-      assert.equal(await dev.process.exitCode(), 1, "dev ends when all its nodes are dead");
+      assert.equal(await dev.process.exitCode(), 1, "dev exits when all its nodes have exited");
 
       const restarted = await sandbox.dev(["--data", data]);
       await assertHolds(restarted.nodes, records);

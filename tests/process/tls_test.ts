@@ -124,7 +124,7 @@ fullTest(
 
       const [first] = cluster.endpoints;
       const get = ["get", "before", "--endpoints"];
-      const patient = ["--timeout-ms", "30000"];
+      const longTimeout = ["--timeout-ms", "30000"];
       const soon = ["--timeout-ms", "2000"];
       const cacert = ["--cacert", certificateFile(sandbox, "ca.pem")];
       const unknown = await run(...get, first, ...cacert, ...soon);
@@ -132,7 +132,7 @@ fullTest(
       const plaintext = await run(...get, first, ...soon);
       assert.equal(plaintext.code, 3, plaintext.stderr);
       for (const client of cluster.endpoints) {
-        const known = await run(...get, client, ...clientFlags(sandbox), ...patient);
+        const known = await run(...get, client, ...clientFlags(sandbox), ...longTimeout);
         assert.deepEqual([known.code, known.stdout], [0, "before\n1\n"], known.stderr);
       }
       await put(sandbox, cluster, "after");

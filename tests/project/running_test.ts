@@ -66,8 +66,8 @@ fullTest("the documented commands start a three-node TLS cluster and write to it
       for (const node of nodes) assert.ok(node.isRunning, node.transcript());
       return nodes.every(({ standardError }) => standardError.includes("serving clients"));
     });
-    const patience = ["--timeout-ms", "30000"];
-    assert.match(await run(1, [...put!, ...patience]), /^OK, revision 2$/m);
+    const longTimeout = ["--timeout-ms", "30000"];
+    assert.match(await run(1, [...put!, ...longTimeout]), /^OK, revision 2$/m);
     for (const node of nodes) node.kill("SIGTERM");
     for (const node of nodes) assert.equal(await node.exitCode(), 0, node.transcript());
   }));

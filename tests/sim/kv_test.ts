@@ -106,7 +106,7 @@ test("a transaction that reads a compacted revision changes nothing", () => {
   assert.deepEqual(store.do(read(1)).results, [[]]);
 });
 
-test("every field can be compared, and the value of an absent key equals nothing", () => {
+test("comparisons support every target, and value comparisons fail on an absent key", () => {
   const store = new Store();
   store.do(put(0, 9));
   store.do(put(0, 10));

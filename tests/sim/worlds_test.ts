@@ -72,7 +72,7 @@ test("commands retried through sessions take effect once", async () => {
 
 test("a voter that restarts with an empty disk does not participate and is replaced", async () => {
   const environment = {};
-  const weights = { "forget": 2, "forget-voter": 2, "crash": 1, "crash-leader": 1 };
+  const weights = { "restart-wiped": 2, "wipe-voter": 2, "crash": 1, "crash-leader": 1 };
   const { broken, count } = await runs(environment, { weights, intervalUs: 30_000 });
   assert.deepEqual([...broken], []);
   assert.ok(count("restarts with an empty disk") > SEEDS / 2);

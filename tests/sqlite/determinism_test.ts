@@ -287,7 +287,7 @@ test(
     replica.restart({ compatibleBuilds: [other] });
     await replica.migrate();
     replica.restart();
-    assert.equal(replica.run(foreign), 1, "one odd proposer does not stop the other members");
+    assert.equal(replica.run(foreign), 1, "a mismatched proposer does not stop the other members");
   }),
 );
 

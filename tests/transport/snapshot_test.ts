@@ -29,7 +29,7 @@ class RecordingSink implements SnapshotSink {
   #writing = false;
 
   async write(bytes: Uint8Array): Promise<void> {
-    assert.ok(!this.#writing && this.ended === undefined, "calls of a sink do not overlap");
+    assert.ok(!this.#writing && this.ended === undefined, "sink calls do not overlap");
     this.#writing = true;
     await this.gate;
     this.#writing = false;
@@ -354,7 +354,7 @@ test("the sender fills the window without waiting for acknowledgements", async (
     proxy.forward.onBytes = () => {
       if ((recorder.offers[0]?.sink.bytes ?? 0) > 0) proxy.backward.hold();
     };
-    await until("the silence", () => proxy.backward.isHeld);
+    await until("the blocked responses", () => proxy.backward.isHeld);
     // The default HTTP/2 window would stop the sender at 64 KiB.
     const inFlight = (): number => proxy.forward.bytes - transfer.progress().storedBytes;
     await until("most of the flow-control window to be sent", () => inFlight() > 512 * KIB);

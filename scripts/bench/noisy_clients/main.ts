@@ -29,7 +29,7 @@ import {
 import { BULK_PREFIX, enableAuth, fill, ROOT } from "./setup.ts";
 
 const CALM_SECONDS_MAX = 30;
-const PATIENT = { deadlineMs: 60_000 };
+const LONG_DEADLINE = { deadlineMs: 60_000 };
 
 interface RunOptions {
   readonly seconds: number;
@@ -39,7 +39,7 @@ interface RunOptions {
 }
 
 async function highestTerm(clients: readonly EtcdClient[]): Promise<number> {
-  const statuses = await Promise.all(clients.map((client) => client.status(PATIENT)));
+  const statuses = await Promise.all(clients.map((client) => client.status(LONG_DEADLINE)));
   return Math.max(...statuses.map(({ raftTerm }) => raftTerm));
 }
 
@@ -52,14 +52,14 @@ async function measure({ endpoints, members }: Cluster, options: RunOptions): Pr
     await fill(client, "key-", keys, 2_048);
     if (names.includes("deletions")) await fill(client, BULK_PREFIX, bulkKeys);
     await enableAuth(client);
-  }, PATIENT);
+  }, LONG_DEADLINE);
   const clients = endpoints.map((endpoint) =>
     new EtcdClient({ endpoints: [endpoint], credentials: ROOT })
   );
   let noise: ReturnType<typeof startNoise> | undefined;
   try {
     // Wait until every member has applied the preload.
-    await Promise.all(clients.map((client) => client.get("key-0", PATIENT)));
+    await Promise.all(clients.map((client) => client.get("key-0", LONG_DEADLINE)));
     const firstTerm = await highestTerm(clients);
     const releases = await Promise.all(clients.map((client, at) => holdLock(client, `lock-${at}`)));
     const calm = await observe(clients, Math.min(seconds, CALM_SECONDS_MAX));

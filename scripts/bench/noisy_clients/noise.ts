@@ -53,7 +53,7 @@ export interface NoiseContext {
   readonly hold: () => Promise<unknown>;
 }
 
-/** Runs one iteration of a noisy client. */
+/** One iteration of a noisy client's request loop. */
 type Noise = (context: NoiseContext) => Promise<void>;
 
 const reading = (): TxnOperation => ({ kind: "range", request: rangeRequest(preloaded) });
@@ -172,7 +172,7 @@ function deleteAndRefill({ client, endpoint, bulkKeys, record }: NoiseContext): 
 /** Configuration of the child process. */
 export interface NoiseOptions {
   readonly endpoints: readonly string[];
-  /** Keys of `NOISES`. */
+  /** Names of the noisy clients to run. */
   readonly names: readonly string[];
   readonly bulkKeys: number;
 }

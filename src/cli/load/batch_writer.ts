@@ -15,7 +15,7 @@ export interface BatchWriterOptions {
   /** Maximum number of concurrent writes; at least 1. */
   readonly inFlight: number;
   /** Aborts the load if no write is acknowledged for this long. */
-  readonly patienceMs: number;
+  readonly stallTimeoutMs: number;
   /** Cancels the load. */
   readonly signal: AbortSignal;
   /** Attempts one write. `attempt` starts at 0 and can be used to rotate endpoints. */
@@ -151,7 +151,7 @@ class BatchWriter {
       return true;
     }
     const waitedMs = this.options.now() - this.lastAcknowledgedMs;
-    if (waitedMs < this.options.patienceMs) return false;
+    if (waitedMs < this.options.stallTimeoutMs) return false;
     this.stop(
       `no write was acknowledged for ${Math.round(waitedMs / 1000)} s: ` +
         `${this.options.describe(error)}`,

@@ -32,7 +32,7 @@ import type { Terminal } from "../common/terminal.ts";
 
 const IN_FLIGHT_DEFAULT = 64;
 const IN_FLIGHT_MAX = 4096;
-const PATIENCE_MS_DEFAULT = 60_000;
+const STALL_TIMEOUT_MS_DEFAULT = 60_000;
 const ATTEMPT_MS = 10_000;
 const SESSION_END_MS_MAX = 1_000;
 const TERMINAL_INTERVAL_MS = 100;
@@ -63,10 +63,10 @@ export function defineLoad(command: Command, terminal: Terminal, setExitCode: Se
       IN_FLIGHT_DEFAULT,
     )
     .option(
-      "--patience-ms <ms>",
+      "--stall-timeout-ms <ms>",
       "abort if no write is acknowledged for this long",
       integer(1, 86_400_000),
-      PATIENCE_MS_DEFAULT,
+      STALL_TIMEOUT_MS_DEFAULT,
     )
     .option("--acknowledged <file>", "append each acknowledged record to this JSON Lines file")
     .option("--json", "print the summary to stdout as one line of JSON")
@@ -84,13 +84,13 @@ export function defineLoad(command: Command, terminal: Terminal, setExitCode: Se
 interface LoadFlags extends ConnectionFlags, OutputFlags {
   readonly format?: LoadFormat;
   readonly inFlight: number;
-  readonly patienceMs: number;
+  readonly stallTimeoutMs: number;
   readonly acknowledged?: string;
 }
 
 async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Promise<number> {
-  const { format = detectFormat(file), inFlight, patienceMs } = flags;
-  const deadlineMs = Math.min(ATTEMPT_MS, patienceMs);
+  const { format = detectFormat(file), inFlight, stallTimeoutMs } = flags;
+  const deadlineMs = Math.min(ATTEMPT_MS, stallTimeoutMs);
   const input = openInput(file, terminal);
   const acknowledgedFile = openAcknowledged(flags.acknowledged);
   const session = new EtcdSession();
@@ -104,7 +104,7 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
   try {
     await writeRecords(readRecords(input.bytes, format), state, {
       inFlight,
-      patienceMs,
+      stallTimeoutMs,
       signal: terminal.signal,
       put: async (record, attempt) => {
         const { key, value, line } = record;

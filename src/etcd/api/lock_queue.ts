@@ -31,7 +31,7 @@ import type { RangeResponse, ResponseHeader, TxnResponse } from "./messages.ts";
 export interface KeyChange {
   /** Kind of change. */
   readonly type: "put" | "delete";
-  /** The written pair. For a deletion only `key` and `modRevision` are set. */
+  /** The new key-value pair. For a deletion, only `key` and `modRevision` are set. */
   readonly kv: KeyValue;
 }
 

@@ -63,9 +63,9 @@ function encode(kv: KeyValue, prevKv: KeyValue | undefined): Uint8Array {
 export interface WatchEvent {
   /** Kind of change. */
   readonly type: "put" | "delete";
-  /** The written pair. For a deletion only `key` and `modRevision` are set. */
+  /** The new key-value pair. For a deletion, only `key` and `modRevision` are set. */
   readonly kv: KeyValue;
-  /** The previous pair, if it was requested, existed and is not compacted. */
+  /** The previous key-value pair, if requested and not compacted. Absent for a new key. */
   readonly prevKv: KeyValue | undefined;
 }
 

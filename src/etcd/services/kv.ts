@@ -102,7 +102,7 @@ export class EtcdHandlers extends MemberHandlers {
   }
 
   /**
-   * Whether a range can be served without a read barrier. If so, tells the store to expect reads.
+   * Whether a range can skip the read barrier. If so, reports the serializable read to the store.
    */
   isLocal({ serializable, revision }: RangeRequest): boolean {
     const { store } = this.#options;
@@ -235,8 +235,8 @@ export class EtcdHandlers extends MemberHandlers {
 
   /**
    * Checks a write's size and permissions, before the quota and the proposal. Permissions are
-   * checked again at apply time. Returns undefined if the write may proceed at once. A denial may
-   * stem from stale local state, so it is final only after a read barrier.
+   * checked again at apply time. Returns undefined if the write may proceed immediately. A denial
+   * may stem from stale local state, so it is final only after a read barrier.
    */
   authorize(
     command: Uint8Array,

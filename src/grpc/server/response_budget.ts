@@ -2,8 +2,8 @@
  * Memory accounting for responses that clients have not read yet.
  *
  * Responses are built only while the budget has capacity. Once it is exhausted, connections without
- * a backlog still get short responses from a reserve, and stalled connections are closed to make
- * room for the rest. So a client that does not read cannot block the others.
+ * a backlog still get short responses from a reserve, and stalled connections are closed to free
+ * memory. A client that does not read therefore cannot block the others.
  *
  * @module
  */

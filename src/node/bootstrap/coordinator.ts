@@ -137,7 +137,7 @@ export class BootstrapCoordinator {
     if (directory !== undefined) this.#local = { machine: describeMachine(regions, directory) };
     if (record?.isBootstrapped) return [];
     if (record?.origin) {
-      // The origin already identifies the state.
+      // A restored node needs no hash: the backup's identity determines its initial state.
       checkRestored(regions, storage, record.machine?.format);
       return [];
     }
@@ -193,7 +193,7 @@ export class BootstrapCoordinator {
   async respond(fromNodeId: number, request: BootstrapReport): Promise<Uint8Array> {
     const bootstrap = this.#bootstrap!;
     bootstrap.handleRequest(fromNodeId, request);
-    // The response must not contradict a record that is being saved.
+    // Wait for a pending save, so that the response reports only durable bootstrap state.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#stopped) throw new StoppedError(false);
     const response = encodeBootstrapResponse(bootstrap.report);

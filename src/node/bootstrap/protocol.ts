@@ -87,7 +87,7 @@ export interface BootstrapOptions {
 export type BootstrapStep =
   /** Persist the record, then call `saved`. Delay incoming requests until then. */
   | { readonly type: "save"; readonly record: BootstrapRecord }
-  /** The node must not run. */
+  /** Bootstrap failed; the node must stop. */
   | { readonly type: "reject"; readonly error: BootstrapError }
   /** Wait for other nodes. `reason` is for logs and status. */
   | { readonly type: "wait"; readonly reason: string }

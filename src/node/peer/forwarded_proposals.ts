@@ -25,7 +25,7 @@ class SequenceWindow {
   readonly #bits = new Uint32Array(WINDOW_BITS / 32);
   #highest = 0;
 
-  /** Whether `sequence` is seen for the first time. */
+  /** Records a proposal's sequence number. Returns false if it is a duplicate or too old. */
   accept(sequence: number): boolean {
     if (sequence > this.#highest) {
       this.#advanceTo(sequence);

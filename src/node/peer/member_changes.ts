@@ -274,7 +274,7 @@ function encode(
     case "add-learner":
       return { type: "add-learner", peerId: change.member.peerId, context };
     case "update": {
-      // Re-adding a member in its current role changes only the addresses in the context.
+      // An address update is a no-op conf change: it re-adds the member in its current role.
       const { peerId } = change.member;
       return { type: learners.includes(peerId) ? "add-learner" : "add-node", peerId, context };
     }

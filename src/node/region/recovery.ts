@@ -110,7 +110,7 @@ export async function finishInstallation(
   }
   if (stored.metadata.term !== storage.term(index)) return;
   logger.info(
-    `region ${storage.regionId}: resuming the installation of the snapshot of index ${index}`,
+    `region ${storage.regionId}: resuming the installation of the snapshot at index ${index}`,
   );
   try {
     await stateMachine.restore(stored.read(), index);

@@ -59,7 +59,7 @@ const LOG_TICKS = 50;
 const RETRY_TICKS_MAX = 64;
 
 /**
- * Pessimistic install rate, used to delay the success report. The recipient responds by itself when
+ * Pessimistic install rate, used to delay the success report. The recipient itself responds when
  * done. An early report would make the leader probe it after every heartbeat with megabytes of
  * entries that it can only buffer.
  */

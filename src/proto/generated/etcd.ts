@@ -423,7 +423,7 @@ export interface LeaseReport {
   readonly remaining: number;
   /** Index of the last log entry that grants or ends the lease, if the leader has not applied it. The TTLs are then void, but a renewal holds for the lease that exists after that entry, if any. */
   readonly pendingIndex: number;
-  /** Set if the renewal was not made because the leader has proposed the expiry. The sender retries. */
+  /** Set if the leader skipped the renewal because the lease's expiry is pending. The sender retries. */
   readonly isExpiring: boolean;
 }
 /** @ignore */

@@ -169,7 +169,7 @@ function checkChangesApplied(replica: Replica, end: number, action: string): voi
   for (let index = peer!.lastApplied + 1; index < end; index++) {
     const entry = written.entries[index - written.truncatedIndex - 1];
     if (entry === undefined || entry.type === "normal") continue;
-    const text = `${replica.name} ${action} while the change of index ${index} is not applied`;
+    const text = `${replica.name} ${action} before applying the conf change at ${index}`;
     violated("one-configuration-change", text);
   }
 }
@@ -281,7 +281,7 @@ function inspectApply(replica: Replica, work: ApplyWork): void {
       violated("durability", `${replica.name} applies ${lastApplied} before it is durable`);
     }
     if (replica.durable.state.confStateIndex < replica.confIndex) {
-      const text = `${replica.name} applies ${lastApplied} before the configuration of index ` +
+      const text = `${replica.name} applies ${lastApplied} before the configuration at index ` +
         `${replica.confIndex} is durable`;
       violated("durability", text);
     }

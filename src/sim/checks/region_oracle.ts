@@ -89,12 +89,12 @@ export class RegionOracle {
     return this.#lastConfiguration;
   }
 
-  /** Whether an id belonged to a member that was removed. */
+  /** Whether an ID belonged to a member that was removed. */
   isRemoved(peerId: PeerId): boolean {
     return this.#removed.has(peerId);
   }
 
-  /** Ids of members that were removed, in the order of their removal. */
+  /** IDs of members that were removed, in the order of their removal. */
   get removed(): readonly PeerId[] {
     return [...this.#removed];
   }
@@ -244,7 +244,7 @@ export class RegionOracle {
     );
   }
 
-  /** The term committed at `index`; undefined when nothing is. */
+  /** Returns the term committed at `index`, or undefined if it is uncommitted. */
   committedTerm(index: number): number | undefined {
     return this.#committed[index]?.entry.term;
   }
@@ -303,7 +303,7 @@ export class RegionOracle {
   /** Checks that all replicas have the same state digest at `index`. */
   checkDigest(index: number, digest: number): void {
     if ((this.#digests[index] ??= digest) === digest) return;
-    violated("equal-state", `replicas differ in their state at index ${index}`);
+    violated("equal-state", `replicas have different states at index ${index}`);
   }
 
   /** Records and checks a configuration applied at `index`. Returns whether it is new. */
@@ -311,7 +311,7 @@ export class RegionOracle {
     const known = this.#configurations.get(index);
     if (known !== undefined) {
       if (sameConfState(known, confState)) return false;
-      violated("equal-state", `replicas differ in the configuration of index ${index}`);
+      violated("equal-state", `replicas differ in the configuration at index ${index}`);
     }
     if (index > this.#lastConfiguration) {
       if (!everyQuorumOverlaps(this.configuration, confState)) {

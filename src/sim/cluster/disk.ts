@@ -61,7 +61,7 @@ export class Disk {
     if (this.#inFlight !== undefined) this.#wait();
   }
 
-  /** Every transaction until `time` fails for lack of space. */
+  /** Simulates a full disk: every transaction fails until `time`. */
   fillUntil(time: number): void {
     this.#fullUntil = Math.max(this.#fullUntil, time);
   }

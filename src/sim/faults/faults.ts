@@ -121,7 +121,7 @@ export class Faults {
       this.#world.coverage.add("disks wiped");
       this.#cluster.lose(host);
     },
-    "forget": ({ host, random }) => {
+    "restart-wiped": ({ host, random }) => {
       // Bootstrap needs every initial member, but accepts a member with an empty disk.
       if (!this.#mayLose(host, this.#cluster.canBootstrapAgain)) return;
       this.#world.coverage.add("restarts with an empty disk");
@@ -135,7 +135,7 @@ export class Faults {
       const victim = leader === undefined ? host : this.#cluster.hostOf(leader);
       this.#crash(victim, random.hits(500), random.skewed(1_000, 400_000));
     },
-    "crash-in-turn": ({ host, random }) => {
+    "crash-mid-event": ({ host, random }) => {
       host.crashPoint = random.pick(CRASH_POINTS);
       this.#restartLater(host, random.between(20_000, 200_000));
     },

@@ -50,7 +50,7 @@ export interface Call {
   hasResponse: boolean;
 }
 
-/** Whether a request is for an operation of the workload. */
+/** Whether a request belongs to the workload rather than to session management. */
 export function isPendingOperation(purpose: Purpose): purpose is PendingOperation {
   return "operation" in purpose;
 }

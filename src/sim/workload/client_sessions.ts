@@ -45,7 +45,7 @@ export class ClientSessions {
     return { kind: "close", session: session.key };
   }
 
-  /** The next command of a client's session, if it has one. */
+  /** Returns the next session command, or undefined if the client has no session. */
   command(client: number): SessionOperation | undefined {
     const session = this.#sessions.get(client);
     if (session === undefined) return undefined;

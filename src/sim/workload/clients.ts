@@ -51,10 +51,10 @@ export interface ClientsOptions {
   readonly hosts: () => readonly Host[];
 }
 
-/** An operation of the history. */
+/** A history operation, with the data needed to place it in log order. */
 interface Recorded {
   readonly operation: HistoryOperation;
-  /** The attempts of a write. */
+  /** For a write, one record per proposal, including retries. */
   readonly attempts: readonly Attempt[];
   /** For a read, the applied index of the state that it observed. */
   readonly seenIndex: number | undefined;

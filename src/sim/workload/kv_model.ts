@@ -88,7 +88,7 @@ export interface KvState {
   readonly id: number;
   /** Store revision: the number of transactions that changed the store. */
   readonly revision: number;
-  /** The keys that exist, by key. */
+  /** Current key-value pairs, by key. */
   readonly pairs: readonly (KvPair | undefined)[];
   /** State at the previous revision. */
   readonly before: KvState | undefined;

@@ -36,7 +36,7 @@ export interface Operation<Input = unknown> {
   readonly input: Input;
 }
 
-/** A sequential specification, for the check of linearizability. States are immutable. */
+/** A sequential specification, for the linearizability check. States are immutable. */
 export interface Model<Input = unknown, Output = unknown, State = unknown> {
   /** Returns the independent partition of the state (such as a key) that an operation accesses. */
   partition(input: Input): string;

@@ -108,7 +108,7 @@ export class Coverage {
     this.counts[POSITIONS.get(event)!] += times;
   }
 
-  /** How often an event happened. */
+  /** Returns the number of occurrences of an event. */
   get(event: RareEvent): number {
     return this.counts[POSITIONS.get(event)!];
   }

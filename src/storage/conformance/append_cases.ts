@@ -125,7 +125,7 @@ export const APPEND_CASES: Cases = {
     await first;
     expectEqual(done, ["entries", "nothing"], "the order of completion");
   },
-  "the caller's array may change after the call": async (region, scenario) => {
+  "append() does not retain the caller's array": async (region, scenario) => {
     const entries = entriesOf(1, 3, 1);
     const write = region.append({ entries });
     entries.length = 0;

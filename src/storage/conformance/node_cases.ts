@@ -111,7 +111,7 @@ export const NODE_CASES: Cases = {
     }
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 3, 1) });
   },
-  "after close writes reject and reads throw, and close may be called again": async (
+  "writes reject and reads throw after close(), which is idempotent": async (
     region,
     scenario,
   ) => {

@@ -46,13 +46,17 @@ export const READ_CASES: Cases = {
     await scenario.expectDurable(region, (region) => {
       for (let low = 1; low <= entries.length; low++) {
         const found = (sizeMax: number): number => region.entries(low, 7, sizeMax).length;
-        expectEqual(found(0), 1, `entries within 0 bytes from ${low}`);
+        expectEqual(found(0), 1, `entry count from index ${low} with sizeMax 0`);
         let bytes = 0;
         for (let high = low; high <= entries.length; high++) {
           bytes += entrySize(entries[high - 1]);
           const count = high - low + 1;
-          expectEqual(found(bytes), count, `${bytes} bytes from ${low}`);
-          expectEqual(found(bytes - 1), Math.max(1, count - 1), `${bytes - 1} bytes from ${low}`);
+          expectEqual(found(bytes), count, `entry count from index ${low} with sizeMax ${bytes}`);
+          expectEqual(
+            found(bytes - 1),
+            Math.max(1, count - 1),
+            `entry count from index ${low} with sizeMax ${bytes - 1}`,
+          );
         }
       }
     });

@@ -29,7 +29,7 @@ async function load(
   const failed: string[] = [];
   await writeRecords(records, state, {
     inFlight: 4,
-    patienceMs: 60_000,
+    stallTimeoutMs: 60_000,
     signal: new AbortController().signal,
     put,
     isTransient: () => true,
@@ -93,7 +93,7 @@ test("the load aborts if no write is acknowledged within the timeout", async () 
   const { state, failed } = await load(
     recordsOf(keys),
     () => Promise.reject(new Error("no response")),
-    { patienceMs: 1000, now: () => clock += 300 },
+    { stallTimeoutMs: 1000, now: () => clock += 300 },
   );
   assert.equal(state.acknowledged, 0);
   assert.equal(failed.length, 4);

@@ -274,7 +274,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       "if (raft) {",
     ],
     [
-      "tells the transferee to campaign at its first response",
+      "sends timeout-now at the transferee's first response",
       "peer.id === raft.leadTransferee && peer.matchIndex === raft.log.lastIndex()",
       "peer.id === raft.leadTransferee",
     ],

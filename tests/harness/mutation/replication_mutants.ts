@@ -290,7 +290,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
       "if (",
     ],
     [
-      "sends one message although the window has room for more",
+      "sends one message although the in-flight window is not full",
       "while (sendAppend(raft, peer, false));",
       "",
     ],

@@ -106,7 +106,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
     return {
       logCreation: await fault("raft.db-journal", "fsync", 1),
       storeCreation: await fault("kv.db-journal", "fsync", 1),
-      // These two faults occur at the restart, when the files already exist.
+      // Fail these opens at the restart, when the lock and log files already exist.
       lock: await fault("lock.db", "openat", LOCK_OPENINGS),
       log: await fault("raft.db", "openat", LOG_OPENINGS),
       logRewriting: await restarted(RESTARTED_LOG, "raft.db-wal", 1),

@@ -97,7 +97,7 @@ export function commandOf(
   return encodeCommand("put", putRequest({ key, value: valueOf(index, term, large) }));
 }
 
-/** Whether an entry of this index has a command for the store. */
+/** Whether the entry at `index` carries a store command. */
 export function hasCommand(index: number): boolean {
   return index > 1 && index !== CONF_CHANGE_INDEX;
 }

@@ -40,7 +40,7 @@ import {
 const KEYS = 32;
 const VALUE_BYTES = 4096;
 
-/** Puts made initially and per round. Both exceed the leader's log retention. */
+/** Number of puts at the start and per round. Both exceed the leader's log retention. */
 const FIRST_PUTS = 1500;
 const ROUND_PUTS = 60;
 

@@ -36,7 +36,7 @@ const BLOCK_BYTES = 4096;
 /** Length of each footer field in bytes. See `src/node/snapshots/snapshot_file.ts`. */
 const FOOTER_FIELDS = { magic: 8, region: 8, index: 8, term: 8, bytes: 8, checksum: 4, own: 4 };
 
-/** How many steps come before the first snapshot of the script. */
+/** Number of script steps before the first snapshot. */
 const STEPS_BEFORE = SCRIPT.findIndex(({ kind }) => kind === "snapshot");
 
 const INSTALL = SCRIPT[STEPS_BEFORE] as Extract<Step, { kind: "snapshot" }>;

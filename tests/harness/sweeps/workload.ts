@@ -114,7 +114,7 @@ export async function expectedStates(steps: number): Promise<string[]> {
   return states;
 }
 
-/** Returns the step that the storage matches. Throws if opening fails or no step matches. */
+/** Returns the workload step whose expected state is on disk. Throws if there is none. */
 export async function stepOf(directory: string, states: readonly string[]): Promise<number> {
   const node = await SqliteNodeStorage.open({ directory, ...LIMITS, writer: "direct" });
   try {

@@ -302,7 +302,7 @@ export class TortureCluster {
       else this.snapshotsToNew++;
       member.hasLog = true;
     }
-    if (/resuming the installation of the snapshot of index \d+$/.test(text)) {
+    if (/resuming the installation of the snapshot at index \d+$/.test(text)) {
       this.snapshotsResumed++;
     }
     const term = Number(/ became leader at term (\d+)/.exec(text)?.[1] ?? 0);

@@ -39,13 +39,12 @@ export const FAULT_KINDS = [
   "transfer",
   "pause",
   "kill",
-  "absence",
+  "long outage",
   "kill all",
   "lost disk",
   "removal",
 ] as const;
 
-/** A kind of fault. */
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 const TRANSFER_DEADLINE_MS = 1_000;
@@ -120,8 +119,8 @@ export function drawFault(kind: FaultKind, random: RandomStream, cluster: Tortur
       return pause(victim, random.between(ELECTION_TIMEOUT_MS, 3 * ELECTION_TIMEOUT_MS));
     case "kill":
       return kill([victim], random.skewed(0, 3_000), random.hits(300));
-    case "absence":
-      return absence(victim, random.between(3_000, 8_000));
+    case "long outage":
+      return longOutage(victim, random.between(3_000, 8_000));
     case "kill all":
       return kill(ids, random.skewed(0, 500), random.hits(300));
     case "lost disk":
@@ -204,7 +203,7 @@ function kill(ids: readonly number[], durationMs: number, interruptible: boolean
  * Keeps a node down long enough to need a snapshot. Excludes membership changes, because the
  * combination would make the cluster unavailable.
  */
-function absence(id: number, durationMs: number): Fault {
+function longOutage(id: number, durationMs: number): Fault {
   const text = `node ${id} is killed and stays down`;
   return { ...kill([id], durationMs, false), text, processes: [MEMBERS, id] };
 }

@@ -53,12 +53,12 @@ function describe(report: TortureReport): string {
     `  ${report.unknown} with unknown outcome, ${report.failed} failed without effect`,
     `  faults for ${(report.faultMs / 1000).toFixed(0)} s: ${faults.join(", ")}`,
     `  ${report.elections} elections, ${report.appliedIndex} entries applied`,
-    `  snapshots: ${report.snapshotsToLagging} to members too far behind, ` +
+    `  snapshots: ${report.snapshotsToLagging} to lagging members, ` +
     `${report.snapshotsToNew} to new members, ${report.snapshotsResumed} resumed after a kill`,
     `  at least ${report.readRoundsPipelined} pipelined ReadIndex rounds`,
     `  ${report.membersChanged} members changed`,
     `  ${report.leaseRenewals} lease renewals, ${report.leaseExpiries} lease expiries`,
-    `  longest unavailability ${report.longestSilenceMs.toFixed(0)} ms, longest recovery ` +
+    `  longest unavailability ${report.longestUnavailableMs.toFixed(0)} ms, longest recovery ` +
     `after the faults ${report.longestRecoveryMs.toFixed(0)} ms`,
     `  histories checked in ${report.checkMs.toFixed(0)} ms, ${report.checkSteps} steps`,
   ].join("\n");

@@ -45,7 +45,7 @@ export interface KeyOutput {
   readonly version: number;
 }
 
-/** The state of a key. */
+/** Value, version and creation marker of one key in the model. */
 export interface KeyState {
   readonly value: number;
   readonly version: number;
@@ -58,7 +58,6 @@ export type KeyOperation = HistoryOperation<KeyInput, KeyOutput>;
 
 const ABSENT: KeyState = { value: 0, version: 0, creator: 0 };
 
-/** Gets the key. */
 export const GET: KeyAction = { type: "get" };
 
 /** The model of a key. An unknown output matches any expected output. */

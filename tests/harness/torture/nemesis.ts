@@ -17,7 +17,7 @@ const GAP_MS_MAX = 2_200;
 const HEALING_MS_MAX = 180_000;
 
 /** Mutually exclusive fault kinds. */
-const EXCLUSIVE: readonly FaultKind[] = ["absence", "lost disk", "removal"];
+const EXCLUSIVE: readonly FaultKind[] = ["long outage", "lost disk", "removal"];
 
 /** Fault kinds that appear only once per deck. */
 const RARE: readonly FaultKind[] = [...EXCLUSIVE, "kill all"];

@@ -16,7 +16,7 @@ const HOST = "127.0.0.1";
 export interface PathFault {
   readonly from: number;
   readonly to: number;
-  /** Whether all traffic is held back. */
+  /** Whether all traffic is blocked. */
   readonly held: boolean;
   readonly delayMs: number;
   readonly jitterMs: number;

@@ -42,7 +42,7 @@ test("a blocked path holds only its own traffic, starting at the handshake", () 
     const heal = network.apply([held(1, 2)]);
     const [near, far] = await open();
     near.socket.write("preface");
-    await until("what comes before the handshake", () => far.text === "preface");
+    await until("the bytes before the handshake", () => far.text === "preface");
     near.socket.write(handshake([1], [2]));
     const [other, otherFar] = await open();
     other.socket.write(handshake([3], [2]));

@@ -20,12 +20,12 @@ import {
 import type { KeyAction, KeyCompare, KeyInput, KeyOutput } from "./model.ts";
 import type { SeenVersion } from "./revisions.ts";
 
-/** The result of an operation. */
+/** An etcd response, decoded for the model and the revision checks. */
 export interface OperationResult {
   readonly output: KeyOutput;
   /** The revision of the store. */
   readonly revision: number;
-  /** The key before the operation; undefined when it did not exist. */
+  /** The key's state before the operation, or undefined if it did not exist. */
   readonly before: SeenVersion | undefined;
 }
 

@@ -20,7 +20,7 @@ export interface SeenRevisions {
   readonly operation: KeyOperation;
   /** The store revision in the response header. */
   readonly revision: number;
-  /** The key as it was before; undefined when it did not exist. */
+  /** The key's state before the operation, or undefined if it did not exist. */
   readonly before: SeenVersion | undefined;
   /** The version that the operation wrote, if any. */
   readonly after: SeenVersion | undefined;

@@ -77,7 +77,7 @@ export interface TortureReport extends LeaseCounts {
   membersChanged: number;
   readonly faults: Record<FaultKind, number>;
   /** Longest interval without a successful operation. */
-  longestSilenceMs: number;
+  longestUnavailableMs: number;
   /** The longest time from the end of the faults until every member served. */
   longestRecoveryMs: number;
   /** Total time spent checking histories. */
@@ -159,7 +159,7 @@ class Run {
       snapshotsResumed: 0,
       membersChanged: 0,
       faults: {} as Record<FaultKind, number>,
-      longestSilenceMs: 0,
+      longestUnavailableMs: 0,
       longestRecoveryMs: 0,
       checkMs: 0,
       checkSteps: 0,
@@ -263,8 +263,8 @@ class Run {
     report.answered += workload.counts.succeeded;
     report.unknown += recorder.unknown;
     report.failed += workload.counts.failed;
-    const { longestSilenceMs } = workload.counts;
-    report.longestSilenceMs = Math.max(report.longestSilenceMs, longestSilenceMs);
+    const { longestUnavailableMs } = workload.counts;
+    report.longestUnavailableMs = Math.max(report.longestUnavailableMs, longestUnavailableMs);
     for (const [kind, count] of Object.entries(nemesis.counts) as [FaultKind, number][]) {
       report.faults[kind] = (report.faults[kind] ?? 0) + count;
     }

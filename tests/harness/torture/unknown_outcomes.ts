@@ -69,7 +69,7 @@ function resolved(
   if (value !== undefined) {
     const at = seenAt.get(value)!;
     const put: KeyInput = { key: input.key, then: { type: "put", value }, else: GET };
-    // A value observed before its call is not linearizable, which the search will report.
+    // If the value was read before the put began, the linearizability checker will report it.
     return [{ ...operation, input: put, return: at > call ? at : undefined }];
   }
   const mayDelete = input.then.type === "delete" || input.else.type === "delete";

@@ -33,7 +33,7 @@ export interface WorkloadCounts {
   /** Operations known to have had no effect, including reads without a response. */
   failed: number;
   /** Longest interval without a successful operation. */
-  longestSilenceMs: number;
+  longestUnavailableMs: number;
 }
 
 const DEADLINES_MS = [100, 200, 400, 1_000, 2_500] as const;
@@ -45,7 +45,7 @@ const DELETIONS = 150;
 
 /** Runs the clients. */
 export class Workload {
-  readonly counts: WorkloadCounts = { succeeded: 0, failed: 0, longestSilenceMs: 0 };
+  readonly counts: WorkloadCounts = { succeeded: 0, failed: 0, longestUnavailableMs: 0 };
   readonly #options: WorkloadOptions;
   readonly #startedAt = performance.now();
   readonly #seen = new Map<string, SeenVersion | undefined>();
@@ -74,7 +74,7 @@ export class Workload {
   async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#loops);
-    this.#noteSilence();
+    this.#recordUnavailability();
   }
 
   /**
@@ -114,7 +114,7 @@ export class Workload {
       writer.close();
     }
     const { version } = (await client.get(key)).kvs[0];
-    if (version !== 1) throw new Error(`a write of a session took effect ${version} times`);
+    if (version !== 1) throw new Error(`a session write took effect ${version} times`);
   }
 
   async #run(number: number): Promise<void> {
@@ -149,7 +149,7 @@ export class Workload {
       const response = await perform(client, open.input, { endpoint, deadlineMs });
       this.#observe(open.input.key, recorder.completed(open, response));
       this.counts.succeeded++;
-      this.#noteSilence();
+      this.#recordUnavailability();
       return true;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
@@ -159,10 +159,10 @@ export class Workload {
     }
   }
 
-  #noteSilence(): void {
+  #recordUnavailability(): void {
     const now = performance.now();
-    const silenceMs = now - this.#lastSuccessAt;
-    this.counts.longestSilenceMs = Math.max(this.counts.longestSilenceMs, silenceMs);
+    const unavailableMs = now - this.#lastSuccessAt;
+    this.counts.longestUnavailableMs = Math.max(this.counts.longestUnavailableMs, unavailableMs);
     this.#lastSuccessAt = now;
   }
 

@@ -27,7 +27,7 @@ import { fullTest } from "../../harness/tiers.ts";
 import { bytes, withStore } from "../support.ts";
 
 const STEP_BYTES = 32 * 1024;
-/** Steps of work in each workload. Their number of live rows alone would fit in one or two. */
+/** Work steps per workload. Counting only live rows would give one or two. */
 const STEPS = 8;
 const LEASE = 7n;
 const LARGE = new Uint8Array(STEP_BYTES);
@@ -83,7 +83,7 @@ const APPLIES: Record<string, [setup: Uint8Array[], batch: Uint8Array[]]> = {
   ]],
   "a transaction of ignoreValue puts": [LARGE_VALUES, [encode(txn([txn(keeping)]))]],
   "a batch of ignoreValue puts": [LARGE_VALUES, keeping.map(encode)],
-  "a batch that keeps a value it has just written": [[grant], [
+  "a batch of ignoreValue puts after a large put": [[grant], [
     LARGE_VALUES[1],
     ...KEYS.map(() => encode(keeping[0])),
   ]],
@@ -91,7 +91,7 @@ const APPLIES: Record<string, [setup: Uint8Array[], batch: Uint8Array[]]> = {
 };
 
 for (const [name, [setup, batch]] of Object.entries(APPLIES)) {
-  test(`${name} yields, with the same outcome as on a purged store that never yields`, async () => {
+  test(`${name} yields, and matches the result of a purged, non-yielding store`, async () => {
     let steps = 0;
     const clock: Clock = {
       ...SYSTEM_CLOCK,
@@ -154,7 +154,7 @@ test("reading the previous values of a transaction yields", () =>
     assertYields(store.as(MEMBER).readResult(outcome));
   }, { stepBytes: STEP_BYTES }));
 
-test("pages that end early at long keys lose no key and leave no query open", () =>
+test("pages cut short by long keys lose no key and leave no query open", () =>
   withStore(async (store) => {
     await apply(store, LONG_KEYS);
     const view = store.as(MEMBER);
@@ -182,7 +182,7 @@ test("a hash covers the versions after a page that ends early at a large value",
   assert.notEqual(await hashWith("1"), await hashWith("2"));
 });
 
-test("kept values and early commits count towards the next checkpoint", async () => {
+test("ignoreValue puts and early commits count towards the next checkpoint", async () => {
   for (const command of [keeping[0], deletion].map(encode)) {
     await withStore(async (store) => {
       await apply(store, LARGE_VALUES);
@@ -195,7 +195,7 @@ test("kept values and early commits count towards the next checkpoint", async ()
 });
 
 fullTest(
-  "a transaction may keep at most KEPT_BYTES_MAX, and changes nothing if it keeps more",
+  "a transaction whose ignoreValue puts exceed KEPT_BYTES_MAX changes nothing",
   () =>
     withStore(async (store) => {
       const extra = [bytes("z")];

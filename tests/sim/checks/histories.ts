@@ -16,7 +16,7 @@ export interface RegisterInput {
   readonly expected: number;
 }
 
-/** The value read, or whether a comparison held. */
+/** The value read, or whether a compare-and-swap succeeded. */
 export type RegisterOutput = number | boolean | undefined;
 
 /** Model of registers with initial value 0. */

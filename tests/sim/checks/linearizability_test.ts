@@ -15,7 +15,7 @@ import { history, REGISTER } from "./histories.ts";
 import { randomHistory, withStaleRead } from "./random_histories.ts";
 
 const LINEARIZABLE: Readonly<Record<string, string>> = {
-  "nothing but a read of the initial value": "1 0-1 get 0",
+  "a single read of the initial value": "1 0-1 get 0",
   "a write and a later read of it": "1 0-1 put 1\n1 2-3 get 1",
   "a read that overlaps a write and sees the old value": "1 0-3 put 1\n2 1-2 get 0",
   "a read that overlaps a write and sees the new value": "1 0-3 put 1\n2 1-2 get 1",
@@ -30,17 +30,19 @@ const LINEARIZABLE: Readonly<Record<string, string>> = {
   "two writes of unknown outcome that took effect in either order":
     "1 0-? put 1\n2 1-? put 2\n3 2-3 get 2\n3 4-5 get 1",
   "a comparison that held": "1 0-1 put 1\n1 2-3 cas 1 2 yes\n1 4-5 get 2",
-  "a comparison that failed changes nothing": "1 0-1 put 1\n1 2-3 cas 5 2 no\n1 4-5 get 1",
-  "two overlapping comparisons of which one held":
+  "a failed compare-and-swap changes nothing": "1 0-1 put 1\n1 2-3 cas 5 2 no\n1 4-5 get 1",
+  "two overlapping compare-and-swaps, one of which succeeds":
     "1 0-1 put 1\n1 2-5 cas 1 2 yes\n2 3-4 cas 1 3 no\n1 6-7 get 2",
-  "a comparison of unknown outcome that held": "1 0-1 put 1\n2 2-? cas 1 2 yes\n1 4-5 get 2",
-  "a comparison that holds because of a write of unknown outcome":
+  "a compare-and-swap of unknown outcome that succeeded":
+    "1 0-1 put 1\n2 2-? cas 1 2 yes\n1 4-5 get 2",
+  "a compare-and-swap that succeeds because of a write of unknown outcome":
     "1 0-? put 7\n2 1-2 cas 7 8 yes\n2 3-4 get 8",
   "a deleted key holds the initial value": "1 0-1 put 1\n1 2-3 del\n1 4-5 get 0",
-  "keys do not order each other": "1 0-1 x:put 1\n1 2-3 y:put 1\n2 0-3 y:get 0\n2 4-5 x:get 1",
-  "a long write that many reads see or do not":
+  "operations on different keys are independent":
+    "1 0-1 x:put 1\n1 2-3 y:put 1\n2 0-3 y:get 0\n2 4-5 x:get 1",
+  "a slow write that takes effect between concurrent reads":
     "1 0-20 put 1\n2 1-2 get 0\n2 3-4 get 0\n3 5-6 get 1\n2 7-8 get 1",
-  "a chain of comparisons by three clients, out of call order":
+  "chained compare-and-swaps by three clients, out of call order":
     "1 0-9 cas 2 3 yes\n2 1-8 cas 1 2 yes\n3 2-7 cas 0 1 yes\n1 10-11 get 3",
 };
 
@@ -48,14 +50,15 @@ const NOT_LINEARIZABLE: Readonly<Record<string, string>> = {
   "a read of a value that was never written": "1 0-1 get 1",
   "a stale read": "1 0-1 put 1\n1 2-3 get 0",
   "a stale read by another client": "1 0-1 put 1\n1 2-3 put 2\n2 4-5 get 1",
-  "a read of what is written later": "1 0-1 get 1\n2 2-3 put 1",
+  "a read of a future write": "1 0-1 get 1\n2 2-3 put 1",
   "values that go back": "1 0-9 put 1\n2 1-2 get 1\n3 3-4 get 0",
   "two clients that see two writes in opposite orders":
     "1 0-9 put 1\n2 0-9 put 2\n3 1-2 get 1\n3 3-4 get 2\n4 5-6 get 1\n4 7-8 get 2",
   "a lost write": "1 0-1 put 1\n2 2-3 put 2\n1 4-5 get 1",
-  "two comparisons that both held": "1 0-1 put 1\n1 2-5 cas 1 2 yes\n2 3-4 cas 1 3 yes",
-  "a comparison that failed although it had to hold": "1 0-1 put 1\n1 2-3 cas 1 2 no",
-  "a comparison that failed and changed the value": "1 0-1 put 1\n1 2-3 cas 5 2 no\n1 4-5 get 2",
+  "two conflicting compare-and-swaps that both succeed":
+    "1 0-1 put 1\n1 2-5 cas 1 2 yes\n2 3-4 cas 1 3 yes",
+  "a compare-and-swap that fails on a matching value": "1 0-1 put 1\n1 2-3 cas 1 2 no",
+  "a failed compare-and-swap that changes the value": "1 0-1 put 1\n1 2-3 cas 5 2 no\n1 4-5 get 2",
   "a write of unknown outcome that took effect twice":
     "1 0-? put 1\n2 1-2 get 1\n2 3-4 put 2\n2 5-6 get 2\n2 7-8 get 1",
   "a write of unknown outcome that took effect before it was called": "2 0-1 get 1\n1 2-? put 1",
@@ -63,8 +66,8 @@ const NOT_LINEARIZABLE: Readonly<Record<string, string>> = {
   "two writes of unknown outcome that alternate":
     "1 0-? put 1\n2 1-? put 2\n3 2-3 get 1\n3 4-5 get 2\n3 6-7 get 1",
   "a deleted key that is still read": "1 0-1 put 1\n1 2-3 del\n1 4-5 get 1",
-  "one key of two that is stale": "1 0-1 x:put 1\n1 2-3 y:put 1\n2 4-5 x:get 1\n2 6-7 y:get 0",
-  "a chain of comparisons with a missing link":
+  "a stale read on one of two keys": "1 0-1 x:put 1\n1 2-3 y:put 1\n2 4-5 x:get 1\n2 6-7 y:get 0",
+  "a compare-and-swap that expects a value that is not current":
     "1 0-9 cas 2 3 yes\n3 2-7 cas 0 1 yes\n1 10-11 get 3",
   "a read between two writes that sees neither": "1 0-1 put 1\n1 4-5 put 2\n2 2-3 get 2",
 };

@@ -4,22 +4,21 @@ import { isWitness } from "../../../src/sim/checks/linearizability.ts";
 import { history, REGISTER } from "./histories.ts";
 
 const WITNESSES: Readonly<Record<string, string>> = {
-  "operations one after the other": "1 0-1 put 1\n1 2-3 get 1",
-  "a read that overlaps a write, after it": "1 0-3 put 1\n2 1-2 get 1",
-  "a read that overlaps a write, before it": "2 1-2 get 0\n1 0-3 put 1",
+  "sequential operations": "1 0-1 put 1\n1 2-3 get 1",
+  "a read ordered after an overlapping write": "1 0-3 put 1\n2 1-2 get 1",
+  "a read ordered before an overlapping write": "2 1-2 get 0\n1 0-3 put 1",
   "a write of unknown outcome that took effect late":
     "2 1-2 get 0\n2 3-4 put 2\n1 0-? put 1\n2 5-6 get 1",
-  "operations that touch, in the other order": "2 2-3 get 0\n1 0-2 put 1",
-  "keys in orders of their own": "1 2-3 y:put 1\n2 0-1 x:get 0\n1 4-5 x:put 1",
+  "operations that share a timestamp, in reverse order": "2 2-3 get 0\n1 0-2 put 1",
+  "an independent order for each key": "1 2-3 y:put 1\n2 0-1 x:get 0\n1 4-5 x:put 1",
 };
 
 const NONE: Readonly<Record<string, string>> = {
   "a wrong response": "1 0-1 put 1\n1 2-3 get 0",
-  "an order against real time": "1 2-3 get 0\n1 0-1 put 1",
-  "an order against real time with another operation between them":
-    "1 4-5 get 0\n2 0-9 get 0\n3 0-1 put 1",
+  "a real-time order violation": "1 2-3 get 0\n1 0-1 put 1",
+  "a real-time order violation across a third operation": "1 4-5 get 0\n2 0-9 get 0\n3 0-1 put 1",
   "a write of unknown outcome before it was called": "1 3-? put 1\n2 1-2 get 1",
-  "a comparison that could not hold": "1 0-1 cas 1 2 yes\n2 0-1 put 1",
+  "a compare-and-swap that cannot succeed": "1 0-1 cas 1 2 yes\n2 0-1 put 1",
 };
 
 for (const [name, text] of Object.entries(WITNESSES)) {

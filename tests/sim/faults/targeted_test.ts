@@ -9,13 +9,13 @@ const SEEDS = 10;
 /** The coverage event that each targeted fault must produce. */
 const REACHES: Readonly<Record<TargetedKind, RareEvent>> = {
   "split-majorities": "partitions along the two majorities of a joint configuration",
-  "shorten-tail": "leaders re-elected with a shorter log",
-  "hang-at-new-term": "disk stalls between a new leader's term and entry writes",
-  "keep-snapshot-back": "snapshots needed from a leader with a stalled disk",
-  "delay-echoes": "reads issued on a deposed leader",
-  "lead-again": "reads pending across a leader's re-election",
-  "forget-voter": "wiped voters needed for a majority",
-  "crash-installing": "crashes while a snapshot is installed",
+  "truncate-leader-log": "leaders re-elected with a shorter log",
+  "stall-disk-at-new-term": "disk stalls between a new leader's term and entry writes",
+  "withhold-snapshot": "snapshots needed from a leader with a stalled disk",
+  "delay-heartbeat-responses": "reads issued on a deposed leader",
+  "reelect-during-read": "reads pending across a leader's re-election",
+  "wipe-voter": "wiped voters needed for a majority",
+  "crash-during-install": "crashes while a snapshot is installed",
 };
 
 const FAST: Partial<Environment> = {

@@ -121,7 +121,7 @@ test("a request that ends without a response may have arrived", () =>
     }
   }));
 
-test("requests share a connection only on request, and not after a failure", () =>
+test("connection reuse is opt-in for requests, and stops after a failure", () =>
   withTransports(async (start) => {
     const { transport } = await start(1);
     const server = new grpc.Server();

@@ -100,7 +100,10 @@ test("messages for a stalled receiver are queued up to the limit, then dropped",
         return transport.counters().droppedQueueFull > 0;
       });
       await until("the report", () => recorder.unreachableNodes.length > 0);
-      assert.ok(transport.counters().bytesSent < 400_000, "no more than the window and a frame");
+      assert.ok(
+        transport.counters().bytesSent < 400_000,
+        "at most one window plus one frame is in flight",
+      );
       for (let i = 0; i < 100; i++) transport.send(2, [heartbeat(i)]);
       sent += 100;
       assert.deepEqual(recorder.unreachableNodes, [2], "reported once per overflow");
@@ -205,7 +208,11 @@ test("a message above the receiver's advertised limit is not sent", () =>
     a.transport.send(2, [proposal(3000), ...heartbeats(500)]);
     await until("the others", () => b.recorder.items.length === 501);
     assert.equal(a.transport.counters().droppedOversized, 1);
-    assert.equal(a.transport.counters().connectionsLost, 0, "frames stay below its limit too");
+    assert.equal(
+      a.transport.counters().connectionsLost,
+      0,
+      "batched frames must also respect the receiver's size limit",
+    );
     assert.equal(b.transport.counters().rejectedOversized, 0);
   }));
 
@@ -346,7 +353,7 @@ test("close() delivers queued messages", () =>
     await until("the connection", () => b.recorder.items.length === 1);
     a.transport.send(2, [...heartbeats(100), proposal(500_000)]);
     await a.transport.close();
-    await until("everything", () => b.recorder.items.length === 102);
+    await until("all data", () => b.recorder.items.length === 102);
   }));
 
 test("close() does not wait for a receiver that does not read", () =>

@@ -7,13 +7,13 @@
 /** Targeted faults: scripted scenarios that wait for specific cluster states. */
 export const TARGETED_KINDS = [
   "split-majorities",
-  "shorten-tail",
-  "hang-at-new-term",
-  "keep-snapshot-back",
-  "delay-echoes",
-  "lead-again",
-  "forget-voter",
-  "crash-installing",
+  "truncate-leader-log",
+  "stall-disk-at-new-term",
+  "withhold-snapshot",
+  "delay-heartbeat-responses",
+  "reelect-during-read",
+  "wipe-voter",
+  "crash-during-install",
 ] as const;
 
 /** Name of a targeted fault. */

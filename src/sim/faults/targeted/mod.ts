@@ -18,13 +18,13 @@ export { FaultContext, type Script };
 /** The script for each targeted fault. */
 export const SCRIPTS: Readonly<Record<TargetedKind, ScriptFactory>> = {
   "split-majorities": splitMajorities,
-  "shorten-tail": withLeader(shortenTail),
-  "hang-at-new-term": withLeader(hangAtNewTerm),
-  "keep-snapshot-back": withLeader(withholdSnapshot),
-  "delay-echoes": withLeader(delayHeartbeatResponses),
-  "lead-again": withLeader(reelectDuringRead),
-  "forget-voter": withLeader(wipeVoter),
-  "crash-installing": withLeader(crashInstalling),
+  "truncate-leader-log": withLeader(shortenTail),
+  "stall-disk-at-new-term": withLeader(hangAtNewTerm),
+  "withhold-snapshot": withLeader(withholdSnapshot),
+  "delay-heartbeat-responses": withLeader(delayHeartbeatResponses),
+  "reelect-during-read": withLeader(reelectDuringRead),
+  "wipe-voter": withLeader(wipeVoter),
+  "crash-during-install": withLeader(crashInstalling),
 };
 
 /** Passes the current leader to a script, or skips the script if there is no leader. */

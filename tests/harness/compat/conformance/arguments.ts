@@ -28,7 +28,7 @@ export class Arguments {
     }
   }
 
-  /** Takes the next argument, word or option; undefined when nothing is left. */
+  /** Consumes the next word or option. Returns undefined if none is left. */
   next(): Argument | undefined {
     return this.#remaining.shift();
   }
@@ -40,19 +40,19 @@ export class Arguments {
     return argument.text;
   }
 
-  /** Takes the next bare word. */
+  /** Consumes the next bare word. */
   word(name: string): ByteString {
     const position = this.#remaining.findIndex((argument) => argument.values === undefined);
     if (position < 0) throw this.#missing(name);
     return this.#remaining.splice(position, 1)[0].key;
   }
 
-  /** Takes the next bare word as an integer. */
+  /** Consumes the next bare word as an integer. */
   integer(name: string): number {
     return parseInteger(name, this.word(name));
   }
 
-  /** Takes all remaining bare words as integers. */
+  /** Consumes all remaining bare words as integers. */
   integers(name: string): number[] {
     const integers: number[] = [];
     while (this.#remaining.some((argument) => argument.values === undefined)) {
@@ -61,18 +61,18 @@ export class Arguments {
     return integers;
   }
 
-  /** Takes an option with any number of values; undefined when it is absent. */
+  /** Consumes `key=(a,b,…)` and returns its values, or undefined if it is absent. */
   list(key: string): readonly ByteString[] | undefined {
     const position = this.#remaining.findIndex((it) => it.key === key && it.values !== undefined);
     return position < 0 ? undefined : this.#remaining.splice(position, 1)[0].values;
   }
 
-  /** Takes an option with any number of integers. */
+  /** Consumes `key=(1,2,…)` and returns its integers. */
   integerList(key: string): number[] | undefined {
     return this.list(key)?.map((value) => parseInteger(key, value));
   }
 
-  /** Takes an option with one value. */
+  /** Consumes `key=value` and returns the value. */
   option(key: string): ByteString | undefined {
     const values = this.list(key);
     if (values === undefined) return undefined;
@@ -82,13 +82,13 @@ export class Arguments {
     return values[0];
   }
 
-  /** Takes an option with one integer. */
+  /** Consumes `key=N` and returns the integer. */
   integerOption(key: string): number | undefined {
     const value = this.option(key);
     return value === undefined ? undefined : parseInteger(key, value);
   }
 
-  /** Takes an option that is true or false. */
+  /** Consumes `key=true` or `key=false`. */
   booleanOption(key: string): boolean | undefined {
     const value = this.option(key);
     if (value === undefined) return undefined;

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 
-/** A string each of whose characters stands for one byte. */
+/** A string with one character per byte (Latin-1). */
 export type ByteString = string;
 
 /** Converts raw bytes to a byte string. */

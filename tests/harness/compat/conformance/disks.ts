@@ -15,7 +15,6 @@ import type { NodeIdentity, NodeStorage, RaftStorage } from "../../../../src/sto
 
 /** The kinds of storage that a trace can run on. */
 export const STORAGE_KINDS = ["memory", "sqlite"] as const;
-/** A kind of storage. */
 export type StorageKind = (typeof STORAGE_KINDS)[number];
 
 /** Opens a node's storage. Every call opens the same underlying data. */
@@ -26,7 +25,7 @@ const REGION_ID = 1;
 /** Linux tmpfs, used for speed. Traces never simulate power loss, so they need no real disk. */
 const MEMORY_DIRECTORY = "/dev/shm";
 
-/** The disk of one node. */
+/** A node's log storage, which survives simulated restarts. */
 export class Disk {
   /** The Raft log storage. Replaced by `reopen`. */
   storage: RaftStorage;
@@ -64,7 +63,7 @@ export class Disk {
   }
 }
 
-/** The disks of the nodes of one trace. */
+/** Creates and cleans up the log storage of all nodes in a trace. */
 export class Disks {
   readonly #kind: StorageKind;
   readonly #disks: Disk[] = [];

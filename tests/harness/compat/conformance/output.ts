@@ -8,11 +8,11 @@ import type { ByteString } from "./byte_string.ts";
 
 /** The output of one command. */
 export class Output {
-  /** Whether everything but the command's own error is silenced. */
+  /** Whether all output except the command's error is suppressed. */
   quiet = false;
   #text: ByteString = "";
 
-  /** Adds text, unless silenced. */
+  /** Appends text, unless output is suppressed. */
   write(text: ByteString): void {
     if (!this.quiet) this.#text += text;
   }

@@ -21,7 +21,7 @@ const LEASES = ["1", "2", "3", "-4", "9223372036854775807"];
 export function randomNumbers(seed: number): (bound: number) => number {
   let state = seed >>> 0;
   return (bound) => {
-    // mulberry32
+    // The mulberry32 PRNG.
     state = (state + 0x6d2b79f5) >>> 0;
     let mixed = Math.imul(state ^ (state >>> 15), state | 1);
     mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);

@@ -50,7 +50,7 @@ export class Users {
     return users;
   }
 
-  /** The clients of a user, in the order of the servers. */
+  /** Returns a user's clients, one for each server under comparison. */
   clientsOf(user: string): readonly ReferenceClient[] {
     return this.#clients.get(user)!;
   }

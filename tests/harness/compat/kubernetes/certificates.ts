@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { CertificateAuthority } from "../../../../src/tls/ca.ts";
 import { clientCertificateName, nodeCertificateName } from "../../../../src/tls/mod.ts";
 
-/** The name of the cluster in its certificates. */
+/** Cluster ID embedded in the member certificates. */
 export const CLUSTER_ID = "kubernetes";
 
 const YEAR_MS = 365 * 86_400_000;
@@ -28,7 +28,7 @@ export interface Certificates {
   readonly apiServer: CertificateFiles;
 }
 
-/** Makes the certificates for members 1 to `memberCount`. */
+/** Issues certificates for members 1 to `memberCount`. */
 export async function makeCertificates(
   directory: string,
   memberCount: number,

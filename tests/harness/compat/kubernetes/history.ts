@@ -23,7 +23,7 @@ export interface List {
   readonly notBefore: number;
 }
 
-/** A list, and the events that followed it without a gap. */
+/** A list result and the contiguous watch events from its revision on. */
 export interface WatchSegment {
   readonly list: List;
   readonly events: readonly Write[];
@@ -36,7 +36,7 @@ export class History {
   readonly #writes: Write[] = [];
   #lastRevision = 0;
 
-  /** Adds a write that was acknowledged. */
+  /** Records an acknowledged write. */
   add(write: Write): void {
     this.#writes.push(write);
     this.#lastRevision = Math.max(this.#lastRevision, write.revision);

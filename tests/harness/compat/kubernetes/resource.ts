@@ -13,7 +13,7 @@ import { checkLists, checkWatch, History, type List, type Write } from "./histor
 const WRITERS = 3;
 const WATCHERS = 3;
 
-/** Objects that each writer changes. */
+/** Number of objects per writer. */
 const OBJECTS = 60;
 
 const PAUSE_MS = 20;
@@ -108,7 +108,7 @@ export class Resource {
     const relists = segments.length - WATCHERS;
     return `${this.#plural}: ${writes.length} writes and ${this.#conflicts} conflicts; ` +
       `${lists.length} lists on ${this.#pages} pages; ${events} events to ${WATCHERS} watchers, ` +
-      `which connected again ${this.#reconnects} times, ${relists} of them from a new list`;
+      `with ${this.#reconnects} reconnects and ${relists} relists`;
   }
 
   /** Creates, updates and deletes objects that belong to one writer. */

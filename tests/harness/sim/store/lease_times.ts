@@ -92,7 +92,7 @@ export class LeaseTimes {
     if (livedMs + JUMP_MS * (after.jumps - before.jumps) >= ttl * 1_000) return;
     violated(
       "lease-life",
-      `lease ${id} of ${ttl} s ends ${livedMs.toFixed()} ms after it could be renewed`,
+      `lease ${id} of ${ttl} s expired early, after ${livedMs.toFixed()} ms`,
     );
   }
 }

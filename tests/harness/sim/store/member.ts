@@ -212,7 +212,9 @@ export class Member implements ReplicatedNode {
       const response = {
         resolve: ({ index }: { index: number }) => {
           if (waitForApply || index < floor) inspectRead(replica, index, floor);
-          if (index > this.store.lastApplied()) world.count("leaders confirmed ahead of apply");
+          if (index > this.store.lastApplied()) {
+            world.count("leadership checks ahead of the applied index");
+          }
           replica.world.requestFlush();
           resolve();
         },

@@ -41,7 +41,7 @@ export class Retention {
       ? ageMs >= options.retentionMs
       : newest - revision >= options.retentionRevisions;
     if (isKept) return;
-    const age = `${ageMs.toFixed()} ms after it was made`;
+    const age = `${ageMs.toFixed()} ms after its creation`;
     violated("store-semantics", `revision ${revision} of ${newest} is compacted ${age}`);
   }
 

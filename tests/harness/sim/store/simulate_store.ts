@@ -67,7 +67,7 @@ const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "disk-stall": 4,
   "crash": 4,
   "crash-leader": 4,
-  "crash-in-turn": 2,
+  "crash-mid-event": 2,
   "crash-all": 1,
   "pause": 10,
   "slow-machine": 6,

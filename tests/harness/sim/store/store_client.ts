@@ -240,12 +240,14 @@ export class StoreClient {
     try {
       const left = await member.connect(member.lessor.renew(id));
       if (left > 0) {
-        if (!existed) violated("lease-life", `lease ${id} was renewed after it had ended`);
+        if (!existed) {
+          violated("lease-life", `lease ${id} was renewed after its expiry or revocation`);
+        }
         this.#store.count("leases kept alive");
         times.acknowledged(id, ttl, requestedAt);
         return true;
       }
-      this.#store.count("keep-alives that came too late");
+      this.#store.count("keep-alives for expired leases");
       if (reference.leases.has(id)) {
         violated("lease-life", `lease ${id} is active but was reported as expired`);
       }
@@ -256,7 +258,7 @@ export class StoreClient {
     }
   }
 
-  /** Checks that a lease exists exactly if a TTL is reported, and that it lives that long. */
+  /** Checks that a TTL is reported only for a live lease, and that the lease lasts that long. */
   async #timeToLive(id: bigint, grantedTtl: number): Promise<void> {
     const { times, reference } = this.#store.oracle;
     const member = await this.#store.randomMember();

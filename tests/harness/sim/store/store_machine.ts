@@ -53,7 +53,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
   /** The database image that is waiting to be opened or being restored. */
   #image: Uint8Array | undefined;
   #lastApplied = 0;
-  /** Digest of the state before the batch that has yielded, if there is one. */
+  /** State digest from before the current batch, while that batch is partly applied. */
   #digestBeforeBatch: number | undefined;
   /** Number of times the store has read its clock. */
   #clockReads = 0;
@@ -176,7 +176,7 @@ export class StoreMachine implements SimStateMachine<KvOutcome> {
       source.close();
       rmSync(directory, { recursive: true });
     }
-    this.#deps.store.count("snapshots installed under watchers");
+    this.#deps.store.count("store snapshots installed");
     const expected = this.digest();
     this.#image = undefined;
     if (this.digest() === expected) return;

@@ -19,7 +19,7 @@ import type { Retention } from "./retention.ts";
 import { nameOf, Reference } from "./reference.ts";
 
 /** Counts the outcome of a lease expiry command. */
-type Count = (event: "leases expired" | "expiries of a former leader") => void;
+type Count = (event: "leases expired" | "stale expiries from a deposed leader") => void;
 
 /** Holds the expected store state and the expected result of every command. */
 export class StoreOracle {
@@ -76,7 +76,7 @@ export class StoreOracle {
     const { id, term, index } = command.request;
     const lease = before.get(id);
     if (lease === undefined) return;
-    if (leases.has(id)) return this.#count("expiries of a former leader");
+    if (leases.has(id)) return this.#count("stale expiries from a deposed leader");
     this.#count("leases expired");
     this.times.ended(id, lease.ttl, term, index);
   }

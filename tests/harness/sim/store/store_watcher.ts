@@ -186,7 +186,7 @@ export class StoreWatcher {
 
   async #stall(): Promise<void> {
     const [member, watch] = [this.#member!, this.#watch];
-    this.#store.count("watchers that were slow");
+    this.#store.count("watcher stalls");
     await this.#store.sleep(this.#random.skewed(10, 3_000) / 1_000);
     if (this.#member !== member || this.#watch !== watch) return;
     this.#capacity = this.#randomCapacity();

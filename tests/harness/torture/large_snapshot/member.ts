@@ -29,7 +29,6 @@ type Store = KvStore | SqliteMachine<Uint8Array>;
 /** Proposes one key-value pair. */
 export type Put = (key: string, value: Uint8Array) => Promise<unknown>;
 
-/** A running member. */
 export interface RunningMember {
   readonly node: Node;
   readonly store: Store;
@@ -55,7 +54,6 @@ export interface MemberOptions {
   readonly logger?: Logger;
 }
 
-/** Starts a member. */
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { nodeId, directory, members, join, logger } = options;
   mkdirSync(directory, { recursive: true });

@@ -14,7 +14,7 @@ import etcd3gw
 import requests
 
 CALL_DEADLINE = 5
-SILENCE = 10
+IDLE_TIMEOUT = 10
 prefix, start, endpoints = sys.argv[1], int(sys.argv[2]), sys.argv[3:]
 user = os.environ.get("ETCD_USER")
 stopped = threading.Event()
@@ -30,7 +30,7 @@ class Session(requests.Session):
     """Adds a default timeout, because etcd3gw sets none for creating a watch."""
 
     def request(self, *args, timeout=None, **options):
-        return super().request(*args, timeout=timeout or SILENCE, **options)
+        return super().request(*args, timeout=timeout or IDLE_TIMEOUT, **options)
 
 
 def connect(member):
@@ -91,12 +91,12 @@ def watch():
         """etcd3gw does not report the end of a watch, so an idle timeout detects it."""
         nonlocal position
         events, cancel = client.watch_prefix(prefix, start_revision=position)
-        silence = threading.Timer(SILENCE, cancel)
-        silence.start()
+        idle_timer = threading.Timer(IDLE_TIMEOUT, cancel)
+        idle_timer.start()
         for event in events:
-            silence.cancel()
-            silence = threading.Timer(SILENCE, cancel)
-            silence.start()
+            idle_timer.cancel()
+            idle_timer = threading.Timer(IDLE_TIMEOUT, cancel)
+            idle_timer.start()
             kv = event["kv"]
             kind, key, revision = event.get("type", "PUT"), kv["key"].decode(), int(kv["mod_revision"])
             emit("event", kind, key, kv.get("value", b"").decode(errors="replace"), revision)
@@ -104,7 +104,7 @@ def watch():
             if key == prefix + "end":
                 ended.set()
                 cancel()
-        silence.cancel()
+        idle_timer.cancel()
         if not ended.is_set():
             raise TimeoutError("the watch timed out")
 
