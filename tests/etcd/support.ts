@@ -25,7 +25,7 @@ export class SingleNode implements ReplicatedNode {
   lastCall: ReplicatedNodeCall | undefined;
   leaderNodeId = 2;
   readonly #store: KvStore;
-  /** The batch that has yielded, if any. Later proposals wait for it. */
+  /** The batch being applied asynchronously, if any. Later proposals wait for it. */
   #applying: Promise<unknown> | undefined;
 
   constructor(store: KvStore) {

@@ -68,7 +68,7 @@ test("an unissued or malformed position confirms no reads", () => {
   assert.deepEqual(names(reads.takeConfirmed(voters(1, 2, 3))), ["a"]);
 });
 
-test("a position wider than a byte is encoded little endian and read back", () => {
+test("a multi-byte read position round-trips in little-endian order", () => {
   const reads = new ReadOnly();
   for (let i = 0; i < 258; i++) reads.add(5, request("a"), 1);
   assert.deepEqual([...reads.heartbeatContext()!], [2, 1, 0, 0, 0, 0, 0, 0]);
@@ -189,7 +189,7 @@ test("pending reads are dropped when the leader steps down", () => {
   assert.deepEqual(leader.readStates, []);
 });
 
-test("a request that confirms its leader needs no heartbeat in a group of three voters", () => {
+test("with three voters, a read request that acknowledges the leader needs no heartbeat", () => {
   const types = (voters: number, confirms: boolean) => {
     const network = Network.of(voters);
     network.elect(1);
@@ -206,7 +206,7 @@ test("a request that confirms its leader needs no heartbeat in a group of three 
   assert.equal(types(5, true).filter((type) => type === "heartbeat").length, 4);
 });
 
-test("a request that confirms its leader does not confirm other reads", () => {
+test("a read request that acknowledges the leader confirms no other reads", () => {
   const leader = servingLeader();
   leader.node.readIndex(bytes("own"));
   leader.drive();
@@ -236,7 +236,7 @@ test("a read without a leader is dropped", () => {
   assert.equal(lone.node.hasReady(), false);
 });
 
-test("a leader that was cut off serves no read in safe mode", () => {
+test("a partitioned leader serves no read in safe mode", () => {
   const network = Network.of(3);
   network.elect(1);
   network.isolate(1);
@@ -291,7 +291,7 @@ test("the only incoming voter of a joint configuration does not serve reads alon
   assert.deepEqual(readNames(leader), ["r"]);
 });
 
-test("a leader that was removed does not response for the one voter that is left", () => {
+test("a removed leader does not confirm reads on behalf of the last voter", () => {
   const network = Network.of(2);
   network.elect(1);
   network.node(1).proposeConfChange({ type: "remove-node", peerId: 1, context: undefined });

@@ -66,7 +66,7 @@ export class ClientWorkload {
   acknowledge(key: number, response: Uint8Array): void {
     const { revision } = pb.PutResponse.decode(response).header;
     if (revision <= this.#revision) {
-      throw new Error(`revision ${revision} was given after revision ${this.#revision}`);
+      throw new Error(`revision ${revision} was returned after revision ${this.#revision}`);
     }
     this.#revision = revision;
     if (this.#versions[key]++ === 0) this.#written.push(key);
@@ -101,7 +101,7 @@ export class ClientWorkload {
     );
   }
 
-  /** Written keys whose values are known. */
+  /** Numbers of the keys that can be verified: their last put was acknowledged. */
   get written(): readonly number[] {
     return this.#written;
   }

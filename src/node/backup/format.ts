@@ -145,7 +145,7 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   if (index === 0) {
     throw new BackupError(
       "BACKUP",
-      "the backup is empty because its member had not caught up: save it again, or from another member",
+      "the backup is empty because its member had not caught up: retry, or back up another member",
     );
   }
   const state = () => readState(path, { size, sha256 }, start, start + stateBytes);

@@ -421,9 +421,9 @@ export interface LeaseReport {
   readonly ttl: number;
   /** Remaining TTL in seconds. */
   readonly remaining: number;
-  /** Index of the last log entry that grants or ends the lease, if the leader has not applied it. The TTLs are then void, but a renewal holds for the lease that exists after that entry, if any. */
+  /** Index of the last log entry that grants or revokes the lease, if not yet applied on the leader. Both TTLs are then invalid, and a renewal applies to the lease that exists after that entry. */
   readonly pendingIndex: number;
-  /** Set if the leader skipped the renewal because the lease's expiry is pending. The sender retries. */
+  /** Set if the leader skipped the renewal because the expiry is pending. The sender retries. */
   readonly isExpiring: boolean;
 }
 /** @ignore */

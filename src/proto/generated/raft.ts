@@ -407,7 +407,7 @@ export interface MemberChangeError {
 /** @ignore */
 export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeError");
 
-/** `ConfChange.context` and `ConfChangeV2.context`. */
+/** Request ID and member addresses, carried in `ConfChange.context` and `ConfChangeV2.context`. */
 export interface ConfChangeContext {
   /** The request ID: the proposing peer, its random number per start, and a counter. All may be 0. */
   readonly proposer: number;
@@ -421,7 +421,7 @@ export interface ConfChangeContext {
 /** @ignore */
 export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");
 
-/** `Message.context` of a MsgPropose, and `Entry.context` in a MsgReadIndex. */
+/** Distributed tracing data, carried in `Message.context` of a MsgPropose and in `Entry.context` of a MsgReadIndex. */
 export interface TraceContexts {
   /** `flaredb.raft.v1.TraceContexts.contexts`. */
   readonly contexts: readonly TraceContext[];

@@ -159,7 +159,7 @@ test("decoding a transaction stops at the first excess operation with etcd's err
   const session = withTxnLimit(METHODS.sessionTxn, 2).request;
   const full = { compare: [{}, {}], success: [{}, {}], failure: [{}, {}] };
   assert.equal(request.decode(pb.TxnRequest.encode(full)).failure.length, 2);
-  // The excess operation is malformed: decoding it would raise another error.
+  // The operation beyond the limit is malformed, which proves that it is never decoded.
   const excess = { ...full, failure: [{}, { requestTxn: { success: [Uint8Array.of(0xff)] } }] };
   const expected = { status: EtcdStatus.tooManyOperations };
   assert.throws(() => request.decode(pb.TxnRequest.encode(excess)), expected);

@@ -79,7 +79,7 @@ function pipeliningFollower(count: number) {
     follower.now += ROUND_INTERVAL_MS;
     return event.reads[0];
   });
-  /** Responds to a round and returns the numbers of the reads that complete, counted from 1. */
+  /** Confirms a ReadIndex round and returns the 1-based numbers of the reads that complete. */
   const confirm = (round: number, epoch = 1): number[] => {
     const entries = [createEntry({ index: 0, term: 0, command: encodeReadRound(epoch, round) })];
     return follower.receive({ type: "read-index-response", from: 2, term: 2, index: 2, entries })

@@ -74,7 +74,7 @@ class Replica {
   }
 }
 
-/** Formats an outcome. Its batch must already be recorded. */
+/** Formats a session outcome. Call it only after the session table has recorded its batch. */
 function describe(outcome: SessionOutcome): string {
   switch (outcome.type) {
     case "duplicate":

@@ -30,7 +30,7 @@ test("close() waits for background deletions", () =>
     assert.deepEqual(readdirSync(directory), []);
   }));
 
-test("a reader that ends after close() leaves its snapshot for the next start to delete", () =>
+test("a snapshot still being read at close() is deleted at the next start", () =>
   withStore(async (store, directory) => {
     const writer = await store.create(1, METADATA);
     await writer.write(Uint8Array.of(1));

@@ -73,7 +73,7 @@ function spawnRustMember(args: string[]) {
 
 /** The cluster and the expected state of its state machines, which concatenate their commands. */
 export class MixedCluster {
-  /** Addresses of nodes 1 to 3, then an unused one. */
+  /** Peer addresses of nodes 1 to 3, plus a spare address. */
   readonly addresses: readonly string[];
   /** All commands written so far. */
   expected = "";
