@@ -77,6 +77,8 @@ export class MixedCluster {
   readonly addresses: readonly string[];
   /** All commands written so far. */
   expected = "";
+  /** Timestamp of the last command that each of nodes 1 and 2 applied. */
+  readonly timestamps = new Map<number, number>();
   readonly #directory = temporaryDirectory();
   readonly #nodes = new Map<number, Node>();
   readonly #states = new Map<number, string>();
@@ -184,7 +186,10 @@ export class MixedCluster {
       data: this.directory(id),
       members: { 1: this.addresses[0], 2: this.addresses[1], 3: this.addresses[2] },
       machine: {
-        apply: (command) => void states.set(id, `${states.get(id)}${Buffer.from(command)}`),
+        apply: (command, { timeMs }) => {
+          states.set(id, `${states.get(id)}${Buffer.from(command)}`);
+          this.timestamps.set(id, timeMs);
+        },
         snapshot: () => Buffer.from(states.get(id)!),
         restore: (state) => void states.set(id, Buffer.from(state).toString()),
       },

@@ -1,14 +1,18 @@
 //! The raft-rs Ready loop and the state machine.
 
-use crate::proto::{eraftpb, ConfChangeContext};
-use crate::storage::{from_raft, to_raft, Store, NO_SESSIONS};
+use crate::proto::{eraftpb, ConfChangeContext, SessionRows};
+use crate::storage::{from_raft, to_raft, Store};
 use crate::Result;
 use prost::Message as _;
 use protobuf::Message as _;
 use raft::{prelude::*, StateRole};
 use raft_proto::ConfChangeI;
 use std::collections::{HashMap, HashSet};
+use std::{ops::Range, time::UNIX_EPOCH};
 use tokio::sync::mpsc::Sender;
+
+/// Position of the timestamp in an entry's context.
+const TIME: Range<usize> = 27..33;
 
 pub struct Member {
     pub core: RawNode<Store>,
@@ -16,6 +20,8 @@ pub struct Member {
     pub queues: HashMap<u64, Sender<eraftpb::Message>>,
     /// The applied commands, concatenated.
     state: Vec<u8>,
+    /// The highest timestamp of an applied command, in Unix milliseconds.
+    time_ms: u64,
     members: eraftpb::MemberList,
     /// Contexts of the forwarded proposals that were appended.
     forwarded: HashSet<Vec<u8>>,
@@ -37,6 +43,7 @@ impl Member {
             core: RawNode::new(&config, store, &slog::Logger::root(slog::Discard, slog::o!()))?,
             queues: HashMap::new(),
             state: vec![],
+            time_ms: 0,
             members: Default::default(),
             forwarded: HashSet::new(),
             snapshots_installed: 0,
@@ -60,6 +67,10 @@ impl Member {
             message.entries.retain(|entry| self.accepts_forwarded(&entry.context));
             if message.entries.is_empty() {
                 return;
+            }
+            let now = UNIX_EPOCH.elapsed().unwrap().as_millis().to_le_bytes();
+            for time in message.entries.iter_mut().filter_map(|entry| entry.context.get_mut(TIME)) {
+                time.copy_from_slice(&now[..TIME.len()]);
             }
         }
         if let Err(error) = self.core.step(to_raft(&message)) {
@@ -118,13 +129,18 @@ impl Member {
             term: raft.raft_log.term(raft.raft_log.applied)?,
             members: Some(self.members.clone()),
         });
-        let data = [&NO_SESSIONS[..], &self.state].concat();
+        let header = SessionRows { rows: vec![], time_ms: self.time_ms }.encode_to_vec();
+        let data = [&(header.len() as u32).to_le_bytes()[..], &header, &self.state].concat();
         self.store().compact(eraftpb::Snapshot { data, metadata })
     }
 
     fn restore(&mut self) {
         let eraftpb::Snapshot { data, metadata } = self.store().snapshot.clone();
-        self.state = data.strip_prefix(&NO_SESSIONS).expect("sessions are not supported").into();
+        let length = u32::from_le_bytes(data[..4].try_into().unwrap());
+        let (header, state) = data[4..].split_at(length as usize);
+        let SessionRows { rows, time_ms } = SessionRows::decode(header).unwrap();
+        assert!(rows.is_empty(), "sessions are not supported");
+        (self.state, self.time_ms) = (state.into(), time_ms);
         if let Some(members) = metadata.unwrap().members {
             self.members = members;
         }
@@ -182,6 +198,10 @@ impl Member {
         let change = match entry.entry_type {
             EntryType::EntryNormal => {
                 self.state.extend(&entry.data);
+                if let Some(time) = entry.context.get(TIME) {
+                    let time_ms = time.iter().rfold(0, |sum, &byte| sum << 8 | u64::from(byte));
+                    self.time_ms = self.time_ms.max(time_ms);
+                }
                 return Ok(());
             }
             EntryType::EntryConfChange => ConfChange::parse_from_bytes(&entry.data)?.into_v2(),

@@ -28,8 +28,8 @@ struct StateFile {
     entries: Vec<eraftpb::Entry>,
 }
 
-/// Snapshot prefix of an in-memory state machine without session rows.
-pub const NO_SESSIONS: [u8; 4] = [0; 4];
+/// Snapshot data of an empty in-memory state machine: a header of length 0, and no state.
+const EMPTY_SNAPSHOT: [u8; 4] = [0; 4];
 
 pub struct Store {
     directory: PathBuf,
@@ -98,7 +98,7 @@ fn initial_state(voters: Vec<u64>) -> StateFile {
     StateFile {
         bootstrap,
         hard_state: eraftpb::HardState { term: 1, vote: 0, commit: 1 },
-        snapshot: eraftpb::Snapshot { data: NO_SESSIONS.into(), metadata: Some(metadata) },
+        snapshot: eraftpb::Snapshot { data: EMPTY_SNAPSHOT.into(), metadata: Some(metadata) },
         entries: vec![],
     }
 }
