@@ -13,7 +13,7 @@ import type { Connection, TimedCall } from "./connection.ts";
 import { frameOf, wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "../metadata.ts";
 import type { Admission, Call } from "./methods.ts";
-import { MessageReader, type MessageSink } from "./request_reader.ts";
+import { MessageReader, type MessageSink, SMALL_REQUEST_BYTES } from "./request_reader.ts";
 import { GrpcStatus, type StatusError } from "../status.ts";
 
 const RESPONSE_HEADERS: OutgoingHttpHeaders = {
@@ -67,6 +67,9 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   #isInMessage = false;
   #endWrite: (() => void) | undefined;
   #isFinished = false;
+  #isHandling = false;
+  /** Releases the request of a call that ended before its handler did. */
+  #releaseRequest: (() => void) | undefined;
   messageBytesMax = 0;
   /** Time that the call has spent waiting for the client. */
   protected waitedMs = 0;
@@ -263,11 +266,26 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     stream.resume();
   }
 
+  /** Called before the handler starts. From then on it may hold the request. */
+  protected handlerStarted(): void {
+    this.#isHandling = true;
+  }
+
+  /** Called when the handler has responded or failed. */
+  protected handlerEnded(): void {
+    this.#isHandling = false;
+    this.#releaseRequest?.();
+  }
+
   /** Marks the call as finished, counts its status and releases its request memory. */
   protected finish(code: number): void {
     this.#counts.ended[code]!++;
     this.#isFinished = true;
     this.waitedMs = 0;
+    if (this.#isHandling && this.requestBytes > SMALL_REQUEST_BYTES) {
+      this.#releaseRequest = this.connection.deferRelease(this.requestBytes);
+      this.requestBytes = 0;
+    }
     this.connection.releaseRequest(this.requestBytes + (this.#reader?.drop() ?? 0));
     this.requestBytes = 0;
   }

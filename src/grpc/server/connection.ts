@@ -7,7 +7,7 @@
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { setImmediate } from "node:timers";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
 import { ChurnMap } from "../../base/churn_map.ts";
 import type { ClientCheck } from "../../tls/mod.ts";
@@ -215,6 +215,22 @@ export class Connection {
   /** Returns bytes to the request budget. */
   releaseRequest(bytes: number): void {
     this.#budgets.requests.release(this.shares.requests, bytes);
+  }
+
+  /**
+   * Keeps the request of a cancelled call charged while its handler may still hold it. Returns a
+   * function that releases the bytes. Handlers need not respond to a cancelled call, so they are
+   * also released after `receiveTimeoutMs`.
+   */
+  deferRelease(bytes: number): () => void {
+    const release = (): void => {
+      clearTimeout(timer);
+      const held = bytes;
+      bytes = 0;
+      this.releaseRequest(held);
+    };
+    const timer = setTimeout(release, this.limits.receiveTimeoutMs).unref();
+    return release;
   }
 
   /** See `StreamCall.retain`. */

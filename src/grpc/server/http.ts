@@ -18,6 +18,7 @@ import {
   textResponse,
 } from "./http_messages.ts";
 import { rejectCrossSite } from "./http_origin.ts";
+import { SMALL_REQUEST_BYTES } from "./request_reader.ts";
 import { readTimeoutMs } from "../metadata.ts";
 
 /** A request and its response stream, independent of the HTTP version. */
@@ -130,10 +131,20 @@ export class HttpAdapter {
       hasCapacity: () => connection.responses.hasCapacity(true),
       retain: (bytes) => connection.retain(bytes),
     };
+    // The end of the exchange releases the body, which a running handler still holds.
+    let release: (() => void) | undefined;
+    const keepCharged = (): void => {
+      connection.holdRequest(body.length);
+      release = connection.deferRelease(body.length);
+    };
+    if (body.length > SMALL_REQUEST_BYTES) signal.addEventListener("abort", keepCharged);
     try {
       return await this.#handler(request);
     } catch (error) {
       return textResponse(500, `${connection.statusOf(error).details}\n`);
+    } finally {
+      signal.removeEventListener("abort", keepCharged);
+      release?.();
     }
   }
 }
@@ -172,7 +183,7 @@ function readBody(
       if (bytes + chunk.length > bytesMax) {
         return end(textResponse(413, "Payload Too Large\n"));
       }
-      if (!connection.requestFits(chunk.length)) {
+      if (bytes + chunk.length > SMALL_REQUEST_BYTES && !connection.requestFits(chunk.length)) {
         return end(textResponse(503, "Service Unavailable\n"));
       }
       connection.takeRequest(chunk.length);

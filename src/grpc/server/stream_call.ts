@@ -69,12 +69,14 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   }
 
   async #serve(): Promise<void> {
+    this.handlerStarted();
     try {
       await this.#method.handle(this);
       this.#end(undefined);
     } catch (error) {
       this.#end(this.connection.statusOf(error));
     }
+    this.handlerEnded();
   }
 
   get signal(): AbortSignal {

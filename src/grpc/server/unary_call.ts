@@ -55,12 +55,15 @@ export class UnaryCall extends OpenCall {
       return this.endWith(internal(`cannot decode the request: ${(error as Error).message}`));
     }
     this.#request = undefined;
+    this.handlerStarted();
     try {
       this.#method.handle(request, this, (error, response) => {
+        this.handlerEnded();
         if (error === null) this.#sendResponse(response);
         else this.endWith(error);
       });
     } catch (error) {
+      this.handlerEnded();
       this.endWith(this.connection.statusOf(error));
     }
   }

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
+import { type Call, type HttpRequest, textResponse } from "../../../src/grpc/mod.ts";
 import { WIDE_WINDOW_BYTES } from "../../../src/grpc/server/receive_window.ts";
 import { until } from "../../harness/wait.ts";
 import { echo, framed, outcomeOf, streaming, unary, withMethods } from "../support.ts";
@@ -38,6 +39,57 @@ for (const encoding of ["gzip", "identity"]) {
     }, { requestsBytesPerConnectionMax: 16 * KIB });
   });
 }
+
+for (const kind of ["unary", "streaming", "HTTP"] as const) {
+  test(`the request of a cancelled ${kind} call stays charged until its handler ends`, () => {
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
+    const calls: Call[] = [];
+    const hold = (call: Call) => (calls.push(call), released);
+    const methods = {
+      "/test/unary": unary((request, call, respond) => {
+        void hold(call).then(() => respond(null, request));
+      }),
+      "/test/streaming": streaming(async (call) => {
+        for await (const _ of call.requests) await hold(call);
+      }),
+    };
+    const http = async (request: HttpRequest) => {
+      if (request.url.pathname === "/test/HTTP") await hold(request);
+      return textResponse(200, "");
+    };
+    const limits = { requestsBytesPerConnectionMax: 9 * KIB, receiveTimeoutMs: 3_600_000 };
+    return withMethods(
+      methods,
+      async ({ client }) => {
+        const plain = { "content-type": "text/plain" };
+        const post = async (bytes: number) =>
+          Number((await client.call("/", new Uint8Array(bytes), plain)).headers[":status"]);
+        const stream = client.open(`/test/${kind}`, kind === "HTTP" ? plain : {});
+        stream.end(framed(new Uint8Array(8 * KIB)));
+        await until("the handler", () => calls.length === 1);
+        stream.close(8);
+        await until("the cancellation", () => calls[0].isOver);
+        assert.deepEqual([await post(2 * KIB), await post(8 * KIB)], [200, 503]);
+        release();
+        await until("the release", async () => await post(8 * KIB) === 200);
+      },
+      limits,
+      { http },
+    );
+  });
+}
+
+test("a cancelled request is released eventually if its handler never responds", () => {
+  const { methods, requests } = holding();
+  return withMethods(methods, async ({ client }) => {
+    const body = framed(new Uint8Array(8 * KIB));
+    const stream = client.open("/test/Hold");
+    stream.end(body);
+    await until("the handler", () => requests.length === 1);
+    stream.close(8);
+    assert.equal((await client.call("/test/Echo", body)).status, "0");
+  }, { requestsBytesPerConnectionMax: 9 * KIB, receiveTimeoutMs: 500 });
+});
 
 test("a stream's messages are decoded after admission, as the handler asks for them", () => {
   const admission = Promise.withResolvers<number>();
