@@ -33,8 +33,11 @@ export interface DuplexCall {
 
 /** Callbacks for the events of a bidirectional stream. */
 export interface DuplexHandler {
-  /** Handles a request message. An exception ends the call. */
-  message(bytes: Uint8Array): void;
+  /**
+   * Handles a request message. An exception ends the call. If a promise is returned, the next
+   * message waits for it.
+   */
+  message(bytes: Uint8Array): void | Promise<void>;
   /** Called when backpressure ends, after `isFull` was true. */
   drained(): void;
   /** Called when the client has finished sending. It may still receive. */

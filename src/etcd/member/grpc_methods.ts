@@ -4,6 +4,7 @@
  * @module
  */
 
+import { setTimeout } from "node:timers/promises";
 import {
   type Call,
   CallRejection,
@@ -63,6 +64,26 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
 /** Size up to which a stream message may use the reserve of the response budget. */
 const SHORT_MESSAGE_BYTES = 4 * 1024;
 
+/** Time for which a method's streams may handle messages before they yield the event loop. */
+const SLICE_MS = 5;
+
+/** Limits the time that buffered messages hold the event loop, across any number of streams. */
+class TimeSlice {
+  #spentMs = 0;
+  #pause: Promise<void> | undefined;
+
+  /** Records work. Returns a promise to wait for if the slice is spent. */
+  add(ms: number): Promise<void> | undefined {
+    this.#spentMs += ms;
+    if (this.#spentMs < SLICE_MS) return undefined;
+    // A timer, because Deno rarely polls sockets while immediates are pending.
+    return this.#pause ??= setTimeout(1).then(() => {
+      this.#spentMs = 0;
+      this.#pause = undefined;
+    });
+  }
+}
+
 const sameBytes = (message: Uint8Array): Uint8Array => message;
 
 /** Creates a bidirectional streaming method from a callback-based handler. */
@@ -70,6 +91,7 @@ export function duplexMethod(
   serve: ServeDuplex,
   authenticator: Authenticator,
 ): StreamMethod<Uint8Array, Uint8Array> {
+  const slice = new TimeSlice();
   return { kind: "stream", decode: sameBytes, encode: sameBytes, handle: serveDuplex };
 
   function serveDuplex(call: StreamCall<Uint8Array, Uint8Array>): Promise<void> {
@@ -132,7 +154,10 @@ export function duplexMethod(
           // Each request produces a response, so stop reading requests under backpressure.
           while (drain !== undefined) await drain;
           if (isOver) return;
-          handler.message(message);
+          const start = performance.now();
+          const handled = handler.message(message);
+          await slice.add(performance.now() - start);
+          await handled;
         }
         if (!isOver) handler.halfClosed();
       };

@@ -64,6 +64,11 @@ export class Lessor {
     this.#leader = new LeaseLeader(node, store, this.expiry, clock);
   }
 
+  /** Whether half of `RENEWALS_MAX` is in use. Streams then send one keep-alive at a time. */
+  get isBusy(): boolean {
+    return this.#pending >= RENEWALS_MAX / 2;
+  }
+
   /** Starts expiring leases and serving the queries of other members. */
   start(): void {
     this.expiry.start();

@@ -22,6 +22,9 @@ import { EtcdStatus } from "../api/statuses.ts";
 /** Maximum lease TTL in seconds, as in etcd. */
 const TTL_MAX = 9_000_000_000;
 
+/** Maximum number of pending keep-alives per stream. Further ones wait under backpressure. */
+export const STREAM_RENEWALS_MAX = 1_000;
+
 /** Leases encoded between two yields. */
 const LEASES_PER_CHUNK = 1_000;
 
@@ -120,12 +123,14 @@ export function serveKeepAlive(
     message(bytes) {
       const { id } = readStreamed(METHODS.leaseKeepAlive.request, bytes);
       waiting++;
-      renew(id, call, store, lessor).then((ttl) => {
+      const answered = renew(id, call, store, lessor).then((ttl) => {
         const header = methods.handlers.header();
         call.send(METHODS.leaseKeepAlive.response.encode({ header, id, ttl }));
         waiting--;
         if (isHalfClosed && waiting === 0) call.end();
       }, (error) => call.end(methods.handlers.statusOf(error)));
+      // A flood must not reach `RENEWALS_MAX`, which would end the streams of other clients.
+      return waiting >= STREAM_RENEWALS_MAX || lessor.isBusy ? answered : undefined;
     },
     drained() {},
     halfClosed() {

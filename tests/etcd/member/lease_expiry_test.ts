@@ -203,8 +203,10 @@ test("renewals are not blocked by a lost request", () =>
 test("keep-alives beyond RENEWALS_MAX are rejected", () =>
   withLessor(async ({ lessor }) => {
     const renewals = Array.from({ length: RENEWALS_MAX }, () => lessor.renew(1n));
+    assert.ok(lessor.isBusy);
     await assert.rejects(lessor.renew(1n), /etcdserver: too many requests/);
     assert.deepEqual(new Set(await Promise.all(renewals)), new Set([0]));
+    assert.ok(!lessor.isBusy);
   }));
 
 test("the lessor of a stopped node expires no lease and does not throw", () =>

@@ -2,7 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers";
 import { setTimeout } from "node:timers/promises";
+import { METHODS } from "../../../src/etcd/api/methods.ts";
+import { duplexMethod } from "../../../src/etcd/member/grpc_methods.ts";
+import { serveKeepAlive, STREAM_RENEWALS_MAX } from "../../../src/etcd/services/lease.ts";
+import { ANONYMOUS } from "../../../src/kv/mod.ts";
 import type { Plain, ReferenceClient } from "../reference_client.ts";
 import { pairOf, relative, watchLine, withReference } from "../oracle.ts";
 
@@ -11,6 +16,40 @@ const put = (client: ReferenceClient, key: string, value = "1", more: Plain = {}
 
 const grant = (client: ReferenceClient, ID: string | number, TTL = 100): Promise<Plain> =>
   client.call("Lease/LeaseGrant", { ID, TTL });
+
+/** Sends keep-alives on one stream. Returns the most that were pending at once. */
+async function pendingKeepAlives(count: number, isBusy: boolean): Promise<number> {
+  let [pending, pendingMax, answered] = [0, 0, 0];
+  const { promise: confirmed, resolve: confirm } = Promise.withResolvers<void>();
+  const lessor = {
+    isBusy,
+    async renew() {
+      pendingMax = Math.max(pendingMax, ++pending);
+      if (pending === (isBusy ? 1 : STREAM_RENEWALS_MAX)) setImmediate(confirm);
+      await confirmed;
+      pending--;
+      return 10;
+    },
+  };
+  const methods = { handlers: { header: () => undefined } };
+  const store = { as: () => ({ mayRenew: () => true }) };
+  const method = duplexMethod(
+    (call) => serveKeepAlive(call, methods as never, store as never, lessor as never),
+    { ofStream: () => ANONYMOUS } as never,
+  );
+  async function* requests() {
+    for (let i = 0; i < count; i++) yield METHODS.leaseKeepAlive.request.encode({ id: 1n });
+  }
+  const { signal } = new AbortController();
+  await method.handle({ requests: requests(), signal, send: () => void answered++ } as never);
+  assert.equal(answered, count);
+  return pendingMax;
+}
+
+test("a stream's keep-alives wait under backpressure, one at a time on a busy member", async () => {
+  assert.equal(await pendingKeepAlives(STREAM_RENEWALS_MAX + 10, false), STREAM_RENEWALS_MAX);
+  assert.equal(await pendingKeepAlives(10, true), 1);
+});
 
 test("a lease's TTL is bounded, and a missing ID is generated", () =>
   withReference(async (client) => {

@@ -206,6 +206,33 @@ test("a bidirectional stream stops reading requests under backpressure", async (
   assert.deepEqual(handled, [1, 2, 3]);
 });
 
+test("buffered messages of many streams do not hold the event loop", async () => {
+  let handled = 0;
+  const method = duplexMethod((call) => ({
+    message() {
+      handled++;
+      for (const end = performance.now() + 1; performance.now() < end;);
+    },
+    drained() {},
+    halfClosed: () => call.end(),
+    closed() {},
+  }), {} as Authenticator);
+  async function* requests() {
+    for (let i = 0; i < 4; i++) yield new Uint8Array();
+  }
+  const served = Array.from({ length: 10 }, () =>
+    method.handle({
+      requests: requests(),
+      signal: new AbortController().signal,
+    } as unknown as StreamCall<Uint8Array, Uint8Array>));
+  const handledInOneTurn = await new Promise<number>((resolve) => {
+    setImmediate(() => resolve(handled));
+  });
+  await Promise.all(served);
+  assert.ok(handledInOneTurn < 40, `${handledInOneTurn} messages were handled without yielding`);
+  assert.equal(handled, 40);
+});
+
 test("periodic progress notifications go only to idle watches that requested them", () =>
   withReference(async (client) => {
     const stream = watch(client, { key: "a", progressNotify: true }, { key: "a" });
