@@ -57,6 +57,12 @@ const LIMITS: WatchLimits = {
 /** Time spent reading history per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
 
+/** Maximum number of watchers that share one read of a history page. */
+const PAGE_WATCHERS_MAX = 10_000;
+
+/** Maximum number of watchers that one read of a full history page serves per row, on average. */
+export const PAGE_FAN_OUT_MAX = 32;
+
 /** Memory of the events that are queued or cached for all watchers together. */
 const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -171,13 +177,27 @@ export class WatchDispatcher {
     let event: KvEvent | undefined;
     this.#synced.forEach(row.key, (watcher) => {
       event ??= this.#reader.eventOf(row);
-      if (!watcher.wants(event)) return;
+      if (!watcher.wants(event)) return this.#skip(watcher, event);
       if (watcher.request.prevKv) this.#reader.addPrevious(event);
       this.#queue(watcher, event);
     });
-    if (event === undefined || this.#touched.length === 0) return;
-    this.#queuedBytes += EVENT_HEAP_BYTES + eventBytes(event, true);
+    if (event === undefined) return;
+    if (this.#touched.length > 0) this.#queuedBytes += EVENT_HEAP_BYTES + eventBytes(event, true);
     this.#flushSoon();
+  }
+
+  /** Charges a filtered event like a queued one, so that filters cannot make a write unbounded. */
+  #skip(watcher: Watcher, event: KvEvent): void {
+    this.#queuedBytes += REFERENCE_BYTES;
+    if (this.#queuedBytes > BUFFERED_BYTES_MAX) this.#spill(watcher, event);
+  }
+
+  /** Drops a watcher's queue, up to `event`, and lets it read those events from history. */
+  #spill(watcher: Watcher, event: KvEvent): void {
+    const { modRevision } = (watcher.pending[0] ?? event).pair;
+    watcher.pending = [];
+    this.#fallBehind(watcher, Math.max(watcher.revision, modRevision));
+    this.#catchUp(watcher);
   }
 
   /** Queues an event. If the queue is too large, the watcher reads from history instead. */
@@ -190,10 +210,7 @@ export class WatchDispatcher {
     watcher.pendingBytes += eventBytes(event, watcher.request.prevKv);
     this.#queuedBytes += REFERENCE_BYTES;
     const fits = pending.length === 1 || watcher.pendingBytes <= this.#limits.batchBytes;
-    if (fits && this.#queuedBytes <= BUFFERED_BYTES_MAX) return;
-    watcher.pending = [];
-    this.#fallBehind(watcher, pending[0].pair.modRevision);
-    this.#catchUp(watcher);
+    if (!fits || this.#queuedBytes > BUFFERED_BYTES_MAX) this.#spill(watcher, event);
   }
 
   /** Queues new events until `release`. Lagging watchers still read the earlier revisions. */
@@ -211,7 +228,7 @@ export class WatchDispatcher {
   }
 
   #flushSoon(): void {
-    if (this.#touched.length === 0 || this.#isHeld) return;
+    if (this.#queuedBytes === 0 || this.#isHeld) return;
     this.#cancelFlush ??= this.#clock.after(0, () => this.flush());
   }
 
@@ -327,27 +344,46 @@ export class WatchDispatcher {
   }
 
   /**
-   * Reads the next history page for `first` and delivers it to all watchers positioned in that
-   * page.
+   * Returns the rows of a page that match `first` and other watchers positioned before `next`.
+   * Watchers beyond the limits of one step are left out, and read the page on their own turn.
    */
-  #deliverPage(first: Watcher, deadline: number): void {
-    const { page, isWhole } = this.#reader.writtenFrom(first.sequence, this.#limits.pageRows);
-    const last = page.at(-1);
-    const next = last === undefined ? this.#meta.sequence + 1 : last.sequence + 1;
+  #match(first: Watcher, page: readonly HistoryRef[], next: number): Map<Watcher, HistoryRef[]> {
     const index = new WatcherIndex<Watcher>();
     const written = new Map<Watcher, HistoryRef[]>();
     for (const watcher of this.#behind) {
       const { sequence, sink } = watcher;
-      const isHere = sequence >= first.sequence && sequence < next || watcher === first;
-      if (!isHere || sink.isFull || this.#isCompacted(watcher)) continue;
+      const joins = sequence >= first.sequence && sequence < next &&
+        written.size < PAGE_WATCHERS_MAX;
+      if (!joins && watcher !== first || sink.isFull || this.#isCompacted(watcher)) continue;
       index.add(watcher);
       written.set(watcher, []);
     }
+    const matchesMax = PAGE_FAN_OUT_MAX * this.#limits.pageRows;
+    let matches = 0;
     for (const row of page) {
       index.forEach(row.key, (watcher) => {
-        if (row.sequence >= watcher.sequence) written.get(watcher)!.push(row);
+        if (row.sequence < watcher.sequence) return;
+        written.get(watcher)!.push(row);
+        matches++;
       });
+      if (matches <= matchesMax) continue;
+      for (const [watcher, rows] of written) {
+        if (watcher === first || rows.length === 0) continue;
+        index.delete(watcher);
+        written.delete(watcher);
+        matches -= rows.length;
+        if (matches <= matchesMax * 3 / 4) break;
+      }
     }
+    return written;
+  }
+
+  /** Reads the next history page for `first`, and delivers it to the watchers in that page. */
+  #deliverPage(first: Watcher, deadline: number): void {
+    const { page, isWhole } = this.#reader.writtenFrom(first.sequence, this.#limits.pageRows);
+    const last = page.at(-1);
+    const next = last === undefined ? this.#meta.sequence + 1 : last.sequence + 1;
+    const written = this.#match(first, page, next);
     const reached = next > this.#meta.sequence ? this.#meta.revision : last!.revision;
     const cache = new EventCache();
     for (const [watcher, rows] of written) {

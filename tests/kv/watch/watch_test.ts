@@ -16,6 +16,7 @@ import {
   type WatchRequest,
   type WatchSink,
 } from "../../../src/kv/mod.ts";
+import { PAGE_FAN_OUT_MAX } from "../../../src/kv/watch/dispatcher.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import {
   applyAll,
@@ -191,6 +192,61 @@ test("a compacted watcher receives no events from a shared history scan", () => 
     assert.deepEqual([old.compactedAt, old.all], [8, []]);
   }, { watchLimits });
 });
+
+test("one read of a history page serves a bounded number of watchers, and all catch up", () => {
+  const watchLimits = {
+    batchRevisionsMax: 10,
+    batchBytes: 10_000,
+    pageRows: 4,
+    linksMax: 4,
+    farRows: 100,
+  };
+  return withStore(async (store) => {
+    const revisions = [2, 3, 4, 5, 6, 7, 8, 9];
+    for (const revision of revisions) put(store, "a", String(revision));
+    // Watchers that are served by the same read share its event objects.
+    const shares = new Map<KvEvent, number>();
+    const watches = Array.from({ length: 4 * PAGE_FAN_OUT_MAX }, () => {
+      const sink = new Sink();
+      const take = sink.take.bind(sink);
+      sink.take = (events, revision) => {
+        shares.set(events[0], (shares.get(events[0]) ?? 0) + 1);
+        take(events, revision);
+      };
+      const request = watchRequest("a", { end: "b", startRevision: 2 });
+      return { watch: store.as(MEMBER).watch(request, sink), sink };
+    });
+    await settle(watches);
+    for (const { sink } of watches) {
+      assert.deepEqual(
+        sink.all,
+        revisions.map((at) => `${at} a=${at}`),
+      );
+    }
+    const most = Math.max(...shares.values());
+    assert.ok(most > 1 && most < watches.length / 2, `one read served ${most} watchers`);
+  }, { watchLimits });
+});
+
+test("watchers that filter out too many events of one batch catch up from history", () =>
+  withStore(async (store) => {
+    const open = (options: Partial<WatchRequest>) => {
+      const sink = new Sink();
+      return { watch: store.as(MEMBER).watch(watchRequest("a", options), sink), sink };
+    };
+    const others = Array.from({ length: 10_000 }, () => open({ noPut: true }));
+    const [filtered, future] = [open({ noPut: true }), open({ startRevision: 254 })];
+    const write = encodeCommand("put", putRequest({ key: bytes("a"), value: bytes("1") }));
+    const deletion = encodeCommand("delete-range", deleteRangeRequest({ key: bytes("a") }));
+    applyAll(store, write, deletion, ...Array.from({ length: 250 }, () => write));
+    assert.equal(filtered.watch.isSynced(), false);
+    for (const { watch } of others) watch.end();
+    await settle([filtered]);
+    applyAll(store, deletion);
+    await settle([filtered, future]);
+    assert.deepEqual(filtered.sink.all, ["3 a gone", "254 a gone"]);
+    assert.deepEqual(future.sink.all, ["254 a gone"]);
+  }));
 
 test("a watcher under backpressure does not block others and catches up later", () =>
   withStore(async (store) => {
