@@ -67,20 +67,25 @@ const SHORT_MESSAGE_BYTES = 4 * 1024;
 /** Time for which a method's streams may handle messages before they yield the event loop. */
 const SLICE_MS = 5;
 
+/** Messages that a slice always covers, so that a short pipeline is handled in one turn. */
+const SLICE_MESSAGES_MIN = 8;
+
 /** Limits the time that buffered messages hold the event loop, across any number of streams. */
 class TimeSlice {
   #spentMs = 0;
-  #pause: Promise<void> | undefined;
+  #messages = 0;
+  #next: Promise<void> | undefined;
 
-  /** Records work. Returns a promise to wait for if the slice is spent. */
+  /** Records a handled message. Returns a promise to wait for if the slice is spent. */
   add(ms: number): Promise<void> | undefined {
     this.#spentMs += ms;
-    if (this.#spentMs < SLICE_MS) return undefined;
+    this.#messages++;
     // A timer, because Deno rarely polls sockets while immediates are pending.
-    return this.#pause ??= setTimeout(1).then(() => {
-      this.#spentMs = 0;
-      this.#pause = undefined;
+    this.#next ??= setTimeout(1).then(() => {
+      this.#spentMs = this.#messages = 0;
+      this.#next = undefined;
     });
+    return this.#spentMs < SLICE_MS || this.#messages < SLICE_MESSAGES_MIN ? undefined : this.#next;
   }
 }
 

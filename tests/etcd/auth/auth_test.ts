@@ -198,7 +198,7 @@ test("a watch outlives its token, but not its user", () =>
     stream.cancel();
   }));
 
-test("a client with credentials keeps watching and writing while authentication is enabled", () =>
+test("a client with credentials keeps its watches and leases when authentication is enabled", () =>
   withServer(async ({ address, client: admin }) => {
     await admin.auth.addUser("root", "secret");
     await admin.auth.grantRole("root", "root");
@@ -207,7 +207,10 @@ test("a client with credentials keeps watching and writing while authentication 
     try {
       const watch = client.watch("a");
       await watch.created;
+      const { id } = await client.leaseGrant(600);
+      assert.equal(await client.leaseKeepAlive(id), 600);
       await admin.auth.enable();
+      assert.equal(await client.leaseKeepAlive(id), 600);
       await client.put("a", "1");
       assert.equal((await watch[Symbol.asyncIterator]().next()).value.kv.modRevision, 2);
     } finally {
