@@ -19,6 +19,8 @@ export const EXAMPLES: readonly string[] = [
   "job_queue/http.ts",
   "job_queue/main.ts",
   "job_queue/queue.ts",
+  "users/http.ts",
+  "users/main.ts",
 ];
 
 /** Program that runs three nodes in one process, at the addresses in its arguments. */
