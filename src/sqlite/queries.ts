@@ -11,8 +11,8 @@ import { isWrite, parameterCount, type ParsedStatement, parseScript } from "./st
 
 const CACHED_STATEMENTS_MAX = 512;
 
-/** Result codes that depend only on statement and data: ERROR, TOOBIG, CONSTRAINT, MISMATCH. */
-const DETERMINISTIC_CODES = new Set([1, 18, 19, 20]);
+/** Codes that depend only on statement and data: ERROR, TOOBIG, CONSTRAINT, MISMATCH, RANGE. */
+const DETERMINISTIC_CODES = new Set([1, 18, 19, 20, 25]);
 
 /** A prepared statement. */
 export class Query {

@@ -114,6 +114,8 @@ export function checkReplicated(statement: ParsedStatement): void {
   if (!QUERIES.has(tokens[0]) && !isWrite(statement) && !defines) {
     reject(tokens[0].toUpperCase(), "use SELECT, INSERT, UPDATE or DELETE");
   }
+  const isFullText = tokens[1] === "virtual" && defines &&
+    /^fts\d$/.test(unquote(tokens[tokens.indexOf("using") + 1] ?? ""));
   for (const [at, token] of tokens.entries()) {
     // SQLite also accepts a string literal as a name.
     const name = unquote(token);
@@ -127,6 +129,11 @@ export function checkReplicated(statement: ParsedStatement): void {
     }
     if (defines && /^temp(orary)?$/.test(name) && (previous === "create" || next === ".")) {
       reject("a temporary object", "use an ordinary one");
+    }
+    // SQLite reports an index that disagrees with its content as corruption, which would stop every
+    // member. FTS5 accepts any prefix of an option's name.
+    if (isFullText && next === "=" && "content".startsWith(name)) {
+      reject("an external-content or contentless FTS table", "remove its content option");
     }
   }
 }

@@ -78,6 +78,9 @@ test(
         "CREATE TEMP TABLE u (a)",
         'CREATE TABLE "temp".u (a)',
         "SELECT * FROM _flaredb_state",
+        "CREATE VIRTUAL TABLE u USING fts5(a, content = t)",
+        "CREATE VIRTUAL TABLE u USING \"FTS5\"(a, cont='')",
+        "CREATE VIRTUAL TABLE u USING fts4(a, content=t)",
       ]
     ) {
       assert.throws(() => replica.sql(sql), rejected(/not allowed/), sql);
@@ -116,7 +119,8 @@ test(
 test(
   "SQL errors fail only their command, with SQLite's text",
   withReplicas((create) => {
-    const replica = create(TABLE);
+    const replica = create(`${TABLE} CREATE VIRTUAL TABLE f USING fts5(content, columnsize=0)`);
+    replica.sql("INSERT INTO f VALUES ('x')");
     for (
       const [sql, message] of [
         ["SELECT * FROM missing", /: no such table: missing$/],
@@ -125,6 +129,7 @@ test(
         ["SELECT zeroblob(2000000000)", /too big$/],
         ["SELECT timediff(1)", /wrong number of arguments/],
         ["INSERT INTO t (rowid) VALUES ('x')", /datatype mismatch$/],
+        ["SELECT snippet(f, 9, '[', ']', '', 3) FROM f('x')", /out of range$/],
       ] as const
     ) assert.throws(() => replica.sql(sql), rejected(message), sql);
     replica.run((db) => {
