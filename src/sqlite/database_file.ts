@@ -11,7 +11,7 @@
  * @module
  */
 
-import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, fsyncSync, openSync, readSync, rmSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
@@ -53,6 +53,8 @@ export class DatabaseFile {
   readonly #wal: number;
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
+  /** Size of the WAL when it was last synced during the open snapshots. */
+  #syncedWalBytes = 0;
   #keepsWal = false;
 
   /** Opens or creates the database, and makes its content durable. */
@@ -61,7 +63,7 @@ export class DatabaseFile {
     createPrivateDatabase(path);
     if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
     try {
-      this.#main = this.#openDescriptor(path);
+      this.#main = this.#openDescriptor(path, "r");
       const writer = this.writer = new DatabaseSync(path);
       this.#closers.push(() => this.#keepsWal ? closeBeforeReader(writer, path) : writer.close());
       this.run("PRAGMA busy_timeout = 0");
@@ -72,7 +74,8 @@ export class DatabaseFile {
       }
       this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
       this.run("SELECT count(*) FROM sqlite_schema");
-      this.#wal = this.#openDescriptor(`${path}-wal`);
+      // Windows can sync only through a writable descriptor.
+      this.#wal = this.#openDescriptor(`${path}-wal`, "r+");
       this.reader = this.#openReader();
       this.#pin = this.#openReader();
       syncDirectory(dirname(path));
@@ -93,7 +96,18 @@ export class DatabaseFile {
 
   /** Returns true if all commits are now durable in the main file. A reader can prevent that. */
   checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
-    if (this.#snapshots > 0) return false;
+    // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
+    // event loop for long enough to cause an election, so both happen in steps.
+    const { size } = fstatSync(this.#wal);
+    if (this.#snapshots > 0) {
+      if (size - this.#syncedWalBytes > WAL_BYTES_MAX) {
+        fsyncSync(this.#wal);
+        this.#syncedWalBytes = size;
+      }
+      return false;
+    }
+    this.#syncedWalBytes = 0;
+    this.run(`PRAGMA journal_size_limit = ${Math.max(WAL_BYTES_MAX, size - WAL_BYTES_MAX)}`);
     const [{ busy, log, checkpointed }] = this.run(`PRAGMA wal_checkpoint(${mode})`);
     return busy === 0 && log === checkpointed;
   }
@@ -175,8 +189,8 @@ export class DatabaseFile {
     throw new StateMachineError(`${this.#path} was closed or replaced during a snapshot`);
   }
 
-  #openDescriptor(path: string): number {
-    const file = openSync(path, "r");
+  #openDescriptor(path: string, flags: "r" | "r+"): number {
+    const file = openSync(path, flags);
     this.#closers.push(() => closeSync(file));
     return file;
   }

@@ -139,6 +139,27 @@ test(
 );
 
 test(
+  "a WAL that grew during a snapshot shrinks in steps",
+  withReplicas(async (create) => {
+    const replica = create(TABLE);
+    const walMib = () => Math.floor(statSync(`${replica.path}-wal`).size / 2 ** 20);
+    const snapshot = replica.machine.snapshot()[Symbol.asyncIterator]();
+    replica.sql("INSERT INTO t VALUES (zeroblob(?))", 20 * 2 ** 20);
+    assert.equal(replica.machine.durableIndex(), 0);
+    await snapshot.return!();
+    replica.machine.flush();
+    const sizes = [walMib()];
+    for (let count = 0; count < 3; count++) {
+      replica.sql("INSERT INTO t VALUES (1)");
+      sizes.push(walMib());
+    }
+    assert.deepEqual(sizes, [20, 12, 8, 8]);
+    replica.restart();
+    assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [5]);
+  }),
+);
+
+test(
   "a disk error stops the member even if apply catches it",
   withReplicas((create) => {
     const replica = create(`${TABLE}; CREATE TABLE last (a)`);
