@@ -33,7 +33,7 @@ export class MemoryMachine implements DurableStateMachine {
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor = { format: "memory" };
   /** The wrapped state machine's `digest`, if it has one. */
-  readonly digest: (() => string) | undefined;
+  readonly digest?: () => string;
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
   #lastApplied = 0;
@@ -50,7 +50,7 @@ export class MemoryMachine implements DurableStateMachine {
    */
   constructor(machine: StateMachine<unknown>, commands?: Codec, results?: Codec) {
     this.#machine = machine;
-    this.digest = machine.digest?.bind(machine);
+    if (machine.digest !== undefined) this.digest = machine.digest.bind(machine);
     this.#commands = commands;
     this.resultCodec = results && codecWithErrors(results);
   }
