@@ -10,6 +10,7 @@
  * - `/raft`: the consensus core, without gRPC or SQLite.
  * - `/kv`, `/etcd`: the key-value store and its etcd v3 API.
  * - `/backup`: backup, restore, verification and recovery from lost quorum.
+ * - `/testing`: an in-process cluster for tests.
  * - `/sim`: the deterministic simulator.
  *
  * @module
@@ -29,6 +30,8 @@ export {
   type Codec,
   type DurableStateMachine,
   json,
+  type Leadership,
+  type LeaderTask,
   type LogCommand,
   type MemberChangeResult,
   MembershipError,

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Node, StateMachine } from "../../src/node/mod.ts";
 
 /** A replicated lock operation. */
@@ -67,15 +68,12 @@ export class LockMachine implements StateMachine<LockCommand, number> {
 export class LockService {
   readonly #node: Node<LockCommand, number>;
   readonly #machine: LockMachine;
-  readonly #timer: ReturnType<typeof setInterval>;
-  /** Local time at which the leader first observed each lock's latest renewal. */
-  #watched = new Map<string, { readonly renewedAt: number; readonly sinceMs: number }>();
 
   /** @param watchMs Interval between the leader's checks for expired locks. */
   constructor(node: Node<LockCommand, number>, machine: LockMachine, watchMs = 50) {
     this.#node = node;
     this.#machine = machine;
-    this.#timer = setInterval(() => this.#watch(performance.now()), watchMs);
+    node.whileLeader(({ signal }) => this.#expireLocks(watchMs, signal));
   }
 
   /** Takes a lock. Resolves with its token, or with 0 while another owner holds it. */
@@ -93,26 +91,23 @@ export class LockService {
     return this.#propose({ kind: "release", name, token });
   }
 
-  /** Stops the expiry timer without stopping the node. */
-  close(): void {
-    clearInterval(this.#timer);
-  }
-
   async #propose(command: LockCommand): Promise<number> {
     return (await this.#node.propose(command)).result;
   }
 
-  #watch(nowMs: number): void {
-    const before = this.#watched;
-    this.#watched = new Map();
-    if (this.#node.status().role !== "leader") return;
-    for (const [name, { token, renewedAt, ttlMs }] of this.#machine.locks) {
-      const known = before.get(name);
-      const watched = known?.renewedAt === renewedAt ? known : { renewedAt, sinceMs: nowMs };
-      this.#watched.set(name, watched);
-      if (nowMs - watched.sinceMs < ttlMs) continue;
-      // If the proposal is lost, the next check repeats it.
-      this.#propose({ kind: "expire", name, token, renewedAt }).catch(() => {});
+  async #expireLocks(watchMs: number, signal: AbortSignal): Promise<void> {
+    // Local time at which this leader first observed each lock. A renewal creates a new object.
+    const observedMs = new WeakMap<HeldLock, number>();
+    for (;;) {
+      await sleep(watchMs, undefined, { signal });
+      const nowMs = performance.now();
+      for (const [name, lock] of this.#machine.locks) {
+        const { token, renewedAt, ttlMs } = lock;
+        if (!observedMs.has(lock)) observedMs.set(lock, nowMs);
+        if (nowMs - observedMs.get(lock)! < ttlMs) continue;
+        // If the proposal is lost, the next check repeats it.
+        this.#propose({ kind: "expire", name, token, renewedAt }).catch(() => {});
+      }
     }
   }
 }

@@ -38,12 +38,6 @@ export function openReplicas(network: MemoryNetwork, tickMs = 20): Promise<Repli
   }));
 }
 
-/** Stops a replica's lock service and node. */
-export async function stopReplica({ node, locks }: Replica): Promise<void> {
-  locks.close();
-  await node.stop();
-}
-
 /** Runs the demo and prints one line per step. */
 export async function main(print: (line: string) => void = console.log): Promise<void> {
   const replicas = await openReplicas(new MemoryNetwork());
@@ -53,14 +47,14 @@ export async function main(print: (line: string) => void = console.log): Promise
   print(`fast gets it too: ${await replicas[1].locks.acquire("ledger", "fast", 300) > 0}`);
   const leaderId = replicas[0].node.status().leaderNodeId;
   const survivors = replicas.filter(({ node }) => node.nodeId !== leaderId);
-  await stopReplica(replicas[leaderId - 1]);
+  await replicas[leaderId - 1].node.stop();
   print("the leader is gone");
   let fast = 0;
   while (fast === 0) fast = await survivors[0].locks.acquire("ledger", "fast", 300);
   print(`fast holds the lock, with a higher token: ${fast > slow}`);
   print(`the ledger accepts fast's write: ${ledger.write(fast, "by fast")}`);
   print(`the ledger accepts slow's stale write: ${ledger.write(slow, "by slow")}`);
-  await Promise.all(survivors.map(stopReplica));
+  await Promise.all(survivors.map(({ node }) => node.stop()));
 }
 
 if (import.meta.main) await main();

@@ -27,6 +27,7 @@ import { SnapshotSender } from "./snapshots/sender.ts";
 import type { SnapshotStore } from "./snapshots/store.ts";
 import type { NodeContext } from "./region/node_context.ts";
 import { NodeCounters, type NodeStatus, SessionCounters } from "./contract/status.ts";
+import { LeaderTasks } from "./region/leader_tasks.ts";
 import { LeaderTransfers } from "./region/leader_transfers.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
 
@@ -50,6 +51,7 @@ export interface NodeComponents extends NodeContext {
   readonly sender: SnapshotSender;
   readonly router: Router;
   readonly eventLoop: EventLoop;
+  readonly tasks: LeaderTasks;
 }
 
 /**
@@ -109,6 +111,7 @@ export function createComponents(
   const servesSessions = regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
   const calls = new Calls({ ...shared, bootstrap, change, requestTimeoutMs, handshakeWaitMs });
+  const tasks = new LeaderTasks(clock, options.logger);
   return {
     ...shared,
     options,
@@ -123,7 +126,8 @@ export function createComponents(
     receiver,
     sender,
     router: new Router({ ...shared, refreshMembers, bootstrap, receiver, respond, servesSessions }),
-    eventLoop: new EventLoop({ ...shared, sender }),
+    eventLoop: new EventLoop({ ...shared, sender, tasks }),
+    tasks,
   };
 }
 
@@ -174,15 +178,18 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
 
 /**
  * Transfers leadership of every region this node leads, so that followers need not wait for an
- * election timeout after it stops.
+ * election timeout after it stops. Leader tasks end first, so that the successor's do not overlap.
  *
- * @param handoverMs Maximum wait in milliseconds. Defaults to one election timeout.
+ * @param handoverMs Maximum wait for each of these steps, in milliseconds. Defaults to one election timeout.
  */
 export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
-  const { options, checked, regions, transfers, calls } = components;
+  const { options, checked, regions, transfers, calls, tasks } = components;
   const electionMs = (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs;
-  const deadline = calls.now() + (handoverMs ?? electionMs);
+  tasks.stop();
   if (handoverMs === 0) return;
+  if (tasks.isRunning) await tasks.drain(handoverMs ?? electionMs);
+  if (calls.isStopped) return;
+  const deadline = calls.now() + (handoverMs ?? electionMs);
   await Promise.allSettled([...regions.values()].map((region) => {
     const to = region.peer.successor;
     if (to === NO_PEER) return undefined;
@@ -217,7 +224,7 @@ export async function stopComponents(
   components: NodeComponents,
   error: RaftError | undefined,
 ): Promise<void> {
-  const { options, checked, regions, notifier } = components;
+  const { options, checked, regions, notifier, tasks } = components;
   components.calls.stop(error);
   components.eventLoop.stop();
   components.router.stop();
@@ -228,6 +235,7 @@ export async function stopComponents(
   components.forwarding.stop();
   components.sender.stop();
   components.receiver.stop();
+  tasks.stop();
   if (error !== undefined) notifier.failed(error);
   const closeOrWarn = async (name: string, close: () => void | Promise<void>): Promise<void> => {
     try {
@@ -237,6 +245,9 @@ export async function stopComponents(
     }
   };
   await closeOrWarn("the transport", () => options.transport.close());
+  if (tasks.isRunning && !await tasks.drain(checked.requestTimeoutMs)) {
+    notifier.warnOnce("leader task", "a leader task is still running: make it honor its signal");
+  }
   await closeOrWarn("a dependent service", () => options.onStop?.());
   for (const region of regions.values()) await region.idle;
   for (const { stateMachine } of checked.regions) {

@@ -10,6 +10,7 @@ import type { Message } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
 import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
+import type { LeaderTasks } from "./region/leader_tasks.ts";
 import type { Region } from "./region/region.ts";
 import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
@@ -27,6 +28,7 @@ export interface EventLoopDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly sender: SnapshotSender;
+  readonly tasks: LeaderTasks;
 }
 
 /** Processes the queued events of all regions, one batch per event-loop tick. */
@@ -139,7 +141,8 @@ export class EventLoop {
 
   /** Settles completed requests and notifies the observer. */
   #notifyCallers(region: Region, effects: PeerEffects): void {
-    const { sender, members, notifier } = this.#deps;
+    const { sender, members, notifier, tasks } = this.#deps;
+    tasks.update(region.peer);
     for (const applied of effects.applied) {
       const { caller } = applied.proposal;
       const { index, term, result } = applied.result instanceof DuplicateResult

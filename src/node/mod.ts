@@ -34,6 +34,7 @@ export * from "./contract/clock.ts";
 export type { CompactionOptions } from "./log_compaction/policy.ts";
 export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
+export type * from "./contract/leader_task.ts";
 export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";

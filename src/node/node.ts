@@ -14,6 +14,7 @@
 import type { RaftError, RaftLogEntry } from "../raft/mod.ts";
 import { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
 import type { ProposalResult, ReadResult } from "./contract/events.ts";
+import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { Membership } from "./membership/membership.ts";
 import { streamBackup } from "./backup/stream.ts";
 import type {
@@ -180,6 +181,37 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    */
   read(options: ReadOptions = {}): Promise<ReadResult> {
     return this.#components.calls.read(options);
+  }
+
+  /**
+   * Runs `task` once in each term in which this member leads, after the state machine has applied
+   * all entries of earlier terms. Its signal is aborted when the member stops leading. A run never
+   * starts before the previous run on this member has ended. A task that throws runs again after
+   * `retryMs`; one that returns does not run again in the same term.
+   *
+   * A partitioned or paused leader notices late that it was replaced, so runs on different members
+   * can overlap. Use `term` as a fencing token; see `docs/guides/leader-tasks.md`.
+   *
+   * @throws ConfigError if an argument is invalid. See `status` for other errors.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * const term = await new Promise((resolve) => node.whileLeader(({ term }) => resolve(term)));
+   * if (term !== node.status().term) throw new Error(`found ${term}`);
+   * ```
+   */
+  whileLeader(
+    task: (leadership: Leadership) => unknown,
+    options: LeaderTaskOptions = {},
+  ): LeaderTask {
+    const { calls, tasks } = this.#components;
+    const { regionId, peer } = calls.region(options.regionId);
+    return tasks.add(task, options, regionId, peer.establishedTerm);
   }
 
   /**
@@ -377,9 +409,10 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   }
 
   /**
-   * Stops the node. A leader first tries to transfer leadership. Pending requests are then rejected
-   * and the transport is closed. In-flight writes and applies finish before the state machines and
-   * storage are closed. Idempotent.
+   * Stops the node. A leader first aborts its leader tasks and tries to transfer leadership. Pending
+   * requests are then rejected and the transport is closed. In-flight writes and applies finish
+   * before the state machines and storage are closed, as do leader tasks that end within
+   * `requestTimeoutMs`. Idempotent.
    *
    * @example
    * ```ts

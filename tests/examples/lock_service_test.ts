@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FencedResource } from "../../examples/lock_service/fenced_resource.ts";
 import { type LockCommand, LockMachine } from "../../examples/lock_service/locks.ts";
-import { main, openReplicas, type Replica, stopReplica } from "../../examples/lock_service/main.ts";
+import { main, openReplicas, type Replica } from "../../examples/lock_service/main.ts";
 import { RequestError, StoppedError } from "../../src/node/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { until } from "../harness/wait.ts";
@@ -119,11 +119,11 @@ test("no two holders write with the same or a lower token while leaders are cut 
     network.heal();
     await progress();
     const second = await leader(others.concat(first));
-    await stopReplica(second);
+    await second.node.stop();
     await progress();
   } finally {
     ended.abort();
-    await Promise.all(replicas.map(stopReplica));
+    await Promise.all(replicas.map(({ node }) => node.stop()));
     await Promise.all(workers);
   }
   const ownerOf = new Map<number, string>();

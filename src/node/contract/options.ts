@@ -278,8 +278,8 @@ export interface RemovalOptions extends RequestOptions {
 /** The options of `Node.stop`. */
 export interface StopOptions {
   /**
-   * Milliseconds that a leader may spend transferring leadership before it stops. 0 disables the
-   * transfer.
+   * Milliseconds that a leader may spend waiting for its leader tasks, and then again transferring
+   * leadership, before it stops. 0 disables the transfer.
    * @default one election timeout
    */
   readonly handoverMs?: number;

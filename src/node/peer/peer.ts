@@ -173,6 +173,15 @@ export class Peer {
     return this.#basic.softState.role;
   }
 
+  /**
+   * The current term if this peer leads and has applied an entry of that term, and so all earlier
+   * entries. Otherwise 0.
+   */
+  get establishedTerm(): number {
+    const isEstablished = this.state === "leader" && this.#appliedTerm === this.term;
+    return isEstablished && !this.isRemoved(this.id) ? this.term : 0;
+  }
+
   /** The current term. */
   get term(): number {
     return this.#basic.hardState.currentTerm;

@@ -69,6 +69,11 @@ export class Calls {
     this.#deps = deps;
   }
 
+  /** Whether the node has stopped accepting requests. */
+  get isStopped(): boolean {
+    return this.#ended !== undefined;
+  }
+
   /** The monotonic clock, in milliseconds. */
   now(): number {
     return this.#deps.clock.now();

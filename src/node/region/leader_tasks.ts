@@ -1,0 +1,171 @@
+/**
+ * Runs application tasks while the local replica leads its region. See `Node.whileLeader`.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { errorMessage } from "../../base/error_message.ts";
+import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
+import type { Clock } from "../contract/clock.ts";
+import { CancelledError, StoppedError } from "../contract/errors.ts";
+import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
+
+const RETRY_MS_DEFAULT = 1_000;
+/** Longest delay that timers support. */
+const RETRY_MS_MAX = 2 ** 31 - 1;
+
+type Work = (leadership: Leadership) => unknown;
+
+/** The leader tasks of a node. */
+export class LeaderTasks {
+  readonly #clock: Clock;
+  readonly #logger: Logger | undefined;
+  readonly #runners = new Map<Runner, number>();
+  #isStopped = false;
+
+  /** @param logger The application's logger. Without one, failures become process warnings. */
+  constructor(clock: Clock, logger: Logger | undefined) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Whether any task has a run in progress. */
+  get isRunning(): boolean {
+    return [...this.#runners.keys()].some(({ running }) => running !== undefined);
+  }
+
+  /** Registers a task. `term` is the region's current `Peer.establishedTerm`. */
+  add(work: Work, options: LeaderTaskOptions, regionId: number, term: number): LeaderTask {
+    const { retryMs = RETRY_MS_DEFAULT, onError } = options;
+    if (typeof work !== "function") {
+      throw new ConfigError(`task must be a function: current value is ${String(work)}`);
+    }
+    checkInteger("retryMs", retryMs, 1, RETRY_MS_MAX);
+    const runner = new Runner(work, this.#clock, retryMs, (error, term) => {
+      const failed = `a leader task of region ${regionId} failed in term ${term}`;
+      if (onError === undefined) return this.#report(`${failed}: ${errorMessage(error)}`);
+      new Promise((resolve) => resolve(onError(error)))
+        .catch((thrown) => this.#report(`${failed}, and onError threw: ${errorMessage(thrown)}`));
+    });
+    if (this.#isStopped) runner.stop();
+    runner.setTerm(term);
+    this.#runners.set(runner, regionId);
+    return {
+      stop: async () => {
+        runner.stop();
+        await runner.running;
+        this.#runners.delete(runner);
+      },
+    };
+  }
+
+  /** Starts or aborts the tasks of a region, given its `Peer.establishedTerm`. */
+  update(peer: { readonly regionId: number; readonly establishedTerm: number }): void {
+    for (const [runner, regionId] of this.#runners) {
+      if (regionId === peer.regionId) runner.setTerm(peer.establishedTerm);
+    }
+  }
+
+  /** Aborts all runs and prevents new ones. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const runner of this.#runners.keys()) runner.stop();
+  }
+
+  /** Waits up to `timeoutMs` for the runs in progress. Returns whether they have all ended. */
+  drain(timeoutMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.after(Math.min(timeoutMs, RETRY_MS_MAX), () => resolve(false));
+      void Promise.all([...this.#runners.keys()].map(({ running }) => running)).then(() => {
+        cancel();
+        resolve(true);
+      });
+    });
+  }
+
+  #report(text: string): void {
+    if (this.#logger === undefined) process.emitWarning(text, "FlareDBWarning");
+    else this.#logger.error(text);
+  }
+}
+
+/** Runs one task, at most one run at a time. */
+class Runner {
+  /** Resolves when the run in progress has ended. */
+  running: Promise<void> | undefined;
+  readonly #work: Work;
+  readonly #clock: Clock;
+  readonly #retryMs: number;
+  readonly #onError: (error: unknown, term: number) => void;
+  /** The term in which the task should run, or 0. */
+  #term = 0;
+  /** Whether a run should start as soon as the previous one has ended. */
+  #isDue = false;
+  #isStopped = false;
+  #controller: AbortController | undefined;
+  #cancelRetry: (() => void) | undefined;
+
+  constructor(
+    work: Work,
+    clock: Clock,
+    retryMs: number,
+    onError: (error: unknown, term: number) => void,
+  ) {
+    this.#work = work;
+    this.#clock = clock;
+    this.#retryMs = retryMs;
+    this.#onError = onError;
+  }
+
+  setTerm(term: number): void {
+    if (term === this.#term || (this.#isStopped && term !== 0)) return;
+    this.#term = term;
+    this.#isDue = term !== 0;
+    this.#cancelRetry?.();
+    this.#controller?.abort();
+    this.#startIfDue();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.setTerm(0);
+  }
+
+  #startIfDue(): void {
+    if (!this.#isDue || this.running !== undefined) return;
+    this.#isDue = false;
+    this.#controller = new AbortController();
+    this.running = this.#run(this.#controller, this.#term).finally(() => {
+      this.running = undefined;
+      this.#startIfDue();
+    });
+  }
+
+  async #run(controller: AbortController, term: number): Promise<void> {
+    const { signal } = controller;
+    // Start outside the node's event loop, and after `whileLeader` has returned.
+    await undefined;
+    if (signal.aborted) return;
+    try {
+      await this.#work({ signal, term });
+    } catch (error) {
+      if (signal.aborted && isCancellation(error)) return;
+      if (!signal.aborted) {
+        this.#cancelRetry = this.#clock.after(this.#retryMs, () => {
+          this.#isDue = true;
+          this.#startIfDue();
+        });
+        // Cancel what the failed run has left behind, so that it cannot overlap with the retry.
+        controller.abort();
+      }
+      this.#onError(error, term);
+    }
+  }
+}
+
+/** Whether an error is the expected result of an abort or of the node's shutdown. */
+function isCancellation(error: unknown): boolean {
+  return error instanceof CancelledError || error instanceof StoppedError ||
+    (error as { name?: unknown } | null | undefined)?.name === "AbortError";
+}
