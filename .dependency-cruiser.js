@@ -55,6 +55,7 @@ const MODULES = {
     imports: ["raft", "storage", "tls", "transport", "node", "base/histogram.ts", "monitor"],
     portable: true,
   },
+  testing: { imports: ["raft", "transport", "node", "embed"] },
   sqlite: { imports: ["raft", "base", "node"] },
   sim: {
     imports: ["raft", "proto", "wire", "storage", "transport", "node"],

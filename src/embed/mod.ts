@@ -4,5 +4,11 @@
  * @module
  */
 
-export { open, type OpenDurableOptions, type OpenNodeOptions, type OpenOptions } from "./open.ts";
+export {
+  open,
+  type OpenDurableOptions,
+  type OpenNodeOptions,
+  type OpenOptions,
+  openWith,
+} from "./open.ts";
 export type { AdminPort, AdminTarget } from "./monitoring.ts";

@@ -18,6 +18,7 @@ import {
 import { checkInteger, ConfigError } from "../raft/mod.ts";
 import { SqliteNodeStorage, type WriterOption } from "../storage/sqlite/mod.ts";
 import { isLocal } from "../transport/address.ts";
+import type { Transport } from "../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
 
@@ -140,10 +141,19 @@ export function open<Command = Uint8Array, Result = unknown>(
 export function open<Result, Command = Uint8Array>(
   options: OpenDurableOptions<Result, Command>,
 ): Promise<Node<Command, Result>>;
-export async function open(
-  options: OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
-    readonly machine: RegionOptions["stateMachine"];
-  },
+export function open(options: AnyOpenOptions): Promise<Node> {
+  return openWith((transport) => new GrpcTransport(transport), options);
+}
+
+/** The options of either overload of `open`. */
+type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
+  readonly machine: RegionOptions["stateMachine"];
+};
+
+/** Implements `open` on the given transport. */
+export async function openWith(
+  createTransport: (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport,
+  options: AnyOpenOptions,
 ): Promise<Node> {
   const { id, cluster, data, machine, commands, results, tls, insecure, listen, ...rest } = options;
   checkInteger("id", id, 1);
@@ -164,7 +174,7 @@ export async function open(
   const monitoring = new Monitoring(options);
   const identity = { clusterId: cluster, nodeId: id };
   const { logger, storageWriter: writer } = rest;
-  const transport = new GrpcTransport({
+  const transport = createTransport({
     ...identity,
     listen: listen ?? address,
     tls,

@@ -7,12 +7,13 @@ import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 /** Modules that must be loaded only when imported explicitly. */
-const OPTIONAL = ["sqlite", "cli", "server", "sim", "kv", "etcd", "storage/conformance"];
+const OPTIONAL = ["sqlite", "cli", "server", "sim", "testing", "kv", "etcd", "storage/conformance"];
 
 /** The optional modules that each entry point loads. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./admin": ["etcd", "kv"],
   "./sim": ["sim"],
+  "./testing": ["testing"],
   "./sqlite": ["sqlite"],
   "./backup": ["kv"],
   "./kv": ["kv"],

@@ -1,0 +1,341 @@
+/**
+ * A cluster in one process. Members are opened as by `open`, with SQLite logs in a temporary
+ * directory, but communicate over an in-memory network.
+ *
+ * @module
+ */
+
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type OpenNodeOptions, openWith } from "../embed/mod.ts";
+import {
+  type Codec,
+  type DurableStateMachine,
+  MembershipError,
+  type Node,
+  type StateMachine,
+  type StopOptions,
+  StoppedError,
+  TimedOutError,
+} from "../node/mod.ts";
+import { checkInteger, ConfigError } from "../raft/mod.ts";
+import { MemoryNetwork } from "../transport/mod.ts";
+
+const TICK_MS_DEFAULT = 20;
+const DEADLINE_MS_DEFAULT = 30_000;
+const POLL_MS = 5;
+
+/** A state machine that `open` accepts. */
+// deno-lint-ignore no-explicit-any -- `CommandOf` and `ResultOf` recover the types
+export type TestMachine = StateMachine<any, any> | DurableStateMachine<any, any>;
+
+/** The command type of a state machine. */
+export type CommandOf<Machine> = Machine extends { durableIndex(): number }
+  ? (Machine extends { commandCodec: Codec<infer Command> } ? Command : Uint8Array)
+  : Machine extends { apply(command: infer Command, entry: never): unknown } ? Command
+  : never;
+
+/** The result type of a state machine. */
+export type ResultOf<Machine> = Machine extends DurableStateMachine<infer Result> ? Result
+  : Machine extends { apply(command: never, entry: never): infer Result } ? Result
+  : never;
+
+/** The identity of a member, which is the same after a restart. */
+export interface MemberContext {
+  /** Node ID, from 1. */
+  readonly id: number;
+  /** Data directory. It exists, and a durable state machine should keep its files in it. */
+  readonly data: string;
+}
+
+/** A running member. A restart replaces `node` and `machine`. */
+export interface TestMember<Machine> extends MemberContext {
+  /** The member's node. */
+  readonly node: Node<CommandOf<Machine>, ResultOf<Machine>>;
+  /** The member's state machine. */
+  readonly machine: Machine;
+}
+
+/**
+ * Options for `TestCluster.open`: those of `open`, with a function as `machine`. IDs, directories,
+ * addresses, TLS and the admin port are ignored, so production options can be spread into them.
+ */
+export interface TestClusterOptions<Machine> extends
+  Omit<
+    OpenNodeOptions,
+    "id" | "cluster" | "data" | "members" | "address" | "listen" | "tls" | "admin"
+  > {
+  /** Creates a member's state machine. Called at every start. */
+  readonly machine: (member: MemberContext) => Machine;
+  /** Command codec of an in-memory state machine, as for `open`. */
+  readonly commands?: Codec<CommandOf<Machine>> | Codec | undefined;
+  /** Result codec of an in-memory state machine, as for `open`. */
+  readonly results?: Codec<ResultOf<Machine>> | Codec | undefined;
+  /**
+   * Number of initial members.
+   * @default 3
+   */
+  readonly size?: number | undefined;
+  /**
+   * Cluster name.
+   * @default "test"
+   */
+  readonly cluster?: string | undefined;
+  /**
+   * Tick interval in milliseconds.
+   * @default 20
+   */
+  readonly tickMs?: number;
+  /**
+   * Milliseconds that `open`, `leader` and `add` wait for the cluster.
+   * @default 30000
+   */
+  readonly deadlineMs?: number | undefined;
+  /**
+   * Sets up a member's services, such as leader tasks, at every start. Must not wait for a quorum,
+   * because members start one at a time.
+   */
+  readonly onStart?: ((member: TestMember<NoInfer<Machine>>) => unknown) | undefined;
+}
+
+/**
+ * An in-process cluster whose members can be stopped, restarted and partitioned. It uses real time
+ * and no ports. Await each method before the next call, and close the cluster after use.
+ *
+ * @example
+ * ```ts
+ * import { SqliteMachine } from "@flaredb/raft/sqlite";
+ * import { TestCluster } from "@flaredb/raft/testing";
+ *
+ * await using cluster = await TestCluster.open({
+ *   machine: ({ data }) =>
+ *     new SqliteMachine({
+ *       path: `${data}/app.db`,
+ *       schema: "CREATE TABLE users (name TEXT)",
+ *       apply: (db, name: string) => db.run("INSERT INTO users VALUES (?)", name),
+ *     }),
+ * });
+ * await cluster.member(1).node.propose("ada");
+ * const { node, machine } = await cluster.restart(2);
+ * await node.read();
+ * if (machine.db.all("SELECT * FROM users").length !== 1) throw new Error("no user");
+ * ```
+ */
+export class TestCluster<Machine extends TestMachine> implements AsyncDisposable {
+  /** The members' network, for one-way cuts, message loss, delay and duplication. */
+  readonly network: MemoryNetwork = new MemoryNetwork();
+
+  readonly #options: TestClusterOptions<Machine>;
+  readonly #directory = mkdtempSync(join(tmpdir(), "flaredb-test-"));
+  readonly #deadlineMs: number;
+  readonly #initialIds: readonly number[];
+  /** The latest incarnation of each member, running or not. */
+  readonly #members = new Map<number, TestMember<Machine>>();
+  #isClosed = false;
+
+  private constructor(options: TestClusterOptions<Machine>, size: number) {
+    this.#options = options;
+    this.#deadlineMs = options.deadlineMs ?? DEADLINE_MS_DEFAULT;
+    this.#initialIds = Array.from({ length: size }, (_, at) => at + 1);
+  }
+
+  /**
+   * Starts a cluster and waits for its first leader.
+   *
+   * @throws ConfigError if an option is invalid. Errors from `open` and `leader` are passed on.
+   */
+  static async open<Machine extends TestMachine>(
+    options: TestClusterOptions<Machine>,
+  ): Promise<TestCluster<Machine>> {
+    const { size = 3, machine } = options;
+    checkInteger("size", size, 1);
+    if (typeof machine !== "function") {
+      throw new ConfigError("machine must be a function that creates a member's state machine");
+    }
+    const cluster = new TestCluster(options, size);
+    try {
+      for (const id of cluster.#initialIds) await cluster.#start(id);
+      await cluster.#waitForLeader(cluster.#deadlineMs, true);
+    } catch (error) {
+      await cluster.close();
+      throw error;
+    }
+    return cluster;
+  }
+
+  /** The running members, by ascending ID. */
+  get members(): TestMember<Machine>[] {
+    return [...this.#members.values()].filter(isRunning);
+  }
+
+  /**
+   * Returns a running member.
+   *
+   * @throws ConfigError if it does not exist or has stopped.
+   */
+  member(id: number): TestMember<Machine> {
+    const member = this.#known(id);
+    if (isRunning(member)) return member;
+    throw new ConfigError(`member ${id} has stopped: call restart(${id}) first`);
+  }
+
+  /**
+   * Waits for a leader that a quorum confirms, and that has applied all acknowledged writes. Never
+   * returns a leader that is in the minority of a partition.
+   *
+   * @param deadlineMs Maximum wait in milliseconds. Defaults to the cluster's `deadlineMs`.
+   * @throws TimedOutError if there is no such leader in time.
+   */
+  leader(deadlineMs: number = this.#deadlineMs): Promise<TestMember<Machine>> {
+    return this.#waitForLeader(deadlineMs, false);
+  }
+
+  /**
+   * Stops a member and keeps its data. Unlike `Node.stop`, it transfers leadership only if
+   * `handoverMs` is set, so the others see a crash. Writes in flight still reach the disk.
+   */
+  async stop(id: number, { handoverMs = 0 }: StopOptions = {}): Promise<void> {
+    await this.#known(id).node.stop({ handoverMs });
+  }
+
+  /** Stops a member if it is running, and starts it from its data with a new state machine. */
+  async restart(id: number): Promise<TestMember<Machine>> {
+    await this.stop(id);
+    return await this.#start(id);
+  }
+
+  /** Starts a new member, and waits until it is a voter. Needs a quorum. */
+  async add(): Promise<TestMember<Machine>> {
+    await this.leader();
+    const id = this.#members.size + 1;
+    const member = await this.#start(id);
+    const learner = { peerId: id, address: addressOf(id), becomesVoter: true };
+    const end = performance.now() + this.#deadlineMs;
+    while (!member.node.status().voters.includes(id)) {
+      if (performance.now() > end) throw new TimedOutError("membership change", true);
+      const { node } = await this.leader();
+      try {
+        if (!node.members().some(({ peerId }) => peerId === id)) await node.addLearner(learner);
+      } catch (error) {
+        // A leader change can drop the request.
+        if (!(error instanceof MembershipError || error instanceof TimedOutError)) throw error;
+      }
+      await sleep(POLL_MS);
+    }
+    return member;
+  }
+
+  /**
+   * Drops all messages between the groups, replacing any earlier partition. Members that are not
+   * listed form one more group, so `partition([1])` isolates member 1. Survives restarts.
+   *
+   * @throws ConfigError if a member does not exist or is listed twice.
+   */
+  partition(...groups: readonly (readonly number[])[]): void {
+    const rest = new Set(this.#members.keys());
+    for (const id of groups.flat()) {
+      this.#known(id);
+      if (!rest.delete(id)) throw new ConfigError(`member ${id} is listed twice: list it once`);
+    }
+    this.network.heal();
+    this.network.partition(...groups, [...rest]);
+  }
+
+  /** Ends all partitions. */
+  heal(): void {
+    this.network.heal();
+  }
+
+  /** Stops all members and deletes their data. Idempotent. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#members.keys()].map((id) => this.stop(id)));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Calls `close`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #known(id: number): TestMember<Machine> {
+    const member = this.#members.get(id);
+    if (member !== undefined) return member;
+    throw new ConfigError(`member ${id} does not exist: use an ID from 1 to ${this.#members.size}`);
+  }
+
+  async #start(id: number): Promise<TestMember<Machine>> {
+    if (this.#isClosed) throw new StoppedError(false);
+    const { machine: create, onStart, seed, ...options } = this.#options;
+    const data = join(this.#directory, String(id));
+    mkdirSync(data, { recursive: true, mode: 0o700 });
+    const machine = create({ id, data });
+    const node = await openWith(() => this.network.transport(id), {
+      ...options,
+      id,
+      data,
+      machine,
+      cluster: options.cluster ?? "test",
+      tickMs: options.tickMs ?? TICK_MS_DEFAULT,
+      // Equal seeds would give equal election timeouts, and so repeated split votes.
+      seed: seed === undefined ? undefined : seed + id,
+      members: Object.fromEntries(this.#initialIds.map((id) => [id, addressOf(id)])),
+      address: addressOf(id),
+      listen: undefined,
+      tls: undefined,
+      admin: undefined,
+    }) as unknown as TestMember<Machine>["node"];
+    const member = { id, data, node, machine };
+    this.#members.set(id, member);
+    await onStart?.(member);
+    return member;
+  }
+
+  /** @param needsAll Whether a member's failure ends the wait. */
+  async #waitForLeader(deadlineMs: number, needsAll: boolean): Promise<TestMember<Machine>> {
+    const end = performance.now() + deadlineMs;
+    const { tickMs = TICK_MS_DEFAULT, electionTick = 10 } = this.#options;
+    do {
+      for (const member of this.#members.values()) {
+        if (needsAll && !isRunning(member)) throw await member.node.stopped;
+        if (await isConfirmedLeader(member, tickMs * electionTick)) return member;
+      }
+      await sleep(POLL_MS);
+    } while (performance.now() < end);
+    const reason = this.members.map(({ node }) => node.status().waitsFor).find(Boolean);
+    throw new TimedOutError(reason ? `bootstrap (${reason})` : "leader election", false);
+  }
+}
+
+/** Returns a placeholder address. The in-memory network routes by ID. */
+function addressOf(id: number): string {
+  return `127.0.0.1:${id}`;
+}
+
+function isRunning({ node }: { readonly node: Pick<Node, "status"> }): boolean {
+  try {
+    node.status();
+    return true;
+  } catch (error) {
+    if (error instanceof StoppedError) return false;
+    throw error;
+  }
+}
+
+async function isConfirmedLeader(
+  { node }: { readonly node: Pick<Node, "status" | "read"> },
+  deadlineMs: number,
+): Promise<boolean> {
+  try {
+    const before = node.status();
+    if (before.role !== "leader") return false;
+    await node.read({ deadlineMs });
+    const { role, term } = node.status();
+    return role === "leader" && term === before.term;
+  } catch (error) {
+    if (error instanceof StoppedError || error instanceof TimedOutError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,15 @@
+/**
+ * An in-process cluster for testing applications. See `docs/guides/testing.md`.
+ *
+ * @module
+ */
+
+export {
+  type CommandOf,
+  type MemberContext,
+  type ResultOf,
+  TestCluster,
+  type TestClusterOptions,
+  type TestMachine,
+  type TestMember,
+} from "./cluster.ts";

@@ -1,0 +1,115 @@
+/** Tests the in-process cluster. A slow machine may change the leader at any time. */
+
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { test } from "node:test";
+import { json, TimedOutError } from "../../mod.ts";
+import { TestCluster, type TestClusterOptions, type TestMachine } from "../../src/testing/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { DEADLINE_MS, until } from "../harness/wait.ts";
+import { withResource } from "../node/support/cluster.ts";
+import { FileNames, MemoryNames, sqliteNames } from "./machines.ts";
+
+const OPTIONS = { requestTimeoutMs: DEADLINE_MS, deadlineMs: DEADLINE_MS };
+const MEMORY = { ...OPTIONS, machine: () => new MemoryNames(), commands: json<string>() };
+
+async function survivesFaults<Machine extends TestMachine>(
+  options: TestClusterOptions<Machine>,
+  namesOf: (machine: Machine) => unknown[],
+): Promise<void> {
+  await withResource(await TestCluster.open(options), async (cluster) => {
+    const write = async (name: string) => {
+      const leader = await cluster.leader();
+      await leader.node.propose(name as never);
+      return leader;
+    };
+    const stopped = await write("a");
+    await cluster.stop(stopped.id);
+    assert.equal(cluster.members.length, 2);
+    await write("b");
+    assert.notEqual((await cluster.restart(stopped.id)).machine, stopped.machine);
+    const isolated = await cluster.leader();
+    cluster.partition([isolated.id]);
+    assert.notEqual((await write("c")).id, isolated.id);
+    assert.deepEqual(namesOf(isolated.machine), ["a", "b"]);
+    cluster.heal();
+    assert.equal((await cluster.add()).id, 4);
+    for (const { id } of cluster.members) await cluster.stop(id);
+    for (const id of [1, 2, 3, 4]) await cluster.restart(id);
+    for (const { node, machine } of cluster.members) {
+      await node.read();
+      assert.deepEqual(namesOf(machine), ["a", "b", "c"]);
+    }
+  });
+}
+
+fullTest(
+  "an in-memory state machine survives stops, restarts and partitions",
+  () => survivesFaults(MEMORY, ({ names }) => names),
+);
+
+fullTest(
+  "a durable state machine survives stops, restarts and partitions",
+  () => survivesFaults({ ...OPTIONS, machine: (at) => new FileNames(at) }, ({ names }) => names),
+);
+
+fullTest("a SQLite state machine survives stops, restarts and partitions", () =>
+  survivesFaults(
+    { ...OPTIONS, machine: (member) => sqliteNames(member) },
+    ({ db }) => db.all("SELECT name FROM names ORDER BY rowid").map(({ name }) => name),
+  ));
+
+test("production options are accepted, onStart runs at every start, and close cleans up", async () => {
+  const production = { id: 7, data: "/", members: { 7: "db:1" }, listen: "0.0.0.0:1", admin: {} };
+  const terms: number[] = [];
+  const cluster = await TestCluster.open({
+    ...production,
+    size: 1,
+    limits: { commandBytesMax: 8 },
+    machine: () => new MemoryNames(),
+    commands: json(),
+    onStart: ({ node }) => node.whileLeader(({ term }) => terms.push(term)),
+  });
+  const { data, node } = cluster.member(1);
+  await withResource(cluster, async () => {
+    const length: number = (await node.propose("a")).result;
+    assert.equal(length, 1);
+    await assert.rejects(node.propose("a long name"), { name: "CommandTooLargeError" });
+    await cluster.restart(1);
+    await until("the second run", () => terms.length >= 2);
+    assert.ok(terms[1] > terms[0]);
+  });
+  assert.equal(existsSync(data), false);
+  await assert.rejects(cluster.restart(1), { code: "STOPPED" });
+});
+
+test("leader times out without a quorum, and invalid members are rejected", async () => {
+  await withResource(await TestCluster.open(MEMORY), async (cluster) => {
+    cluster.partition([1], [2]);
+    await assert.rejects(cluster.leader(50), TimedOutError);
+    assert.throws(() => cluster.partition([4]), /member 4 does not exist/);
+    assert.throws(() => cluster.partition([1], [1]), /listed twice/);
+    await cluster.stop(2);
+    assert.throws(() => cluster.member(2), /member 2 has stopped/);
+  });
+});
+
+test("open reports why the cluster does not start, and cleans up", async () => {
+  const directories: string[] = [];
+  const differing = TestCluster.open({
+    deadlineMs: 50,
+    machine({ id, data }) {
+      directories.push(data);
+      return Object.assign(new MemoryNames(), { names: [`${id}`] });
+    },
+  });
+  await assert.rejects(differing, { code: "TIMED_OUT", message: /bootstrap \(.+\)/ });
+  assert.deepEqual(directories.map(existsSync), [false, false, false]);
+  const failing = TestCluster.open({
+    ...OPTIONS,
+    size: 1,
+    machine: (member) => Object.assign(new FileNames(member), { apply: () => assert.fail("full") }),
+  });
+  await assert.rejects(failing, { name: "StateMachineError", message: /full/ });
+  await assert.rejects(TestCluster.open({ machine: new MemoryNames() as never }), /a function/);
+});
