@@ -3,8 +3,8 @@
  * virtual clock, network and disk, and checks invariants at every step. The same seed and options
  * always produce the same run.
  *
- * Use `simulated` to test your own state machine. Implement `SimStateMachine` and `Workload` to
- * also check its responses against a sequential model.
+ * Use `simulated` or `simulatedDurable` to test your own state machine. Implement `SimStateMachine`
+ * and `Workload` to also check its responses against a sequential model.
  *
  * @example
  * ```ts
@@ -41,9 +41,16 @@ export {
   LINEARIZABILITY_STEPS_MAX,
   type LinearizabilityResult,
 } from "./checks/linearizability.ts";
-export type { Model, Operation, SimStateMachine, Workload } from "./workload/machine.ts";
+export type {
+  Model,
+  Operation,
+  SimContext,
+  SimStateMachine,
+  Workload,
+} from "./workload/machine.ts";
 export { shrink, SHRINK_RUNS_MAX, type ShrinkResult } from "./shrink.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 export { simulated, type SimulatedOptions } from "./workload/machine_adapter.ts";
+export { simulatedDurable, type SimulatedDurableOptions } from "./workload/durable_adapter.ts";
 export { TARGETED_KINDS, type TargetedKind } from "./faults/targeted/kinds.ts";
 export type { TraceSink } from "./world/trace.ts";

@@ -17,7 +17,13 @@ import type { HistoryOperation } from "./checks/history.ts";
 import { KvMachine } from "./workload/kv_machine.ts";
 import { KvWorkload } from "./workload/kv_workload.ts";
 import { checkLinearizability, isWitness } from "./checks/linearizability.ts";
-import type { Model, Operation, SimStateMachine, Workload } from "./workload/machine.ts";
+import type {
+  Model,
+  Operation,
+  SimContext,
+  SimStateMachine,
+  Workload,
+} from "./workload/machine.ts";
 import { Membership } from "./faults/membership.ts";
 import type { TraceSink } from "./world/trace.ts";
 import { World } from "./world/world.ts";
@@ -59,7 +65,13 @@ export interface SimulationOptions {
    *
    * @default () => new KvMachine()
    */
-  readonly stateMachine?: () => SimStateMachine;
+  readonly stateMachine?: (context: SimContext) => SimStateMachine;
+  /**
+   * Whether the state machine always persists its own state. Overrides `environment.inMemory`.
+   *
+   * @default false
+   */
+  readonly durable?: boolean;
   /**
    * Creates the client workload for the state machine.
    *
@@ -117,19 +129,25 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   for (const name of Object.keys(options.environment ?? {})) {
     if (!Object.hasOwn(drawn, name)) throw new ConfigError(`environment has no setting "${name}"`);
   }
-  const environment: Environment = { ...drawn, ...options.environment };
+  const environment: Environment = {
+    ...drawn,
+    ...options.environment,
+    ...options.durable && { inMemory: false },
+  };
   const createWorkload = options.workload ??
     ((): Workload => new KvWorkload() as unknown as Workload);
   const workload = createWorkload();
   const lastWrite = drawWrite(workload, new RandomStream(seed, STREAMS.clients));
   const world = new World(environment, options.trace);
+  const { stateMachine = () => new KvMachine() } = options;
+  const context: SimContext = { external: (work) => world.external(work) };
   const cluster = new Cluster({
     world,
     seed,
     nodes: options.nodes ?? 3,
     regions: options.regions ?? 1,
     clients: options.clients ?? 4,
-    createMachine: options.stateMachine ?? (() => new KvMachine()),
+    createMachine: () => stateMachine(context),
     createWorkload,
   });
   const faults = new Faults(cluster, new Membership(cluster), seed, options.faults?.only);
@@ -151,7 +169,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const histories = cluster.regions.map((region) => region.clients.history);
   const { counts: coverage } = world.coverage;
   traceEnd(world.trace, histories, coverage, run.violation);
-  return {
+  const result = {
     seed,
     ...run,
     traceHash: world.trace.digest(),
@@ -161,6 +179,12 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     faults: faults.injected,
     histories,
   };
+  for (const { allReplicas } of cluster.regions) {
+    for (const { state: { machine } } of allReplicas.values()) {
+      if (machine.dispose !== undefined) await machine.dispose();
+    }
+  }
+  return result;
 }
 
 function checkOptions(options: SimulationOptions): void {

@@ -101,6 +101,7 @@ export class Replica {
     if (!this.isIntact || !durable.entries.every((entry) => oracle.isIntact(entry))) return false;
     this.written = durable.clone();
     this.confState = this.confBefore = this.written.state.confState;
+    void this.state.machine.dispose?.();
     this.state = new ReplicatedState(this.#createMachine());
     if (this.#checkpoint !== undefined) this.state.load(this.#checkpoint);
     return true;

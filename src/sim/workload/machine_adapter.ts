@@ -65,6 +65,18 @@ export function simulated<Command = Uint8Array>(
   options: SimulatedOptions<Command>,
 ): Required<Pick<SimulationOptions, "stateMachine" | "workload">> {
   const { machine, commands, next } = options;
+  const workload = commandWorkload(next, commands);
+  return {
+    stateMachine: () => new MachineAdapter(machine(), commands),
+    workload: () => workload,
+  };
+}
+
+/** Returns a workload of generated commands and of reads that are not checked against a model. */
+export function commandWorkload<Command>(
+  next: (random: RandomStream) => Command,
+  commands: Codec<Command> | undefined,
+): Workload {
   const workload: Workload<Command> = {
     next: (random) => ({
       kind: random.hits(READS_PER_MILLE) ? "read" : "write",
@@ -74,10 +86,12 @@ export function simulated<Command = Uint8Array>(
     read: () => undefined,
     output: (result) => result,
   };
-  return {
-    stateMachine: () => new MachineAdapter(machine(), commands),
-    workload: () => workload as Workload,
-  };
+  return workload as Workload;
+}
+
+/** Converts a command's result to plain data that can be compared and cached as JSON. */
+export function plainResult(result: unknown): unknown {
+  return result instanceof ApplyError ? { refused: result.message } : result ?? null;
 }
 
 /** Adapts a `StateMachine` to `SimStateMachine`. */
@@ -94,9 +108,7 @@ class MachineAdapter implements SimStateMachine {
   apply({ commands, lastApplied }: Parameters<SimStateMachine["apply"]>[0]): unknown[] {
     this.#lastApplied = lastApplied;
     const results = this.#applied.apply({ commands, lastApplied }) as unknown[];
-    return results.map((result) =>
-      result instanceof ApplyError ? { refused: result.message } : result ?? null
-    );
+    return results.map(plainResult);
   }
 
   lastApplied(): number {

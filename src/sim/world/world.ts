@@ -4,6 +4,7 @@
  * @module
  */
 
+import { setImmediate } from "node:timers/promises";
 import { Coverage } from "./coverage.ts";
 import type { Environment } from "./environment.ts";
 import { type Action, EventQueue } from "./event_queue.ts";
@@ -35,6 +36,7 @@ export class World {
   #roundsLeft = 0;
   /** Real asynchronous work that must finish before the next event. */
   #externalWork: Promise<void>[] = [];
+  #lastExternal: Promise<void> = Promise.resolve();
   #failure: { readonly error: unknown } | undefined;
   #now = 0;
   #steps = 0;
@@ -75,6 +77,15 @@ export class World {
     this.requestFlush();
   }
 
+  /** Implements `SimContext.external`. */
+  external<Value>(work: () => Promise<Value>): Promise<Value> {
+    // Drain all other microtasks first, so that the run does not depend on how long the work takes.
+    const result = this.#lastExternal.then(work).finally(() => setImmediate());
+    this.#lastExternal = result.then(() => {}, (error) => this.fail(error));
+    this.holdFor(this.#lastExternal);
+    return result;
+  }
+
   /** Fails the run after the current event. Use where a thrown error would be swallowed. */
   fail(error: unknown): void {
     this.#failure ??= { error };
@@ -105,7 +116,7 @@ export class World {
   }
 
   async #settle(): Promise<void> {
-    while (this.#roundsLeft > 0 || this.#soon.length > 0) {
+    while (this.#roundsLeft > 0 || this.#soon.length > 0 || this.#externalWork.length > 0) {
       if (this.#externalWork.length > 0) {
         await Promise.all(this.#externalWork.splice(0));
         this.requestFlush();

@@ -1,0 +1,78 @@
+/** Tests the simulation of application state machines that persist their own state. */
+
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { test } from "node:test";
+import type { DurableStateMachine } from "../../src/node/mod.ts";
+import { RARE_EVENTS, type RareEvent, simulate, simulatedDurable } from "../../src/sim/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { FileNames, MemoryNames, sqliteNames } from "../testing/machines.ts";
+
+type Open = (replica: { readonly data: string }) => DurableStateMachine<unknown, string>;
+
+const names = (machine: Open) =>
+  simulatedDurable({ machine, next: (random) => `name ${random.below(40)}` });
+
+/** Returns the first violation in 20 seeds. */
+async function firstViolation(machine: Open): Promise<string | undefined> {
+  for (let seed = 0; seed < 20; seed++) {
+    const { violation } = await simulate({ seed, ...names(machine) });
+    if (violation !== undefined) return `${violation.invariant}: ${violation.message}`;
+  }
+}
+
+const MACHINES: Record<string, Open> = {
+  "a SQLite state machine": (replica) => sqliteNames(replica),
+  "a state machine with asynchronous I/O": (replica) => new FileNames(replica),
+};
+
+for (const [name, open] of Object.entries(MACHINES)) {
+  fullTest(`${name} passes reproducibly, and its files are deleted`, async () => {
+    const directories: string[] = [];
+    const options = names((replica) => {
+      directories.push(replica.data);
+      return open(replica);
+    });
+    const missed = new Set<RareEvent>([
+      "snapshots installed",
+      "entries applied again after a restart",
+    ]);
+    for (let seed = 0; seed < 20 && missed.size > 0; seed++) {
+      const result = await simulate({ seed, ...options });
+      assert.equal(result.violation, undefined);
+      if (seed === 0) assert.deepEqual(await simulate({ seed, ...options }), result);
+      for (const event of missed) {
+        if (result.coverage[RARE_EVENTS.indexOf(event)] > 0) missed.delete(event);
+      }
+    }
+    assert.deepEqual([...missed], []);
+    assert.deepEqual(directories.filter(existsSync), []);
+  });
+}
+
+test("a nondeterministic SQLite apply is detected", async () => {
+  let calls = 0;
+  const found = await firstViolation((replica) => sqliteNames(replica, (name) => name + calls++));
+  assert.match(found ?? "", /^equal-state/);
+});
+
+test("a durableIndex ahead of the persisted state is detected", async () => {
+  class Optimistic extends FileNames {
+    override durableIndex = () => this.lastApplied();
+  }
+  assert.match(await firstViolation((replica) => new Optimistic(replica)) ?? "", /^durability/);
+});
+
+fullTest("an incomplete restore is detected", async () => {
+  class Forgetful extends FileNames {
+    override restore(_: AsyncIterable<Uint8Array>, lastApplied: number): Promise<void> {
+      return super.restore(this.snapshot(), lastApplied);
+    }
+  }
+  const found = await firstViolation((replica) => new Forgetful(replica));
+  assert.match(found ?? "", /^equal-state.*restored/);
+});
+
+test("an in-memory state machine is rejected", () => {
+  assert.throws(() => names(() => new MemoryNames() as never), /use simulated\(\)/);
+});
