@@ -15,10 +15,10 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./sim": ["sim"],
   "./testing": ["testing"],
   "./sqlite": ["sqlite"],
-  "./backup": ["kv"],
+  "./backup": ["kv", "sqlite"],
   "./kv": ["kv"],
   "./etcd": ["etcd", "kv"],
-  "./server": ["server", "etcd", "kv"],
+  "./server": ["server", "etcd", "kv", "sqlite"],
   "./storage/conformance": ["storage/conformance"],
 };
 
