@@ -6,7 +6,7 @@
 
 import { openBackup } from "../node/backup/format.ts";
 import { seedStorage } from "../node/backup/seed.ts";
-import { ConfigError } from "../raft/mod.ts";
+import { ConfigError, type MemberRecord } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { createDataDirectory } from "./staging.ts";
 
@@ -22,6 +22,8 @@ export interface RestoreOptions {
   readonly clusterId: string;
   /** Node IDs of all initial members, including `nodeId`. */
   readonly voters: readonly number[];
+  /** Addresses and metadata of the voters to store, ascending by ID and equal on all members. */
+  readonly members?: readonly MemberRecord[];
 }
 
 /**
@@ -54,7 +56,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<number> {
     const identity = { clusterId, nodeId };
     const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
     try {
-      return await seedStorage(storage, backup, voters);
+      return await seedStorage(storage, backup, voters, options.members);
     } finally {
       await storage.close();
     }

@@ -88,7 +88,7 @@ async function becomeSoleMember(
     const old = [confState.voters, confState.votersOutgoing, confState.learners].flat();
     await region.saveConfState(createConfState({ voters: [peerId] }), index, {
       records: records.filter((record) => record.peerId === peerId)
-        .map(({ nodeId, address, clientAddress }) => ({ peerId, nodeId, address, clientAddress })),
+        .map(({ becomesVoter: _, replaces: __, ...record }) => record),
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
         .sort((a, b) => a - b),
     });

@@ -6,7 +6,7 @@
  */
 
 import { join } from "node:path";
-import { createConfState, createEntry } from "../../raft/mod.ts";
+import { createConfState, createEntry, type MemberRecord } from "../../raft/mod.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId } from "../common/envelope.ts";
@@ -21,16 +21,19 @@ import type { OpenBackup } from "./format.ts";
  * Writes the snapshot, log and bootstrap record of one initial member of a restored cluster.
  *
  * @param voters Node IDs of all initial members, ascending.
+ * @param records Addresses and metadata of the initial members, ascending by ID.
  * @returns The last index of the new log.
  */
 export async function seedStorage(
   storage: NodeStorage & { readonly directory: string },
   backup: OpenBackup,
   voters: readonly number[],
+  records?: readonly MemberRecord[],
 ): Promise<number> {
   const { regionId, format } = backup;
   const term = INITIAL_TERM;
-  const initial = { index: backup.index, term, confState: createConfState({ voters }) };
+  const members = records && { members: { records, removed: [] } };
+  const initial = { index: backup.index, term, confState: createConfState({ voters }), ...members };
   const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
   const writer = await snapshots.create(regionId, initial);
   try {

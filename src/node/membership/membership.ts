@@ -4,7 +4,8 @@
  * @module
  */
 
-import { checkInteger, type PeerId } from "../../raft/mod.ts";
+import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
+import { isMetadata, METADATA_BYTES_MAX } from "../common/member_list.ts";
 import type { Calls } from "../region/calls.ts";
 import { checkMemberAddresses } from "../region/resolved_options.ts";
 import type { MemberChangeResult } from "../contract/events.ts";
@@ -129,8 +130,9 @@ export abstract class Membership {
   }
 
   /**
-   * Updates a member's addresses. Omitted addresses are unchanged. The new addresses immediately
-   * override those in the other members' options. See `addLearner` for errors.
+   * Updates a member's addresses or its `metadata`, which is application-defined text of up to 2048
+   * bytes. Omitted fields are unchanged. The new addresses immediately override those in the other
+   * members' options. See `addLearner` for errors.
    *
    * @example
    * ```ts
@@ -145,15 +147,18 @@ export abstract class Membership {
    * ```
    */
   async updateMember(
-    member: Pick<Member, "peerId" | "address" | "clientAddress">,
+    member: Pick<Member, "peerId" | "address" | "clientAddress"> & { readonly metadata?: string },
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     const { calls, members } = this.#deps;
-    const { peerId, address, clientAddress } = member;
+    const { peerId, address, clientAddress, metadata } = member;
     checkInteger("peerId", peerId, 1);
     checkMemberAddresses("", member, this.#deps.options.localOnly);
+    if (metadata !== undefined && !isMetadata(metadata)) {
+      throw new ConfigError(`metadata must have at most ${METADATA_BYTES_MAX} bytes: ${metadata}`);
+    }
     const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
-    const record = { peerId, nodeId, address, clientAddress };
+    const record = { peerId, nodeId, address, clientAddress, metadata };
     return await calls.changeMembers({ kind: "update", member: record }, options);
   }
 

@@ -76,6 +76,7 @@ export class NodeMembers {
         nodeId: this.#directory.nodeOf(peer.regionId, peerId),
         address: record?.address,
         clientAddress: record?.clientAddress,
+        ...(record?.metadata !== undefined && { metadata: record.metadata }),
         voter: !learners.includes(peerId),
         leader: peerId === leaderPeerId,
       };
@@ -126,11 +127,12 @@ export class NodeMembers {
   /** Returns the IDs and addresses of all members whose node is known. */
   records(peer: Peer): MemberRecord[] {
     return this.list(peer).filter(({ nodeId }) => nodeId !== 0)
-      .map(({ peerId, nodeId, address, clientAddress }) => ({
+      .map(({ peerId, nodeId, address, clientAddress, metadata }) => ({
         peerId,
         nodeId,
         address,
         clientAddress,
+        metadata,
       }));
   }
 
@@ -165,7 +167,7 @@ export class NodeMembers {
     if (configured === undefined || recorded === undefined) return undefined;
     const { address = recorded.address, clientAddress = recorded.clientAddress } = configured;
     if (address === recorded.address && clientAddress === recorded.clientAddress) return undefined;
-    return { kind: "update", member: { ...recorded, address, clientAddress } };
+    return { kind: "update", member: { peerId, nodeId: recorded.nodeId, address, clientAddress } };
   }
 
   /** Builds the records for a change: all addresses, and pending automatic promotions. */
@@ -183,13 +185,14 @@ export class NodeMembers {
       return waits ? { ...record, becomesVoter, replaces } : record;
     });
     if (change.kind !== "add-learner" && change.kind !== "update") return members;
-    const { peerId, address, clientAddress } = change.member;
+    const { peerId, address, clientAddress, metadata } = change.member;
     const at = members.findIndex((record) => record.peerId === peerId);
     if (at < 0) return [...members, change.member];
     return members.with(at, {
       ...members[at],
       address: address ?? members[at].address,
       clientAddress: clientAddress ?? members[at].clientAddress,
+      metadata: metadata ?? members[at].metadata,
     });
   }
 
