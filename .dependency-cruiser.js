@@ -111,7 +111,7 @@ const MODULES = {
       "server",
       "monitor/disk_space.ts",
     ],
-    packages: ["@commander-js/extra-typings"],
+    packages: ["@commander-js/extra-typings", "js-yaml"],
   },
   ui: {
     imports: ["server/dashboard/member_reports.ts"],

@@ -22,7 +22,7 @@ export interface RestoreOptions {
   readonly clusterId: string;
   /** Node IDs of all initial members, including `nodeId`. */
   readonly voters: readonly number[];
-  /** Addresses and metadata of the voters to store, ascending by ID and equal on all members. */
+  /** Addresses and names of the voters to store, ascending by ID and equal on all members. */
   readonly members?: readonly MemberRecord[];
 }
 

@@ -14,6 +14,8 @@ import { VERSION } from "../base/version.ts";
 
 interface LazyCommand {
   readonly summary: string;
+  /** Whether an option may be repeated. */
+  readonly allowsRepeats?: boolean;
   /** Imports the function that adds the command's arguments, options and action. */
   load(): Promise<(command: Command, terminal: Terminal, setExitCode: SetExitCode) => void>;
 }
@@ -26,6 +28,8 @@ export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
   },
   start: {
     summary: "Start a node",
+    // As in etcd, the last value counts.
+    allowsRepeats: true,
     load: async () => (await import("./start/start.ts")).defineStart,
   },
   put: {
@@ -134,7 +138,7 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
       const define = await COMMANDS[command.name()]?.load();
       define?.(command as Command, terminal, setExitCode);
     }
-    rejectAmbiguousOptions(command, args);
+    rejectAmbiguousOptions(command, args, COMMANDS[path[1]]?.allowsRepeats);
     command.hook("preSubcommand", select);
   };
   const program = createProgram(terminal, setExitCode).hook("preSubcommand", select);
@@ -191,12 +195,12 @@ function createProgram(terminal: Terminal, setExitCode: SetExitCode): Command {
  * Rejects two mistakes that commander accepts: a repeated option, and an omitted value that
  * consumes the next option. `--data --join` must not bootstrap a cluster in `./--join`.
  */
-function rejectAmbiguousOptions(command: CommandUnknownOpts, args: readonly string[]): void {
+function rejectAmbiguousOptions(command: CommandUnknownOpts, args: readonly string[], allowsRepeats = false): void {
   for (const option of command.options) {
     let seen = false;
     command.on(`option:${option.name()}`, (value = "") => {
       if (seen) throw new UsageError(`option '${option.flags}' cannot be repeated`);
-      seen = true;
+      seen = !allowsRepeats;
       if (/^-\D/.test(value) && !args.includes(`${option.long}=${value}`)) {
         throw new UsageError(
           `option '${option.flags}' argument missing; use ${option.long}=VALUE for a value ` +

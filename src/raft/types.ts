@@ -76,8 +76,8 @@ export interface MemberRecord {
   readonly address?: string;
   /** The node's client address, if known. */
   readonly clientAddress?: string;
-  /** Application-defined text, such as the member's name. */
-  readonly metadata?: string;
+  /** The member's name, if it has one. */
+  readonly name?: string;
   /** The leader makes this learner a voter as soon as it has caught up. */
   readonly becomesVoter?: boolean;
   /** The voter to remove atomically when this learner is promoted. */

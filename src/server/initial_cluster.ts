@@ -9,7 +9,6 @@
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { encodeAttributes } from "../etcd/member/attributes.ts";
 import { ConfigError, type MemberRecord } from "../raft/mod.ts";
 import { isAddress, isWildcardAddress } from "../transport/address.ts";
 
@@ -114,7 +113,7 @@ export function memberRecords({ members }: InitialCluster): MemberRecord[] {
     peerId: nodeId,
     nodeId,
     ...(!isWildcardAddress(peer) && { address: peer }),
-    metadata: encodeAttributes({ name, clientUrls: [] }),
+    name,
   }));
 }
 

@@ -51,6 +51,10 @@ function messageFor(
       : `removing member ${name} would leave too few running voters for a quorum. Restart or ` +
         "remove a failed member first";
   }
+  if (/unhealthy cluster/.test(reason)) {
+    return "too few voters have been connected for 5 seconds to keep a quorum after this change. " +
+      "Retry if a member has just started; otherwise remove or replace the failed member first";
+  }
   if (/member URLs are invalid/.test(reason)) {
     return `invalid peer address ${address}: ` +
       reason.replace(/^.*member URLs are invalid(: )?/, "");

@@ -22,8 +22,12 @@ export type LogFormat = (at: Date, level: LogLevel, text: string) => string;
 export const textFormat: LogFormat = (at, level, text) =>
   `${at.toISOString().slice(11, 23)} ${level.padEnd(5)} ${text}`;
 
-/** Returns the JSON log format, with the fields `time`, `level`, `node` and `message`. */
-export function jsonFormat(node: number): LogFormat {
+/**
+ * Returns the JSON log format, with the fields `time`, `level`, `node` and `message`.
+ *
+ * @param node Node ID or member name.
+ */
+export function jsonFormat(node: number | string): LogFormat {
   return (time, level, message) => JSON.stringify({ time, level, node, message });
 }
 

@@ -49,7 +49,8 @@ export class ChildNode {
     this.child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe"],
       env: {
-        ...process.env,
+        // Settings meant for another server would conflict with the flags.
+        ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^ETCD_/.test(name))),
         // NODE_NO_WARNINGS keeps Node's notice about experimental SQLite off the `dev` screen.
         ...(control !== undefined && { [CONTROL_VARIABLE]: control, NODE_NO_WARNINGS: "1" }),
       },

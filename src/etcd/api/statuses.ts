@@ -55,6 +55,7 @@ export const ETCD_STATUS_TEXTS = {
   DATA_LOSS: { corruptCluster: "etcdserver: corrupt cluster" },
   UNAVAILABLE: {
     changeInFlight: "etcdserver: another membership change is in progress",
+    unhealthy: "etcdserver: unhealthy cluster",
     noLeader: "etcdserver: no leader",
     notLeader: "etcdserver: not leader",
     leaderChanged: "etcdserver: leader changed",

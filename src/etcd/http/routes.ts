@@ -196,7 +196,7 @@ function versionOf(reported: string): HttpResponse {
 
 /** Whether a lowercase host name is in `hostNames` or in a member's client URLs. */
 export function isHostName(name: string, { members, hostNames }: MemberOptions): boolean {
-  if (hostNames.some((known) => known.toLowerCase() === name)) return true;
+  if (hostNames.some((known) => known === "*" || known.toLowerCase() === name)) return true;
   return members().some(({ clientUrls }) =>
     clientUrls.some((url) => URL.canParse(url) && new URL(url).hostname === name)
   );

@@ -21,7 +21,7 @@ import type { OpenBackup } from "./format.ts";
  * Writes the snapshot, log and bootstrap record of one initial member of a restored cluster.
  *
  * @param voters Node IDs of all initial members, ascending.
- * @param records Addresses and metadata of the initial members, ascending by ID.
+ * @param records Addresses and names of the initial members, ascending by ID.
  * @returns The last index of the new log.
  */
 export async function seedStorage(

@@ -18,8 +18,8 @@ import {
 import { isAddress } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
 
-/** Maximum size of a member's metadata in bytes, so that a member list fits in one peer request. */
-export const METADATA_BYTES_MAX = 2048;
+/** Maximum length of a member's name: that of a host name. */
+export const NAME_LENGTH_MAX = 253;
 
 /** The decoded context of a configuration change. */
 export interface ChangeContext {
@@ -82,21 +82,16 @@ export function decodeChangeContext(context: Uint8Array | undefined): ChangeCont
 
 /** Converts `eraftpb.Member` to a record, omitting default values and invalid addresses. */
 export function fromMember(member: pb.Member): MemberRecord {
-  const { peerId, nodeId, address, clientAddress, metadata, becomesVoter, replaces } = member;
+  const { peerId, nodeId, address, clientAddress, name, becomesVoter, replaces } = member;
   return {
     peerId,
     nodeId,
     ...(isAddress(address) && { address }),
     ...(isAddress(clientAddress) && { clientAddress }),
-    ...(metadata !== "" && isMetadata(metadata) && { metadata }),
+    ...(name !== "" && name.length <= NAME_LENGTH_MAX && { name }),
     ...(becomesVoter && { becomesVoter }),
     ...(isId(replaces) && { replaces }),
   };
-}
-
-/** Returns whether `text` is within the size limit of a member's metadata. */
-export function isMetadata(text: string): boolean {
-  return new TextEncoder().encode(text).length <= METADATA_BYTES_MAX;
 }
 
 /** Returns whether a member has a valid peer ID and node ID. */

@@ -52,8 +52,8 @@ export interface MemberStatus {
   readonly address: string | undefined;
   /** Client address, if known. */
   readonly clientAddress: string | undefined;
-  /** Application-defined text set by `updateMember`, if any. */
-  readonly metadata?: string;
+  /** Name set by `updateMember`, if any. */
+  readonly name?: string;
   /** True for a voter, false for a learner. */
   readonly voter: boolean;
   /** Whether this node believes the member is the leader. */

@@ -5,7 +5,7 @@
  */
 
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
-import { isMetadata, METADATA_BYTES_MAX } from "../common/member_list.ts";
+import { NAME_LENGTH_MAX } from "../common/member_list.ts";
 import type { Calls } from "../region/calls.ts";
 import { checkMemberAddresses } from "../region/resolved_options.ts";
 import type { MemberChangeResult } from "../contract/events.ts";
@@ -130,9 +130,9 @@ export abstract class Membership {
   }
 
   /**
-   * Updates a member's addresses or its `metadata`, which is application-defined text of up to 2048
-   * bytes. Omitted fields are unchanged. The new addresses immediately override those in the other
-   * members' options. See `addLearner` for errors.
+   * Updates a member's addresses or its name, which has up to 253 characters. Omitted fields are
+   * unchanged. The new addresses immediately override those in the other members' options. See
+   * `addLearner` for errors.
    *
    * @example
    * ```ts
@@ -147,18 +147,18 @@ export abstract class Membership {
    * ```
    */
   async updateMember(
-    member: Pick<Member, "peerId" | "address" | "clientAddress"> & { readonly metadata?: string },
+    member: Pick<Member, "peerId" | "address" | "clientAddress"> & { readonly name?: string },
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     const { calls, members } = this.#deps;
-    const { peerId, address, clientAddress, metadata } = member;
+    const { peerId, address, clientAddress, name } = member;
     checkInteger("peerId", peerId, 1);
     checkMemberAddresses("", member, this.#deps.options.localOnly);
-    if (metadata !== undefined && !isMetadata(metadata)) {
-      throw new ConfigError(`metadata must have at most ${METADATA_BYTES_MAX} bytes: ${metadata}`);
+    if (name !== undefined && name.length > NAME_LENGTH_MAX) {
+      throw new ConfigError(`name must have at most ${NAME_LENGTH_MAX} characters: got ${name}`);
     }
     const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
-    const record = { peerId, nodeId, address, clientAddress, metadata };
+    const record = { peerId, nodeId, address, clientAddress, name };
     return await calls.changeMembers({ kind: "update", member: record }, options);
   }
 

@@ -161,7 +161,7 @@ export class MemberMonitor {
     const nodeId = nodes[monitored.queryCount++ % nodes.length];
     const { regionId, peerId } = region;
     monitored.busy = true;
-    const address = members.addressOf(region.peer, peerId);
+    const address = members.ownAddress(region.peer);
     const response = requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS, address);
     response.then(({ role, members: known }) => {
       members.learn(region.peer, known);

@@ -76,7 +76,7 @@ export class NodeMembers {
         nodeId: this.#directory.nodeOf(peer.regionId, peerId),
         address: record?.address,
         clientAddress: record?.clientAddress,
-        ...(record?.metadata !== undefined && { metadata: record.metadata }),
+        ...(record?.name !== undefined && { name: record.name }),
         voter: !learners.includes(peerId),
         leader: peerId === leaderPeerId,
       };
@@ -127,12 +127,12 @@ export class NodeMembers {
   /** Returns the IDs and addresses of all members whose node is known. */
   records(peer: Peer): MemberRecord[] {
     return this.list(peer).filter(({ nodeId }) => nodeId !== 0)
-      .map(({ peerId, nodeId, address, clientAddress, metadata }) => ({
+      .map(({ peerId, nodeId, address, clientAddress, name }) => ({
         peerId,
         nodeId,
         address,
         clientAddress,
-        metadata,
+        name,
       }));
   }
 
@@ -146,9 +146,9 @@ export class NodeMembers {
     }
   }
 
-  /** Returns a member's peer address, if known. */
-  addressOf(peer: Peer, peerId: PeerId): string | undefined {
-    return this.#recordOf(peer, peerId)?.address;
+  /** Returns this node's configured peer address. Unlike its replicated one, it cannot be stale. */
+  ownAddress(peer: Peer): string | undefined {
+    return this.#configured.get(peer.regionId)?.get(peer.id)?.address;
   }
 
   /** Adopts the address that a member advertises for itself. */
@@ -185,14 +185,14 @@ export class NodeMembers {
       return waits ? { ...record, becomesVoter, replaces } : record;
     });
     if (change.kind !== "add-learner" && change.kind !== "update") return members;
-    const { peerId, address, clientAddress, metadata } = change.member;
+    const { peerId, address, clientAddress, name } = change.member;
     const at = members.findIndex((record) => record.peerId === peerId);
     if (at < 0) return [...members, change.member];
     return members.with(at, {
       ...members[at],
       address: address ?? members[at].address,
       clientAddress: clientAddress ?? members[at].clientAddress,
-      metadata: metadata ?? members[at].metadata,
+      name: name ?? members[at].name,
     });
   }
 

@@ -27,7 +27,7 @@ const JOINT = createConfState({
 const MEMBERS: MemberList = {
   records: [
     { peerId: 1, nodeId: 1, address: "one:1" },
-    { peerId: 7, nodeId: 70, clientAddress: "seven:2", becomesVoter: true, replaces: 2 },
+    { peerId: 7, nodeId: 70, clientAddress: "seven:2", name: "g", becomesVoter: true, replaces: 2 },
   ],
   removed: [3, 2 ** 52],
 };

@@ -162,12 +162,22 @@ export function databasePages(path: string): number {
  * new database.
  */
 function inspect(path: string, identity: NodeIdentity): number {
-  if (databasePages(path) === 0) return 0;
+  return readExisting(path, (database, version) => {
+    checkOwner(database, version, identity, path);
+    return version;
+  }) ?? 0;
+}
+
+/** Runs `read` over a read-only connection. Returns undefined if the database has no tables yet. */
+export function readExisting<T>(
+  path: string,
+  read: (database: Connection, version: number) => T,
+): T | undefined {
+  if (databasePages(path) === 0) return undefined;
   rollBack(path);
   return whileConnected(path, { readOnly: true }, (database) => {
     const version = readVersion(database, path);
-    if (version > 0) checkOwner(database, version, identity, path);
-    return version;
+    return version === 0 ? undefined : read(database, version);
   });
 }
 

@@ -19,6 +19,7 @@ export type { RegionRow } from "./rows.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
 export { withDirectoryLock } from "./lock.ts";
+export { discardUnusedStorage, readStoredNode, type StoredNode } from "./tools/stored_node.ts";
 export { withReadOnlyConnection, withReadOnlyPath } from "./tools/read_only.ts";
 export {
   type RegionReport,

@@ -1,0 +1,74 @@
+/**
+ * Finds out which node a data directory belongs to, for a caller that does not know the IDs that
+ * opening it requires.
+ *
+ * @module
+ */
+
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { syncDirectory } from "../../../base/files.ts";
+import type { NodeIdentity } from "../../contract.ts";
+import { corruptError, withStorageErrors } from "../disk_errors.ts";
+import { checkWal, DATABASE_FILE, readBootstrapRecord, readExisting, readIdentity } from "../files.ts";
+import { DirectoryLock } from "../lock.ts";
+import { decodeRegion, REGION_COLUMNS, type RegionRow } from "../rows.ts";
+
+/** The owner and the regions of a log database. */
+export interface StoredNode {
+  /** IDs of the cluster and the node. */
+  readonly identity: NodeIdentity;
+  /** False if the database holds nothing but the IDs: the node never reached another member. */
+  readonly isUsed: boolean;
+  /** Stored state of each region, without its log. */
+  readonly regions: readonly RegionRow[];
+}
+
+/**
+ * Reads the owner and the regions of a stopped node's storage, or returns undefined if there is none.
+ *
+ * @throws StorageError such as `STORAGE_LOCKED`, `STORAGE_CORRUPT` or `STORAGE_FORMAT`.
+ */
+export function readStoredNode(directory: string): StoredNode | undefined {
+  return whileLocked(directory, read);
+}
+
+/**
+ * Deletes the log database if it holds nothing but IDs, so that a node whose first start failed can
+ * start with other IDs. See {@linkcode readStoredNode} for errors.
+ */
+export function discardUnusedStorage(directory: string): void {
+  whileLocked(directory, (path) => {
+    if (read(path)?.isUsed !== false) return;
+    // A WAL without its database counts as corruption, so it goes first.
+    for (const suffix of ["-shm", "-wal", ""]) {
+      rmSync(path + suffix, { force: true });
+      syncDirectory(directory);
+    }
+  });
+}
+
+function whileLocked<T>(directory: string, work: (path: string) => T): T | undefined {
+  const path = join(directory, DATABASE_FILE);
+  if (!existsSync(path)) return undefined;
+  const lock = DirectoryLock.acquire(directory);
+  try {
+    return withStorageErrors(`read ${path}`, () => work(path));
+  } finally {
+    lock.release();
+  }
+}
+
+function read(path: string): StoredNode | undefined {
+  checkWal(path);
+  return readExisting(path, (database, version) => {
+    const identity = readIdentity(database, version, path);
+    const regions = database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all().map((row) => {
+      const region = decodeRegion(row);
+      if (region !== undefined) return region;
+      throw corruptError(`In ${path}, the row of region ${row[1]} in raft_state fails its checksum`);
+    });
+    const isUsed = regions.length > 0 || readBootstrapRecord(database, path) !== undefined;
+    return { identity, isUsed, regions };
+  });
+}
