@@ -16,9 +16,15 @@ import { checkSecurity, type SecurityOptions } from "./security.ts";
 export interface ServerMember {
   /** Node ID, a positive integer. */
   readonly nodeId: number;
-  /** Advertised peer address, `host:port`. */
+  /**
+   * Advertised peer address: `host:port`, or up to 8 comma-separated URLs in the forms of
+   * `clientListen`. For the local node, port 0 stands for the bound port.
+   */
   readonly peer: string;
-  /** Advertised client address, `host:port`. For the local node, defaults to `clientListen`. */
+  /**
+   * Advertised client address, in the same forms as `peer`. For the local node, defaults to the
+   * bound addresses of `clientListen`, without wildcards.
+   */
   readonly client?: string;
 }
 
@@ -43,15 +49,29 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly join?: boolean;
   /**
-   * Peer listen address, `host:port`.
+   * Peer listeners, in the forms of `clientListen`.
+   *
    * @default this node's address in `members`
    */
-  readonly peerListen?: string;
+  readonly peerListen?: string | readonly string[];
   /**
-   * Client listen address.
+   * Client listeners, which share one set of memory and connection limits. Each is one of:
+   *
+   * - `http://host:port` or `https://host:port`. Port 0 selects a free port.
+   * - `unix://path` or, with TLS, `unixs://path`. As in etcd, `unix:///run/a.sock` is absolute, and
+   *   `unix://a.sock`, `unix:a.sock` and `unix://localhost:2379` are in the working directory.
+   * - `host:port`, which uses TLS if it is configured.
+   *
    * @default this node's address in `members`, or 127.0.0.1:2379
    */
-  readonly clientListen?: string;
+  readonly clientListen?: string | readonly string[];
+  /**
+   * URLs of additional listeners that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
+   * `https` and `unixs` use the client TLS settings.
+   *
+   * @default {[]}
+   */
+  readonly metricsListen?: readonly string[];
   /**
    * Raft tick interval in milliseconds.
    *

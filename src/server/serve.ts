@@ -31,6 +31,12 @@ const COMMAND_OVERHEAD_BYTES = 4096;
 
 /** Handle of a server started by {@linkcode serve}. */
 export interface RunningServer {
+  /** URLs of the client listeners with their bound ports, in the order of `clientListen`. */
+  readonly clientUrls: readonly string[];
+  /** URLs of the peer listeners with their bound ports, in the order of `peerListen`. */
+  readonly peerUrls: readonly string[];
+  /** URLs of the metrics listeners with their bound ports, in the order of `metricsListen`. */
+  readonly metricsUrls: readonly string[];
   /**
    * Resolves with the fatal error if the server fails, or undefined after a clean shutdown. After a
    * failure, call `stop()` to release the ports and files.
