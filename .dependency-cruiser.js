@@ -131,6 +131,7 @@ const ENTRY_POINTS = [
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
   "tls/ca.ts",
+  "tls/crl.ts",
   "grpc/client/options.ts",
   "grpc/server/listener.ts",
   "grpc/client/mod.ts",

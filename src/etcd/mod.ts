@@ -29,4 +29,6 @@ export {
   type CertificateSource,
   type ClientCertificates,
   type ClientCheck,
+  type Revocations,
+  type TlsProtocol,
 } from "../tls/mod.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { GrpcServer, type Method, type Methods } from "../grpc/mod.ts";
+import { GrpcServer, type HttpHandler, type Method, type Methods } from "../grpc/mod.ts";
 import { AutoCompaction } from "./member/auto_compaction.ts";
 import { addClusterMethods } from "./services/cluster.ts";
 import { CorruptionCheck } from "./member/corruption_check.ts";
@@ -19,7 +19,7 @@ import {
 } from "./member/grpc_methods.ts";
 import { EtcdHandlers } from "./services/kv.ts";
 import { HEALTH_METHODS } from "./services/health.ts";
-import { httpHandler, isHostName } from "./http/routes.ts";
+import { httpHandlers, isHostName } from "./http/routes.ts";
 import { Lessor } from "./member/lessor.ts";
 import { METHODS } from "./api/methods.ts";
 import { AsyncMethods } from "./member/async_methods.ts";
@@ -39,6 +39,8 @@ import { registerServices } from "./services/register.ts";
 export class EtcdServer {
   readonly #options: CheckedServerOptions;
   readonly #server: GrpcServer;
+  readonly #probes: HttpHandler;
+  #bound = { client: [] as string[], metrics: [] as string[] };
   /** Background tasks: lease expiry, automatic compaction and corruption checks. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
@@ -59,10 +61,12 @@ export class EtcdServer {
       new CorruptionCheck(this.#options),
     ];
     const methods = allMethods(handlers, this.#options, lessor);
+    const http = httpHandlers(this.#options, handlers, methods, () => this.#server.counts());
+    this.#probes = http.probes;
     this.#server = new GrpcServer({
       tls: serverTls(this.#options),
       methods,
-      http: httpHandler(this.#options, handlers, methods, () => this.#server.counts()),
+      http: http.client,
       isKnownAs: (name) => isHostName(name, this.#options),
       statusOf: (error) => handlers.statusOf(error),
       limits: { ...limits, messageBytesMax: requestBytesMax + FRAME_OVERHEAD_BYTES },
@@ -71,14 +75,26 @@ export class EtcdServer {
   }
 
   /**
-   * Starts listening and returns the address with the bound port.
+   * Starts listening and returns the first address of `listen` with the bound port.
    *
-   * @throws ListenError if the address cannot be bound.
+   * @throws ListenError if an address cannot be bound. The server is then closed.
    */
   async start(): Promise<string> {
-    const address = await listenOn(this.#server, this.#options.listen);
+    const { listen, metricsListen } = this.#options;
+    try {
+      const client = await listenOn(this.#server, listen);
+      this.#bound = { client, metrics: await listenOn(this.#server, metricsListen, this.#probes) };
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
     for (const work of this.#background) work.start();
-    return address;
+    return this.#bound.client[0];
+  }
+
+  /** Returns the addresses of `listen` and `metricsListen` with their bound ports, once started. */
+  addresses(): { readonly client: readonly string[]; readonly metrics: readonly string[] } {
+    return this.#bound;
   }
 
   /**

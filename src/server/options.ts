@@ -4,13 +4,15 @@
  * @module
  */
 
+import { join } from "node:path";
 import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
 import type { CompactionOptions } from "../node/mod.ts";
 import { ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
-import { checkAddress } from "../transport/address.ts";
+import { endpointsOf, isLocal } from "../transport/address.ts";
+import { withBoundPorts } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
-import { checkSecurity, type SecurityOptions } from "./security.ts";
+import { checkSecurity, type SecurityOptions, type ServerTls } from "./security.ts";
 
 /** ID and advertised addresses of a cluster member. */
 export interface ServerMember {
@@ -165,15 +167,17 @@ export const SERVER_DEFAULTS = {
   requestBytesMax: 1_572_864,
 };
 
-type DefaultedOption =
-  | keyof typeof SERVER_DEFAULTS
-  | "peerListen"
-  | "clientListen"
-  | "tls"
-  | "logger";
+type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
+type ListenOption = "peerListen" | "clientListen" | "metricsListen";
 
-/** Server options with defaults applied. */
-export type ResolvedOptions = ServerOptions & Required<Pick<ServerOptions, DefaultedOption>>;
+/**
+ * Server options with defaults applied. With auto-TLS, `tls.peer` and `tls.client` name the files
+ * to generate.
+ */
+export type ResolvedOptions =
+  & Omit<ServerOptions, ListenOption>
+  & Required<Pick<ServerOptions, DefaultedOption>>
+  & Record<ListenOption, readonly string[]>;
 
 /**
  * Applies defaults and validates the addresses. Each component validates its remaining options.
@@ -185,24 +189,49 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   if (self === undefined) {
     throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
   }
-  const { peerListen = self.peer, clientListen = self.client ?? "127.0.0.1:2379" } = options;
-  for (const { peer } of options.members) checkAddress("A peer address in members", peer, 0);
-  checkAddress("peerListen", peerListen, 0);
-  checkAddress("clientListen", clientListen, 0);
-  const resolved = {
+  const listeners = (name: ListenOption, fallback: string | readonly string[]) =>
+    endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
+  const peers = endpointsOf(options.members.map(({ peer }) => peer), "A peer address in members");
+  endpointsOf(options.members.flatMap(({ client }) => client ?? []), "A client address in members");
+  const listen = {
+    peerListen: listeners("peerListen", self.peer),
+    clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
+    metricsListen: listeners("metricsListen", []),
+  };
+  checkSecurity({ ...options, ...listen });
+  const { client = listen.clientListen.join(",") } = self;
+  withBoundPorts(self.peer, listen.peerListen, listen.peerListen);
+  withBoundPorts(client, listen.clientListen, listen.clientListen);
+  return {
     ...options,
+    ...listen,
     members: options.members
-      .map((member) => member === self ? { ...self, client: self.client ?? clientListen } : member)
+      .map((member) => member === self ? { ...self, client } : member)
       .sort((a, b) => a.nodeId - b.nodeId),
-    peerListen,
-    clientListen,
-    tls: options.tls ?? {},
+    // The choice of plaintext by URL also covers the members that are added later.
+    insecurePeer: options.insecurePeer || [...peers, ...endpointsOf(listen.peerListen)]
+      .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
+    tls: resolveAutoTls(options),
     logger: options.logger ?? SILENT_LOGGER,
     tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
     electionTicks: options.electionTicks ?? SERVER_DEFAULTS.electionTicks,
     heartbeatTicks: options.heartbeatTicks ?? SERVER_DEFAULTS.heartbeatTicks,
     requestBytesMax: options.requestBytesMax ?? SERVER_DEFAULTS.requestBytesMax,
   };
-  checkSecurity(resolved);
+}
+
+/** Names the files of auto-TLS. As in etcd, configured files take precedence. */
+function resolveAutoTls({ tls = {}, data, logger }: ServerOptions): ServerTls {
+  const resolved = { ...tls };
+  for (const port of ["peer", "client"] as const) {
+    if (!tls[`${port}Auto`]) continue;
+    if (tls[port] !== undefined) {
+      logger?.warn(`ignoring ${port} auto-TLS because a certificate is configured`);
+      resolved[`${port}Auto`] = false;
+      continue;
+    }
+    const path = (name: string) => join(data, "fixtures", port, name);
+    resolved[port] = { certificate: path("cert.pem"), privateKey: path("key.pem") };
+  }
   return resolved;
 }

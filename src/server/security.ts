@@ -5,8 +5,9 @@
  * @module
  */
 
-import { ConfigError } from "../raft/mod.ts";
-import { isLocal } from "../transport/address.ts";
+import { checkInteger, ConfigError } from "../raft/mod.ts";
+import { protocolOptions } from "../tls/mod.ts";
+import { type Endpoint, endpointsOf, isLocal, listenEndpoints } from "../transport/address.ts";
 
 /** Paths of PEM files, which are reloaded when they change. */
 export interface TlsFiles {
@@ -162,59 +163,178 @@ export interface SecurityOptions {
   readonly openClient?: boolean;
 }
 
-/** Addresses that a server listens on or connects to, as `host:port`. */
+/** Addresses that a server listens on or connects to. */
 export interface ServerAddresses {
   readonly members: readonly { readonly peer: string }[];
-  readonly peerListen: string;
-  readonly clientListen: string;
+  readonly peerListen: string | readonly string[];
+  readonly clientListen: string | readonly string[];
+  readonly metricsListen?: readonly string[];
 }
 
 const OPTION_NAMES = {
   members: "members",
   peerListen: "peerListen",
   clientListen: "clientListen",
+  metricsListen: "metricsListen",
   peerTls: "tls.peer",
+  peerCa: "tls.peer.ca",
+  peerCrl: "tls.peer.crl",
+  peerClient: "tls.peerClient",
+  peerCertificates: "tls.peerCertificates",
+  peerCommonNames: "tls.peerCommonNames",
+  peerNames: "tls.peerNames",
   clientTls: "tls.client",
+  clientCrl: "tls.client.crl",
   clientCertificates: "tls.clientCertificates",
+  clientNames: "tls.clientNames",
+  autoValidityYears: "tls.autoValidityYears",
   insecurePeer: "insecurePeer",
   insecureClient: "insecureClient",
   openClient: "openClient",
 };
 
+type OptionNames = typeof OPTION_NAMES;
+
+/** Returns every peer address that a server listens on or dials. */
+export function peerAddresses({ peerListen, members }: ServerAddresses): string[] {
+  return [peerListen, members.map(({ peer }) => peer)].flat();
+}
+
 /**
- * Requires mutual TLS or an explicit opt-out for every non-loopback address.
+ * Validates the TLS options, and requires mutual TLS or an explicit opt-out for every non-loopback
+ * address. An `http://` URL, auto-TLS and the `"etcd"` trust model are such opt-outs.
  *
- * @param names Option names to use in error messages, such as command-line flags.
- * @throws ConfigError if an address is unprotected.
+ * @param optionNames Option names to use in error messages, such as command-line flags.
+ * @throws ConfigError if an address is malformed or unprotected, or the options conflict.
  */
 export function checkSecurity(
   options: SecurityOptions & ServerAddresses,
-  names: typeof OPTION_NAMES = OPTION_NAMES,
+  optionNames: Partial<OptionNames> = {},
 ): void {
-  const { tls = {}, members, peerListen, clientListen } = options;
-  if (tls.clientCertificates && tls.client?.ca === undefined) {
-    throw new ConfigError(`${names.clientCertificates} requires ${names.clientTls} with a CA`);
-  }
-  const peer = [peerListen, ...members.map(({ peer }) => peer)].find((peer) => !isLocal(peer));
-  if (peer !== undefined && tls.peer === undefined && !options.insecurePeer) {
-    const name = peer === peerListen ? names.peerListen : `a peer address in ${names.members}`;
+  const names = { ...OPTION_NAMES, ...optionNames };
+  const { tls = {}, members, metricsListen = [] } = options;
+  checkTls(tls, names);
+  const hasPeerTls = tls.peer !== undefined || tls.peerAuto === true;
+  const hasClientTls = tls.client !== undefined || tls.clientAuto === true;
+  const inMembers = `a peer address in ${names.members}`;
+  const peers = [
+    [names.peerListen, listenEndpoints(names.peerListen, options.peerListen, hasPeerTls)],
+    [inMembers, members.flatMap(({ peer }) => listenEndpoints(inMembers, peer, hasPeerTls))],
+  ] as const;
+  const clients = listenEndpoints(names.clientListen, options.clientListen, hasClientTls);
+  for (const address of metricsListen) listenEndpoints(names.metricsListen, address, hasClientTls);
+  for (const [name, endpoints] of peers) {
+    const peer = endpoints.find(needsProtection);
+    if (peer === undefined || hasPeerTls || options.insecurePeer) continue;
     throw new ConfigError(
-      `peer traffic on a non-loopback address requires TLS: ${name} is ${peer}. ` +
+      `peer traffic on a non-loopback address requires TLS: ${name} is ${peer.text}. ` +
         `Use ${names.peerTls}, or ${names.insecurePeer} on a trusted network`,
     );
   }
-  if (isLocal(clientListen)) return;
-  const listener = `${names.clientListen} is ${clientListen}`;
-  if (tls.client === undefined && !options.insecureClient) {
+  const client = clients.find(needsProtection);
+  if (client === undefined) return;
+  const listener = `${names.clientListen} is ${client.text}`;
+  if (!hasClientTls && !options.insecureClient) {
     throw new ConfigError(
       `client traffic on a non-loopback address requires TLS: ${listener}. ` +
         `Use ${names.clientTls}, or ${names.insecureClient} on a trusted network`,
     );
   }
-  if (tls.client !== undefined && !tls.clientCertificates && !options.openClient) {
+  if (tls.client && tls.trust !== "etcd" && !tls.clientCertificates && !options.openClient) {
     throw new ConfigError(
       `a non-loopback address requires client certificates: ${listener}. ` +
         `Use ${names.clientCertificates}, or ${names.openClient} on a trusted network`,
     );
   }
+}
+
+/** Whether an endpoint is beyond loopback and does not choose plaintext with its scheme. */
+function needsProtection({ text, isSecure }: Endpoint): boolean {
+  return isSecure !== false && !isLocal(text);
+}
+
+/** Rejects a setting that would have no effect, so that no restriction is silently dropped. */
+function checkTls(tls: ServerTls, names: OptionNames): void {
+  const { trust = "flaredb", peer, client, peerCommonNames, peerNames } = tls;
+  if (trust !== "flaredb" && trust !== "etcd") {
+    throw new ConfigError(`tls.trust must be "flaredb" or "etcd": current value is "${trust}"`);
+  }
+  const peerCa = [peer?.ca, names.peerCa];
+  const clientAuth = [requiresClientCertificates(tls), names.clientCertificates];
+  const requirements = [
+    [tls.clientCertificates, names.clientCertificates, client?.ca, `${names.clientTls} with a CA`],
+    [tls.clientNames?.length, names.clientNames, ...clientAuth],
+    [client?.crl, names.clientCrl, ...clientAuth],
+    [tls.peerClient, names.peerClient, peer, names.peerTls],
+    [tls.peerCertificates, names.peerCertificates, ...peerCa],
+    [peerCommonNames?.length, names.peerCommonNames, ...peerCa],
+    [peerNames?.length, names.peerNames, ...peerCa],
+    [peer?.crl, names.peerCrl, ...peerCa],
+  ];
+  for (const [isSet, name, isMet, requirement] of requirements) {
+    if (isSet && !isMet) throw new ConfigError(`${name} requires ${requirement}`);
+  }
+  if (peerCommonNames?.length && peerNames?.length) {
+    throw new ConfigError(`${names.peerCommonNames} conflicts with ${names.peerNames}: set one`);
+  }
+  checkInteger(names.autoValidityYears, tls.autoValidityYears ?? 1, 1, 100);
+  protocolOptions(tls);
+}
+
+/** Whether the TLS client listeners require a certificate. */
+export function requiresClientCertificates(tls: ServerTls): boolean {
+  return tls.clientCertificates === true || (tls.trust === "etcd" && tls.client?.ca !== undefined);
+}
+
+/** Whether a port has TLS, and whether it then authenticates callers. */
+function protectionOf(tls: ServerTls, port: "peer" | "client") {
+  const isMutual = port === "peer" ? tls.peer?.ca !== undefined : requiresClientCertificates(tls);
+  return { hasTls: tls[port] !== undefined, isMutual };
+}
+
+/** Lists listeners with their transport security, for the startup log. */
+export function describeListeners(
+  addresses: readonly string[],
+  tls: ServerTls,
+  port: "peer" | "client",
+): string {
+  const { hasTls, isMutual } = protectionOf(tls, port);
+  const mode = isMutual ? "mutual TLS" : "TLS, no client certificates";
+  return endpointsOf(addresses)
+    .map(({ text, isSecure = hasTls }) => `${text} (${isSecure ? mode : "no TLS"})`).join(" and ");
+}
+
+/** Describes which certificates are accepted, for the startup log. Undefined without TLS. */
+export function describeTrust(tls: ServerTls, clusterId: string): string | undefined {
+  if (tls.peer === undefined && tls.client === undefined) return undefined;
+  const { trust = "flaredb", peerCommonNames, peerNames, clientNames } = tls;
+  const oneOf = (text: string, names?: readonly string[]) =>
+    names?.length ? ` ${text} ${names.join(" or ")}` : "";
+  const peerRule = trust === "flaredb"
+    ? ` for node-ID.${clusterId}.flaredb`
+    : (tls.peerSkipAddressCheck ? "" : " for their address") +
+      oneOf("with the common name", peerCommonNames) + oneOf("that is valid for", peerNames);
+  const clientRule = oneOf("for", clientNames) ||
+    (trust === "flaredb" ? ` for client-NAME.${clusterId}.flaredb` : "");
+  const describe = (port: "peer" | "client", rule: string) =>
+    protectionOf(tls, port).isMutual
+      ? `${port}s need a certificate from the CA${rule}`
+      : `${port}s need no certificate`;
+  return `${trust}: ${describe("peer", peerRule)}; ${describe("client", clientRule)}`;
+}
+
+/** Returns the listeners beyond loopback that accept anyone, each with the reason. */
+export function unprotectedListeners(options: SecurityOptions & ServerAddresses): string[] {
+  const { tls = {}, metricsListen = [] } = options;
+  const ports = [
+    ["peer", options.peerListen, protectionOf(tls, "peer")],
+    ["client", options.clientListen, protectionOf(tls, "client")],
+    ["metrics", metricsListen, protectionOf(tls, "client")],
+  ] as const;
+  return ports.flatMap(([port, addresses, { hasTls, isMutual }]) =>
+    endpointsOf(addresses).flatMap(({ text, isSecure = hasTls }) => {
+      if (isLocal(text) || (isSecure && isMutual)) return [];
+      return `${port} listener ${text} ${isSecure ? "requires no certificate" : "has no TLS"}`;
+    })
+  );
 }

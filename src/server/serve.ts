@@ -8,22 +8,24 @@
 import { join } from "node:path";
 import { errorMessage } from "../base/error_message.ts";
 import { makePrivateDirectory } from "../base/files.ts";
-import { EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
+import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../monitor/mod.ts";
 import { Node } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
-import { CertificateFiles } from "../tls/mod.ts";
-import { isWildcardAddress } from "../transport/address.ts";
+import { urlsOf } from "../transport/address.ts";
+import type { TlsOptions } from "../transport/grpc/mod.ts";
+import { advertised, publishAddresses, withBoundPorts } from "./advertised.ts";
+import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
 import { ServerError } from "./errors.ts";
 import { checkJoining } from "./join.ts";
 import { toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
-import type { ServerTls, TlsFiles } from "./security.ts";
+import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { walCorruption } from "../backup/verify.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
@@ -59,29 +61,36 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const options = resolveOptions(serverOptions);
   const { logger } = options;
   makePrivateDirectory(options.data);
-  const keys = [options.tls.peer, options.tls.client].flatMap((files) => files?.privateKey ?? []);
+  const { tls } = options;
+  const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
   warnOfEnvironment([options.data, ...keys], logger);
-  const certificates = openCertificates(options.tls, logger);
+  const certificates = await openCertificates(options);
   const space = new DiskSpaceMonitor(options.data, logger);
   let node: Node | undefined;
   try {
-    const opened = await openNode(options, certificates.peer, logger);
+    const opened = await openNode(options, certificates.peerTls, logger);
     node = opened.node;
     requireAddresses(node);
-    const etcd = await openApi(options, certificates, opened, space);
-    const { client, peer, clientCertificates = false } = options.tls;
-    logger.info(
-      `serving clients on ${options.clientListen} (${
-        describeSecurity(client, clientCertificates)
-      }), ` +
-        `peers on ${options.peerListen} (${describeSecurity(peer, true)})`,
-    );
+    const own: OwnAddresses = {};
+    const etcd = await openApi(options, certificates, opened, space, own);
+    const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
+    Object.assign(own, boundAddresses(options, bound));
+    const stopping = new AbortController();
+    if (own.address !== undefined || own.clientAddress !== undefined) {
+      void publishAddresses(node, { peerId: options.nodeId, ...own }, stopping.signal);
+      void node.stopped.then(() => stopping.abort());
+    }
+    logListeners(options, bound);
     return {
+      clientUrls: urlsOf(bound.client, tls.client !== undefined),
+      peerUrls: urlsOf(bound.peer, tls.peer !== undefined),
+      metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
       stopped: Promise.race([
         opened.node.stopped.then((error) => toServerError(error, options)),
         opened.store.failed,
       ]),
       stop: async () => {
+        stopping.abort();
         space.stop();
         await etcd.close();
         await opened.node.stop();
@@ -97,33 +106,49 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   }
 }
 
-/** Peer and client-port certificates, reloaded when their files change. */
-interface OpenCertificates {
-  readonly peer: CertificateFiles | undefined;
-  readonly client: CertificateFiles | undefined;
-  close(): void;
+/** Listen addresses with their bound ports. */
+type BoundAddresses = Readonly<Record<"peer" | "client" | "metrics", readonly string[]>>;
+
+/** This node's advertised addresses, where they depend on a bound port. */
+interface OwnAddresses {
+  address?: string;
+  clientAddress?: string;
 }
 
-function openCertificates(tls: ServerTls, logger: Logger): OpenCertificates {
-  const open = (files: TlsFiles | undefined) => files && new CertificateFiles({ ...files, logger });
-  const peer = open(tls.peer);
-  try {
-    const client = open(tls.client);
-    const close = (): void => {
-      peer?.close();
-      client?.close();
-    };
-    return { peer, client, close };
-  } catch (error) {
-    peer?.close();
-    throw error;
+function boundAddresses(options: ResolvedOptions, bound: BoundAddresses): OwnAddresses {
+  const { peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+  return {
+    address: advertised(withBoundPorts(peer, options.peerListen, bound.peer)),
+    clientAddress: advertised(withBoundPorts(client!, options.clientListen, bound.client)),
+  };
+}
+
+/** Lists the members, with this node's bound addresses even before they are replicated. */
+function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): ClusterMember[] {
+  const { peer, client } = options.tls;
+  return membersOf(node, options).map((member) =>
+    member.nodeId !== options.nodeId ? member : {
+      ...member,
+      ...(own.address && { peerUrls: urlsOf(own.address, peer !== undefined) }),
+      ...(own.clientAddress && { clientUrls: urlsOf(own.clientAddress, client !== undefined) }),
+    }
+  );
+}
+
+function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
+  const { tls, logger } = options;
+  const listen = { peerListen: bound.peer, clientListen: bound.client };
+  const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
+  for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
+  const trust = describeTrust(tls, options.clusterId);
+  if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
+  if (bound.metrics.length > 0) {
+    logger.info(`serving metrics on ${describeListeners(bound.metrics, tls, "client")}`);
   }
-}
-
-/** Describes a listener's transport security for the startup log. */
-function describeSecurity(files: TlsFiles | undefined, withCertificates: boolean): string {
-  if (files === undefined) return "no TLS";
-  return withCertificates ? "mutual TLS" : "TLS, no client certificates";
+  logger.info(
+    `serving clients on ${describeListeners(bound.client, tls, "client")}, ` +
+      `peers on ${describeListeners(bound.peer, tls, "peer")}`,
+  );
 }
 
 /** Open Raft node and the components it was assembled from. */
@@ -139,7 +164,7 @@ interface Components {
 
 async function openNode(
   options: ResolvedOptions,
-  certificates: CertificateFiles | undefined,
+  tls: TlsOptions | undefined,
   logger: Logger,
 ): Promise<Components> {
   const { nodeId, clusterId } = options;
@@ -147,14 +172,14 @@ async function openNode(
     clusterId,
     nodeId,
     listen: options.peerListen,
-    ...(certificates === undefined ? { insecure: true } : { tls: { certificates } }),
+    ...(tls === undefined ? { insecure: true } : { tls }),
     logger,
   });
   const { storage, store } = await openData(options, transport, logger);
   const members = options.members.map(({ nodeId, peer, client }) => ({
     peerId: nodeId,
     address: advertised(peer),
-    clientAddress: client && advertised(client),
+    clientAddress: advertised(client),
   }));
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);
@@ -188,13 +213,6 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
   } catch (error) {
     logger.warn(`tracing is disabled: ${errorMessage(error)}`);
   }
-}
-
-/**
- * Returns the address to advertise. A wildcard yields undefined, which keeps the stored address.
- */
-function advertised(address: string): string | undefined {
-  return isWildcardAddress(address) ? undefined : address;
 }
 
 /** Opens the Raft log and the store. A joining node without data first checks its membership. */
@@ -263,9 +281,10 @@ async function openApi(
   certificates: OpenCertificates,
   components: Components,
   space: DiskSpaceMonitor,
+  own: OwnAddresses,
 ): Promise<EtcdServer> {
   const { node, store, transport, requestLatency, tracing } = components;
-  const { clientCertificates, clientNames, hostNames } = options.tls;
+  const { hostNames } = options.tls;
   const etcd = new EtcdServer({
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
     node: node as Node<Uint8Array, KvOutcome>,
@@ -278,14 +297,11 @@ async function openApi(
     requestLatency,
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
     clusterId: options.clusterId,
-    members: () => membersOf(node, options),
+    members: () => listMembers(node, options, own),
     membership: membershipOf(node, options),
     listen: options.clientListen,
-    tls: certificates.client === undefined ? "insecure" : {
-      certificates: certificates.client,
-      clientCertificates: clientCertificates ? "required" : "none",
-      ...(clientNames && { clientNames }),
-    },
+    metricsListen: options.metricsListen,
+    tls: certificates.clientTls,
     ...(hostNames && { hostNames }),
     requestBytesMax: options.requestBytesMax,
     txnOperationsMax: options.txnOperationsMax,

@@ -159,21 +159,46 @@ export class CertificateAuthority {
    * @throws ConfigError if the request is invalid.
    */
   async issue(request: CertificateRequest): Promise<KeyPair> {
-    const keys = await generateKeys();
-    const cert = newCertificate(request);
-    cert.issuer = this.own.subject;
-    await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
-    addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
-    addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
-    const keyPurposes = request.clientOnly === true
-      ? [OID.clientAuth]
-      : [OID.serverAuth, OID.clientAuth];
-    addExtension(cert, OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }));
-    addNames(cert, request);
-    addKeyIdentifiers(cert, this.own);
-    await cert.sign(this.signingKey, "SHA-256", engine);
-    return await toPem(cert, keys);
+    return await issueLeaf(request, { certificate: this.own, key: this.signingKey });
   }
+}
+
+/**
+ * Generates a key and a self-signed certificate for host names and IP addresses.
+ *
+ * @throws ConfigError if a host is invalid.
+ */
+export function selfSignedCertificate(hosts: readonly string[], notAfter: Date): Promise<KeyPair> {
+  return issueLeaf({
+    // Unique, so that a bundle of several members' certificates can serve as a CA file.
+    commonName: `flaredb-${randomBytes(8).toString("hex")}`,
+    dnsNames: hosts.filter((host) => isIP(host) === 0),
+    ipAddresses: hosts.filter((host) => isIP(host) !== 0),
+    notAfter,
+  });
+}
+
+/** Issues an end-entity certificate, which is self-signed if there is no issuer. */
+async function issueLeaf(
+  request: CertificateRequest,
+  issuer?: { readonly certificate: Certificate; readonly key: LibraryKey },
+): Promise<KeyPair> {
+  const keys = await generateKeys();
+  const cert = newCertificate(request);
+  cert.issuer = issuer?.certificate.subject ?? distinguishedName(request.commonName);
+  await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
+  addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
+  // BoringSSL accepts a self-signed certificate as its own issuer only if its key usage is
+  // unrestricted or includes certificate signing.
+  if (issuer !== undefined) addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
+  const keyPurposes = request.clientOnly === true
+    ? [OID.clientAuth]
+    : [OID.serverAuth, OID.clientAuth];
+  addExtension(cert, OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }));
+  addNames(cert, request);
+  addKeyIdentifiers(cert, issuer?.certificate ?? cert);
+  await cert.sign(issuer?.key ?? keys.privateKey, "SHA-256", engine);
+  return await toPem(cert, keys);
 }
 
 async function generateKeys(): Promise<Keys> {

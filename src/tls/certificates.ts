@@ -7,9 +7,10 @@
 import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import process from "node:process";
-import type { SecureContextOptions } from "node:tls";
+import type { DetailedPeerCertificate, PeerCertificate, SecureContextOptions } from "node:tls";
 import { errorMessage } from "../base/error_message.ts";
 import { CertificateError } from "./errors.ts";
+import { protocolOptions, type TlsProtocol } from "./protocol.ts";
 
 /** Whether a server requires client certificates. */
 export type ClientCertificates = "required" | "none";
@@ -30,6 +31,26 @@ export interface CertificateSource {
   current(): Certificates;
   /** Calls `listener` after each rotation. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
+}
+
+/** A set of revoked certificates. */
+export interface Revocations {
+  /** Whether the certificate with this hexadecimal serial number is revoked. */
+  has(serialNumber: string): boolean;
+}
+
+/** Whether a remote certificate or one of its intermediate CAs is revoked. */
+export function isRevoked(leaf: PeerCertificate, revocations: Revocations): boolean {
+  const seen = new Set<string>();
+  let link: Partial<DetailedPeerCertificate> | undefined = leaf;
+  for (; link?.raw !== undefined; link = link.issuerCertificate) {
+    const { fingerprint256, serialNumber, subject, issuer } = new X509Certificate(link.raw);
+    const isRoot = link !== leaf && subject === issuer;
+    if (isRoot || seen.has(fingerprint256)) break;
+    if (revocations.has(serialNumber)) return true;
+    seen.add(fingerprint256);
+  }
+  return false;
 }
 
 /** Wraps static certificates in a `CertificateSource`. Returns a source unchanged. */
@@ -69,10 +90,12 @@ export function checkCertificates({ ca, certificate, privateKey }: Certificates)
  *
  * @throws CertificateError if the certificates are invalid, or if client certificates are required
  * without a CA.
+ * @throws ConfigError if `protocol` cannot be enforced.
  */
 export function serverContext(
   certificates: Certificates,
   clients: ClientCertificates,
+  protocol?: TlsProtocol,
 ): SecureContextOptions {
   if (clients === "required" && certificates.ca === undefined) {
     throw new CertificateError("A CA certificate is required to verify client certificates");
@@ -84,7 +107,7 @@ export function serverContext(
     allowPartialTrustChain: true,
     cert: [pemBytes(certificates.certificate)],
     key: [pemBytes(certificates.privateKey)],
-    minVersion: "TLSv1.2",
+    ...protocolOptions(protocol),
   };
 }
 

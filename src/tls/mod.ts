@@ -1,6 +1,6 @@
 /**
- * TLS certificate loading, rotation and name checks. `ca.ts`, a separate entry point, issues
- * certificates.
+ * TLS certificate loading, rotation and name checks. Separate entry points issue certificates
+ * (`ca.ts`) and read revocation lists (`crl.ts`).
  *
  * @module
  */
@@ -11,12 +11,16 @@ export {
   certificateSource,
   checkCertificates,
   type ClientCertificates,
+  isRevoked,
   pemBytes,
+  type Revocations,
   serverContext,
 } from "./certificates.ts";
 export * from "./certificate_files.ts";
 export { clientCertificateName, type ClientCheck, clientCheck } from "./client_name.ts";
 export { CertificateError } from "./errors.ts";
+export { type AllowedNames, allowListRejection, sourceRejection } from "./etcd_trust.ts";
+export { protocolOptions, type TlsProtocol } from "./protocol.ts";
 export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";
 export {
   certificateCommonName,

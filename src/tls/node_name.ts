@@ -79,9 +79,13 @@ function dnsNames({ subjectAltName = "" }: X509Certificate): string[] {
 export function certificateIsForHost(bytes: string | Uint8Array, host: string): boolean {
   const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
-  // `checkHost` differs between runtimes, so both checks are required.
-  return dnsNames(certificate).length > 0 &&
-    certificate.checkHost(host, { subject: "never" }) !== undefined;
+  const name = host.toLowerCase().replace(/\.$/, "");
+  const patterns = [name, name.replace(/^[^.]+\./, "*.")];
+  const has = (text: string) => certificate.checkHost(text, { subject: "never" }) !== undefined;
+  // Deno's `checkHost` compares literally, without wildcards or case folding, so the match is made
+  // here. `checkHost` confirms that the SAN exists, because the list is parsed from text.
+  return dnsNames(certificate)
+    .some((san) => patterns.includes(san.toLowerCase()) && (has(name) || has(san)));
 }
 
 /** Formats a certificate's subject alternative names, or else its subject, for error messages. */

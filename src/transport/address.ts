@@ -1,6 +1,9 @@
 /**
- * Validation of `host:port` addresses. Addresses come from untrusted input and appear in member
+ * Parsing and validation of addresses. Addresses come from untrusted input and appear in member
  * lists and logs, so their length and characters are restricted.
+ *
+ * An endpoint is `host:port` or a URL with one of etcd's schemes: `http`, `https`, `unix` or
+ * `unixs`. A member's address is one endpoint, or several separated by commas.
  *
  * @module
  */
@@ -12,6 +15,12 @@ const PORT_MAX = 65_535;
 /** Maximum length of a DNS name. */
 const HOST_LENGTH_MAX = 253;
 
+/** Maximum number of endpoints in a member's address. */
+const ENDPOINTS_MAX = 8;
+
+/** Maximum length of a Unix socket path in bytes: `sun_path` on macOS, without its terminator. */
+const PATH_BYTES_MAX = 103;
+
 const HOST_NAME = /^[A-Za-z0-9._-]+$/;
 const IP_V6 = /^[0-9a-fA-F:.]{2,45}(?:%[A-Za-z0-9._-]{1,32})?$/;
 
@@ -19,9 +28,93 @@ const IP_V6 = /^[0-9a-fA-F:.]{2,45}(?:%[A-Za-z0-9._-]{1,32})?$/;
  * Whether `text` is a valid `host:port`. The host may be an IPv4 address, a bracketed IPv6 address,
  * or a name of up to 253 letters, digits, `_`, `-` and dots.
  */
-export function isAddress(text: string): boolean {
+export function isHostPort(text: string): boolean {
   const { port } = parseAddress(text);
   return port >= 0 && port <= PORT_MAX;
+}
+
+/** A parsed endpoint. */
+export interface Endpoint {
+  /** The endpoint as written, without a trailing slash. */
+  readonly text: string;
+  /** Socket address: `host:port` or `unix://path`. */
+  readonly address: string;
+  /** Whether the scheme selects TLS. Undefined without a scheme. */
+  readonly isSecure: boolean | undefined;
+  /**
+   * Host without brackets. For a Unix socket, the name to expect in a certificate: the host of a
+   * file named `host:port`, or else `localhost`.
+   */
+  readonly host: string;
+  /** TCP port. Undefined for a Unix socket. */
+  readonly port: number | undefined;
+}
+
+/** Parses one endpoint. Returns undefined if it is malformed. */
+export function parseEndpoint(text: string): Endpoint | undefined {
+  const [, scheme, address = text] = /^(https?):\/\/(.*?)\/?$/.exec(text) ?? [];
+  if (isHostPort(address)) {
+    if (scheme === undefined) return { text, address, isSecure: undefined, ...parseAddress(text) };
+    const isSecure = scheme === "https";
+    return { text: `${scheme}://${address}`, address, isSecure, ...parseAddress(address) };
+  }
+  const [, unix, path] = /^(unixs?):(?:\/\/|(?!\/\/))([^\p{C}\s,]+)$/u.exec(text) ?? [];
+  if (path === undefined || new TextEncoder().encode(path).length > PATH_BYTES_MAX) {
+    return undefined;
+  }
+  const host = parseAddress(path.replace(/^.*\//, "")).host || "localhost";
+  return { text, address: `unix://${path}`, isSecure: unix === "unixs", host, port: undefined };
+}
+
+/**
+ * Parses the endpoints of one or more addresses.
+ *
+ * @param name The option to name in an error.
+ * @throws ConfigError if an endpoint is malformed.
+ */
+export function endpointsOf(addresses: string | readonly string[], name = "address"): Endpoint[] {
+  return [addresses].flat().flatMap((address) => String(address).split(",")).map((text) => {
+    const endpoint = parseEndpoint(text);
+    if (endpoint !== undefined) return endpoint;
+    throw malformed(name, text, 0, true);
+  });
+}
+
+/** Whether `text` is a valid member address. */
+export function isAddress(text: string): boolean {
+  const parts = String(text).split(",", ENDPOINTS_MAX + 1);
+  return parts.length <= ENDPOINTS_MAX && parts.every((part) => parseEndpoint(part) !== undefined);
+}
+
+/** Returns the endpoints as URLs. Those without a scheme get `https` if `hasTls`, else `http`. */
+export function urlsOf(addresses: string | readonly string[], hasTls: boolean): string[] {
+  return endpointsOf(addresses).map(({ text, isSecure }) =>
+    isSecure === undefined ? `${hasTls ? "https" : "http"}://${text}` : text
+  );
+}
+
+/** Replaces the port of a TCP endpoint. Returns a Unix socket unchanged. */
+export function withPort(text: string, port: number): string {
+  return parseEndpoint(text)?.port === undefined ? text : text.replace(/:\d+\/?$/, `:${port}`);
+}
+
+/**
+ * Parses listen addresses.
+ *
+ * @throws ConfigError if there is none, one is malformed, or one needs TLS and `hasTls` is false.
+ */
+export function listenEndpoints(
+  name: string,
+  addresses: string | readonly string[],
+  hasTls: boolean,
+): Endpoint[] {
+  const endpoints = endpointsOf(addresses, name);
+  if (endpoints.length === 0) throw new ConfigError(`${name} must list at least one address`);
+  const secure = endpoints.find(({ isSecure }) => isSecure);
+  if (secure === undefined || hasTls) return endpoints;
+  throw new ConfigError(
+    `${name} has the TLS address ${secure.text} but no certificate: configure one, or use http`,
+  );
 }
 
 /**
@@ -32,28 +125,44 @@ export function isAddress(text: string): boolean {
 export function checkAddress(name: string, address: string, portMin: number): void {
   const { port } = parseAddress(address);
   if (port >= portMin && port <= PORT_MAX) return;
-  throw new ConfigError(
-    `${name} must be host:port with a port from ${portMin} to ${PORT_MAX}, the host a name of at most ` +
-      `${HOST_LENGTH_MAX} characters or an IP address: current value is ${JSON.stringify(address)}`,
+  throw malformed(name, address, portMin, false);
+}
+
+function malformed(name: string, text: string, portMin: number, allowsUrl: boolean): ConfigError {
+  const url = ", or an http, https, unix or unixs URL with a socket path of at most " +
+    `${PATH_BYTES_MAX} bytes`;
+  return new ConfigError(
+    `${name} must be host:port with a port from ${portMin} to ${PORT_MAX}, the host a name of at ` +
+      `most ${HOST_LENGTH_MAX} characters or an IP address${allowsUrl ? url : ""}: ` +
+      `current value is ${JSON.stringify(text)}`,
   );
 }
 
 /**
- * Validates an address that other nodes will connect to.
+ * Validates a member address that others will connect to.
  *
  * @throws ConfigError if the address is malformed, has port 0, or is a wildcard.
  */
 export function checkReachable(name: string, address: string): void {
-  checkAddress(name, address, 1);
-  if (!isWildcard(parseAddress(address).host)) return;
-  throw new ConfigError(
-    `${name} must be an address that others can connect to: ${address} is a wildcard address`,
-  );
+  const parts = String(address).split(",");
+  if (parts.length > ENDPOINTS_MAX) {
+    throw new ConfigError(`${name} must have at most ${ENDPOINTS_MAX} URLs: found ${parts.length}`);
+  }
+  for (const text of parts) {
+    const endpoint = parseEndpoint(text);
+    if (endpoint === undefined || endpoint.port === 0) throw malformed(name, text, 1, true);
+    if (!isWildcard(endpoint.host)) continue;
+    throw new ConfigError(
+      `${name} must be an address that others can connect to: ${text} is a wildcard address`,
+    );
+  }
 }
 
-/** Whether `host:port` is a loopback address. */
+/** Whether every endpoint of an address is on loopback or a Unix socket. */
 export function isLocal(address: string): boolean {
-  return isLoopback(parseAddress(address).host);
+  return String(address).split(",").map(parseEndpoint).every((endpoint) =>
+    endpoint !== undefined && (endpoint.port === undefined || isLoopback(endpoint.host))
+  );
 }
 
 /** Splits an address into its unbracketed host and its port. The port is NaN for invalid input. */

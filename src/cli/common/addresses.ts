@@ -5,7 +5,7 @@
  */
 
 import { createServer } from "node:net";
-import { isAddress, isWildcard } from "../../transport/address.ts";
+import { isHostPort, isWildcard, parseEndpoint } from "../../transport/address.ts";
 import { toInteger } from "./command.ts";
 import { UsageError } from "./errors.ts";
 
@@ -40,7 +40,7 @@ export function parseAddress(name: string, text: string): Address {
   const bare = text.trim().replace(/^https?:\/\//, "").replace(/\/$/, "");
   const match = /^(?:\[(.+)\]|([^:[\]]+)):(\d+)$/.exec(bare);
   const port = parseInteger(`the port of ${name}`, match?.[3] ?? "0", 0, 65535);
-  if (match === null || !isAddress(bare)) {
+  if (match === null || !isHostPort(bare)) {
     throw new UsageError(`${name} must be HOST:PORT, such as 127.0.0.1:2379: got "${text}"`);
   }
   return { host: match[1] ?? match[2], port };
@@ -69,6 +69,7 @@ export function parseEndpoints(name: string, text: string): string[] {
   if (parts.length === 0) throw new UsageError(`${name} must list at least one HOST:PORT`);
   return [
     ...new Set(parts.map((part) => {
+      if (parseEndpoint(part)?.address.startsWith("unix://")) return part;
       const scheme = /^https?:\/\//.exec(part)?.[0] ?? "";
       return scheme + formatAddress(parseAddress(name, part));
     })),

@@ -63,7 +63,8 @@ export function addSecurityOptions(command: Command) {
 
 /** Adds `--endpoints` and the TLS and authentication options. */
 export function addConnectionOptions(command: Command) {
-  const description = "comma-separated [https://]HOST:PORT endpoints, tried in order " +
+  const description =
+    "comma-separated [https://]HOST:PORT or unix://PATH endpoints, tried in order " +
     `(default: ${ENDPOINT_DEFAULT}, env: FLAREDB_ENDPOINTS)`;
   return addSecurityOptions(command)
     .addOption(new Option("--endpoints <list>", description).helpGroup(HELP_GROUP));

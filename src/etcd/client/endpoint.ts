@@ -15,6 +15,7 @@ import {
 } from "../../grpc/client/mod.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import { certificateIsForHost, certificateNames } from "../../tls/mod.ts";
+import { parseEndpoint } from "../../transport/address.ts";
 import type { ApiMethod } from "../api/methods.ts";
 import type { EtcdClientTls } from "./options.ts";
 import { EtcdError } from "../api/errors.ts";
@@ -102,24 +103,19 @@ function isRejection(status: number, details: string): boolean {
  * @throws ConfigError if the address is malformed.
  */
 export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endpoint {
-  const match = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(name);
-  if (match === null || !URL.canParse(`http://${match[2]}`)) {
+  const endpoint = parseEndpoint(name.replace(/(?<=:\d+)\/$/, ""));
+  if (endpoint === undefined) {
     throw new ConfigError(
-      `Cannot create client as an endpoint must be host:port, optionally with http:// or https://: ` +
-        `found ${JSON.stringify(name)}`,
+      `Cannot create client as an endpoint must be host:port, optionally with http:// or https://, ` +
+        `or a unix:// or unixs:// path: found ${JSON.stringify(name)}`,
     );
   }
-  const [, scheme = tls === undefined ? "http" : "https", address] = match;
-  const options = scheme === "https" ? secureOptions(address!, tls) : undefined;
-  return { name, channel: new Channel(address!, options) };
+  const { address, host, isSecure = tls !== undefined } = endpoint;
+  return { name, channel: new Channel(address, isSecure ? secureOptions(host, tls) : undefined) };
 }
 
-function secureOptions(
-  address: string,
-  tls: EtcdClientTls | undefined,
-): ConnectionOptions {
-  const { ca, certificate, privateKey, serverName = address.replace(/^\[|\]?:\d+$/g, "") } = tls ??
-    {};
+function secureOptions(host: string, tls: EtcdClientTls = {}): ConnectionOptions {
+  const { ca, certificate, privateKey, serverName = host } = tls;
   return {
     host: serverName,
     ca: bytesOf(ca),

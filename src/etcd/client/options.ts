@@ -22,7 +22,7 @@ export interface EtcdClientTls {
   /**
    * Name to verify the server's certificate against.
    *
-   * @default the endpoint's host
+   * @default the endpoint's host, or `localhost` for a Unix socket
    */
   readonly serverName?: string;
 }
@@ -37,7 +37,10 @@ export interface Credentials {
 
 /** Options of {@linkcode EtcdClient}. */
 export interface EtcdClientOptions {
-  /** One or more server addresses: `host:port`, `http://host:port` or `https://host:port`. */
+  /**
+   * One or more server addresses: `host:port`, `http://host:port`, `https://host:port`, or a Unix
+   * socket as `unix://path` or, with TLS, `unixs://path`.
+   */
   readonly endpoints: readonly string[];
   /** TLS settings. Endpoints without a scheme use TLS if this is set, and plaintext otherwise. */
   readonly tls?: EtcdClientTls;

@@ -25,13 +25,13 @@ import type { CheckedServerOptions, MemberOptions } from "../member/options.ts";
 /** A health check. Returns undefined on success; returns a reason or throws on failure. */
 type Check = () => Promise<string | undefined> | string | undefined;
 
-/** Creates the HTTP handler of the client port. */
-export function httpHandler(
+/** Creates the HTTP handlers of the client listeners and of the metrics listeners. */
+export function httpHandlers(
   options: CheckedServerOptions,
   handlers: EtcdHandlers,
   methods: Methods,
   counts: () => ServerCounts,
-): HttpHandler {
+): { client: HttpHandler; probes: HttpHandler } {
   const { store } = options;
   const monitoring = monitoringHandler(options, handlers, {
     read: () => store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 })),
@@ -43,7 +43,7 @@ export function httpHandler(
     },
   });
   const gateway = new JsonGateway(methods, (error) => handlers.statusOf(error));
-  return async (request) => {
+  const client: HttpHandler = async (request) => {
     const { url } = request;
     if (isJsonPath(url.pathname)) return await gateway.respond(request);
     if (Object.hasOwn(options.paths, url.pathname)) {
@@ -57,6 +57,11 @@ export function httpHandler(
     }
     return await monitoring(request);
   };
+  const probes: HttpHandler = (request) =>
+    request.url.pathname === "/version"
+      ? textResponse(404, "404 page not found\n")
+      : monitoring(request);
+  return { client, probes };
 }
 
 /** The inputs of the monitoring endpoints that depend on the state machine. */

@@ -4,28 +4,44 @@
  * @module
  */
 
-import type { GrpcServer, ServerTls } from "../../grpc/mod.ts";
-import { clientCheck } from "../../tls/mod.ts";
+import type { GrpcServer, HttpHandler, ServerTls } from "../../grpc/mod.ts";
+import { allowListRejection, clientCheck } from "../../tls/mod.ts";
+import { endpointsOf, withPort } from "../../transport/address.ts";
 import { ListenError } from "../api/errors.ts";
 import type { MemberOptions } from "./options.ts";
 
 /** Builds the TLS settings, including the name check for client certificates. */
 export function serverTls({ tls, clusterId }: MemberOptions): ServerTls | "insecure" {
   if (tls === "insecure") return tls;
-  const { clientNames, ...common } = tls;
+  const { clientNames, trust, ...common } = tls;
   if (tls.clientCertificates === "none") return common;
-  return { ...common, checkClient: clientCheck(clusterId, clientNames) };
+  if (trust !== "etcd") return { ...common, checkClient: clientCheck(clusterId, clientNames) };
+  const checkClient = (certificate: Uint8Array) => {
+    const rejection = allowListRejection(certificate, { hostNames: clientNames });
+    return rejection && `the client ${rejection}`;
+  };
+  return { ...common, checkClient };
 }
 
 /**
- * Starts listening and returns the address with the bound port.
+ * Starts listeners and returns their addresses with the bound ports.
  *
- * @throws ListenError if the address cannot be bound.
+ * @param onlyHttp If set, the listeners serve only this handler.
+ * @throws ListenError if an address cannot be bound.
  */
-export async function listenOn(server: GrpcServer, address: string): Promise<string> {
-  try {
-    return address.replace(/:\d+$/, `:${await server.listen(address)}`);
-  } catch (cause) {
-    throw new ListenError(address, cause as Error);
+export async function listenOn(
+  server: GrpcServer,
+  addresses: string | readonly string[],
+  onlyHttp?: HttpHandler,
+): Promise<string[]> {
+  const bound: string[] = [];
+  for (const { text, address, isSecure } of endpointsOf(addresses)) {
+    try {
+      const port = await server.listen(address, { isPlaintext: isSecure === false, onlyHttp });
+      bound.push(withPort(text, port));
+    } catch (cause) {
+      throw new ListenError(text, cause as Error);
+    }
   }
+  return bound;
 }

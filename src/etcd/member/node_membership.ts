@@ -6,7 +6,7 @@
 
 import type { Node } from "../../node/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
-import { isLocal, isWildcardAddress } from "../../transport/address.ts";
+import { isLocal, isWildcardAddress, urlsOf } from "../../transport/address.ts";
 import type { ClusterMember, ClusterMembership } from "./options.ts";
 
 /** The settings of a node that determine how members are listed and validated. */
@@ -26,16 +26,13 @@ const ID_ATTEMPTS_MAX = 5;
 export function membersOf(node: Node, options: ClusterSettings): ClusterMember[] {
   const { peer, client } = options.tls;
   const configured = new Set(options.members.map(({ nodeId }) => nodeId));
-  const [peerScheme, clientScheme] = [peer, client].map((tls) =>
-    tls === undefined ? "http" : "https"
-  );
   const { voters, votersOutgoing } = node.status();
   const isReplacing = votersOutgoing.length > 0;
   return node.members().map(({ peerId, nodeId, address, clientAddress, voter }) => ({
     nodeId,
     name: clientAddress === undefined && !configured.has(nodeId) ? "" : `node-${nodeId}`,
-    peerUrls: address === undefined ? [] : [`${peerScheme}://${address}`],
-    clientUrls: clientAddress === undefined ? [] : [`${clientScheme}://${clientAddress}`],
+    peerUrls: urlsOf(address ?? [], peer !== undefined),
+    clientUrls: urlsOf(clientAddress ?? [], client !== undefined),
     isLearner: !voter,
     ...(isReplacing && !voters.includes(peerId) && { votesOnlyAmong: "old" }),
     ...(isReplacing && !votersOutgoing.includes(peerId) && { votesOnlyAmong: "new" }),

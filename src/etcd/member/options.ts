@@ -9,13 +9,8 @@ import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import type { KvOutcome, KvStore } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
-import {
-  checkInteger,
-  ConfigError,
-  type Logger,
-  type RaftLogEntry,
-  SILENT_LOGGER,
-} from "../../raft/mod.ts";
+import { checkInteger, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../../raft/mod.ts";
+import { listenEndpoints } from "../../transport/address.ts";
 import type { RequestLatency } from "./request_latency.ts";
 import type { Counters } from "../api/messages.ts";
 import type { JwtOptions } from "../auth/jwt.ts";
@@ -159,8 +154,15 @@ export interface ClusterMembership {
 /** TLS settings of the client port. */
 export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
   /**
+   * With `"etcd"`, any client certificate from the CA is accepted, or, with `clientNames`, any that
+   * is valid for one of these host names or IP addresses.
+   *
+   * @default {"flaredb"}
+   */
+  readonly trust?: "flaredb" | "etcd";
+  /**
    * DNS subject alternative names to accept when client certificates are required. Names are
-   * lowercase, and a leading `*.` matches exactly one label.
+   * lowercase, and a leading `*.` matches exactly one label. See also `trust`.
    *
    * @default `client-<name>.<clusterId>.flaredb` for any name
    */
@@ -191,8 +193,17 @@ export interface EtcdServerOptions {
   readonly members: () => readonly ClusterMember[];
   /** Performs membership changes. If absent, those calls return `UNIMPLEMENTED`. */
   readonly membership?: ClusterMembership;
-  /** Listen address as `host:port`. Port 0 selects a free port. */
-  readonly listen: string;
+  /**
+   * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
+   * free port. An `http` or `unix` URL serves plaintext regardless of `tls`.
+   */
+  readonly listen: string | readonly string[];
+  /**
+   * Addresses that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
+   *
+   * @default {[]}
+   */
+  readonly metricsListen?: readonly string[];
   /** TLS settings, or `"insecure"` for plaintext. */
   readonly tls: EtcdServerTls | "insecure";
   /**
@@ -389,6 +400,7 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     txnOperationsMax: options.txnOperationsMax ?? 128,
     limits: options.limits ?? {},
     hostNames: options.hostNames ?? [],
+    metricsListen: options.metricsListen ?? [],
     snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
     corruptCheckMs: options.corruptCheckMs ?? 0,
     watchProgressMs: options.watchProgressMs ?? 600_000,
@@ -415,10 +427,8 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
   checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, TIMER_MS_MAX);
   checkInteger("watchProgressMs", checked.watchProgressMs, 1, TIMER_MS_MAX);
   checkInteger("corruptCheckMs", checked.corruptCheckMs, 0, TIMER_MS_MAX);
-  if (!/:\d+$/.test(options.listen)) {
-    throw new ConfigError(
-      `Cannot create server as listen must be host:port: found ${JSON.stringify(options.listen)}`,
-    );
-  }
+  const hasTls = options.tls !== "insecure";
+  listenEndpoints("listen", checked.listen, hasTls);
+  for (const address of checked.metricsListen) listenEndpoints("metricsListen", address, hasTls);
   return checked;
 }

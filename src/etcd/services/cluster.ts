@@ -7,7 +7,7 @@
 import { setTimeout } from "node:timers";
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
-import { isAddress } from "../../transport/address.ts";
+import { isHostPort } from "../../transport/address.ts";
 import { listMembers, type MemberHandlers } from "../member/handlers.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, MemberAddResponse, MemberListResponse } from "../api/messages.ts";
@@ -132,7 +132,7 @@ class ClusterHandlers {
     if (more !== undefined) throw badUrls("specify exactly one peer URL");
     const match = /^(https?):\/\/(.+:(\d{1,5}))$/.exec(url);
     const port = Number(match?.[3]);
-    if (match === null || !isAddress(match[2]) || port < 1 || port > 65_535) {
+    if (match === null || !isHostPort(match[2]) || port < 1 || port > 65_535) {
       const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
       throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
     }

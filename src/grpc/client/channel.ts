@@ -64,7 +64,7 @@ export class Channel {
   #isClosed = false;
 
   /**
-   * @param address `host:port`.
+   * @param address `host:port` or `unix://path`.
    * @param tls TLS options; undefined for plaintext.
    */
   constructor(address: string, tls?: ConnectionOptions) {

@@ -48,7 +48,7 @@ export class ClientConnection {
     });
     this.client = new Client(channelTarget(address), this.#credentials, {
       ...CHANNEL_OPTIONS,
-      "grpc.default_authority": address,
+      "grpc.default_authority": address.startsWith("unix://") ? "localhost" : address,
       "grpc.max_receive_message_length": -1,
       "grpc-node.flow_control_window": WINDOW_BYTES,
     });

@@ -112,6 +112,7 @@ export function pendingProblem(isAccepted: boolean): ConnectionProblem {
 /** Describes a DNS or TCP failure, given the status details from grpc-js. */
 export function dialProblem(details: string): ConnectionProblem {
   if (details.includes("ECONNREFUSED")) return { kind: "refused", text: "connection refused" };
+  if (details.includes("ENOENT")) return { kind: "refused", text: "the socket does not exist" };
   if (details.includes("ECONNRESET")) return handshakeProblem(undefined);
   if (details.startsWith("Name resolution failed")) {
     return { kind: "unknown-host", text: "the host name does not resolve" };

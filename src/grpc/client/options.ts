@@ -25,9 +25,12 @@ export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = {
   "grpc.use_local_subchannel_pool": 1,
 };
 
-/** Returns the gRPC target for `host:port`. `dns:` stops a host from being parsed as a scheme. */
+/**
+ * Returns the gRPC target for `host:port` or `unix://path`. `dns:` stops a host from being parsed
+ * as a scheme.
+ */
 export function channelTarget(address: string): string {
-  return `dns:${address}`;
+  return address.startsWith("unix://") ? address.replace("//", "") : `dns:${address}`;
 }
 
 /**

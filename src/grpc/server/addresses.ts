@@ -6,12 +6,14 @@
 
 import { isIPv4 } from "node:net";
 import { newShares, type Shares } from "./connection.ts";
+import { UNIX_ADDRESS } from "./listener.ts";
 
 /**
  * Returns the key for per-client limits: the IPv4 address, or the IPv6 /64 prefix, because one
  * client typically controls a whole /64.
  */
 export function addressKey(remoteAddress: string): string {
+  if (remoteAddress === UNIX_ADDRESS) return remoteAddress;
   const mapped = /^::ffff:([\d.]+)$/i.exec(remoteAddress)?.[1];
   if (mapped !== undefined || isIPv4(remoteAddress)) return mapped ?? remoteAddress;
   const [head, tail] = remoteAddress.replace(/%.*$/, "").split("::");

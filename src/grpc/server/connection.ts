@@ -10,10 +10,10 @@ import type { Socket } from "node:net";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
 import { ChurnMap } from "../../base/churn_map.ts";
-import type { ClientCheck } from "../../tls/mod.ts";
 import { type Budget, Share } from "./budget.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
+import type { ServerTls } from "./listener.ts";
 import { ReceiveWindow } from "./receive_window.ts";
 import { ResponseAccount, type ResponseBudget } from "./response_budget.ts";
 import { WriteThrottle } from "./write_throttle.ts";
@@ -128,11 +128,11 @@ export class Connection {
   }
 
   /** Switches to the TLS socket after the handshake and checks the client certificate. */
-  attachTls(socket: Socket, check: ClientCheck | undefined): void {
+  attachTls(socket: Socket, { checkClient: check, certificateUsers = true }: ServerTls): void {
     this.#socket = socket;
     if (check === undefined) return;
     const certificate = (socket as Partial<TLSSocket> & Socket).getPeerCertificate?.()?.raw;
-    this.certificate = certificate;
+    if (certificateUsers) this.certificate = certificate;
     this.rejection = certificate === undefined
       ? "no client certificate was presented"
       : check(certificate);
@@ -358,6 +358,6 @@ export class Connection {
 }
 
 /** Returns a socket's remote `address:port`. */
-export function peerOf({ remoteAddress, remotePort }: Socket): string {
+function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress}:${remotePort}`;
 }

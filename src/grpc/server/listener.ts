@@ -6,7 +6,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createServer, type Server, type Socket } from "node:net";
+import { lstatSync, rmSync } from "node:fs";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import process from "node:process";
 import { createServer as createTlsServer } from "node:tls";
 import {
@@ -15,7 +16,10 @@ import {
   certificateSource,
   type ClientCertificates,
   type ClientCheck,
+  isRevoked,
+  type Revocations,
   serverContext,
+  type TlsProtocol,
 } from "../../tls/mod.ts";
 
 /** Server TLS options. */
@@ -39,23 +43,51 @@ export interface ServerTls {
    * @default accepts every verified certificate
    */
   readonly checkClient?: ClientCheck;
+  /**
+   * Whether handlers receive a certificate that passed `checkClient`, to identify the user.
+   *
+   * @default true
+   */
+  readonly certificateUsers?: boolean;
+  /** Revoked client certificates. Their connections are closed after the handshake. */
+  readonly revocations?: Revocations;
+  /** TLS versions and cipher suites. */
+  readonly protocol?: TlsProtocol;
 }
 
 /** Receives a listener's connections. */
 export interface SocketSink {
-  /** Called for each TCP connection. Returns false to close it. */
+  /** Called for each connection. Returns false to close it. */
   accepted(socket: Socket): boolean;
-  /** Called once the HTTP version is known. With TLS, `socket` wraps the accepted TCP socket. */
+  /** Called once the HTTP version is known. With TLS, `socket` wraps the accepted socket. */
   serveConnection(socket: Socket, version: 1 | 2): void;
 }
 
 /** Start of the HTTP/2 connection preface. */
 const PREFACE = Buffer.from("PRI * HTTP/2.0");
 
+/** The `remoteAddress` of connections to a Unix socket. Their `remotePort` is a serial number. */
+export const UNIX_ADDRESS = "unix";
+
+let unixConnections = 0;
+
+/**
+ * Identifies a connection among those of all listeners. The remote address alone does not, because
+ * a client can use one source port for different destinations.
+ */
+export function connectionKey(socket: Partial<Pick<Socket, AddressField>>): string {
+  const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+  if (socket.remoteAddress === UNIX_ADDRESS) return remote;
+  return `${remote} ${socket.localAddress}:${socket.localPort}`;
+}
+
+type AddressField = "remoteAddress" | "remotePort" | "localAddress" | "localPort";
+
 /** Accepts connections on one address. */
 export class Listener {
   readonly #server: Server;
   readonly #unsubscribe: () => void;
+  #isUnix = false;
 
   /**
    * @throws CertificateError if the certificates are invalid, or if client certificates are
@@ -64,47 +96,55 @@ export class Listener {
   constructor(tls: ServerTls | "insecure", handshakeTimeoutMs: number, sink: SocketSink) {
     if (tls === "insecure") {
       this.#server = createServer((socket) => {
-        if (accept(socket, sink)) detectVersion(socket, sink);
+        if (this.#accept(socket, sink)) detectVersion(socket, sink);
       });
       this.#unsubscribe = () => {};
       return;
     }
-    const { clientCertificates = "required" } = tls;
+    const { clientCertificates = "required", protocol, revocations } = tls;
     const source = certificateSource(tls.certificates);
     const requestCert = clientCertificates === "required";
     const server = createTlsServer({
-      ...serverContext(source.current(), clientCertificates),
+      ...serverContext(source.current(), clientCertificates, protocol),
       requestCert,
       rejectUnauthorized: requestCert,
       ALPNProtocols: ["h2", "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
-    server.on("connection", (socket: Socket) => accept(socket, sink));
+    server.on("connection", (socket: Socket) => this.#accept(socket, sink));
     server.on("secureConnection", (socket) => {
       socket.on("error", ignore);
+      if (revocations && requestCert && isRevoked(socket.getPeerCertificate(true), revocations)) {
+        return void socket.destroy();
+      }
+      // Node and Deno wrap the accepted socket. Bun upgrades it in place.
+      const { _parent: accepted } = socket as { _parent?: Socket };
+      if (this.#isUnix && accepted) nameUnixSocket(socket, accepted.remotePort!);
       sink.serveConnection(socket, socket.alpnProtocol === "h2" ? 2 : 1);
     });
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     this.#unsubscribe = source.subscribe(() => {
-      server.setSecureContext(serverContext(source.current(), clientCertificates));
+      server.setSecureContext(serverContext(source.current(), clientCertificates, protocol));
     });
     this.#server = server;
   }
 
-  /** Listens on `host:port` and returns the bound port. Rejects with the system error. */
-  listen(address: string): Promise<number> {
+  /**
+   * Listens on `host:port` or `unix://path`, and returns the bound port, or 0 for a Unix socket.
+   * Replaces a socket file that no process listens on. Rejects with the system error.
+   */
+  async listen(address: string): Promise<number> {
+    this.#isUnix = address.startsWith("unix://");
+    if (this.#isUnix) {
+      const path = address.slice("unix://".length);
+      await removeStaleSocket(path);
+      await this.#bind({ path });
+      return 0;
+    }
     const colon = address.lastIndexOf(":");
     const host = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
-    const port = Number(address.slice(colon + 1));
-    const server = this.#server;
-    return new Promise((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ host, port }, () => {
-        server.off("error", reject);
-        server.on("error", ignore);
-        resolve((server.address() as { port: number }).port);
-      });
-    });
+    await this.#bind({ host, port: Number(address.slice(colon + 1)) });
+    return (this.#server.address() as { port: number }).port;
   }
 
   /** Stops accepting connections. */
@@ -112,13 +152,54 @@ export class Listener {
     this.#unsubscribe();
     this.#server.close();
   }
+
+  #bind(options: { path: string } | { host: string; port: number }): Promise<void> {
+    const server = this.#server;
+    return new Promise((resolve, reject) => {
+      server.once("error", reject);
+      server.listen(options, () => {
+        server.off("error", reject);
+        server.on("error", ignore);
+        resolve();
+      });
+    });
+  }
+
+  #accept(socket: Socket, sink: SocketSink): boolean {
+    socket.on("error", ignore);
+    if (this.#isUnix) nameUnixSocket(socket, ++unixConnections);
+    if (sink.accepted(socket)) return true;
+    socket.destroy();
+    return false;
+  }
 }
 
-function accept(socket: Socket, sink: SocketSink): boolean {
-  socket.on("error", ignore);
-  if (sink.accepted(socket)) return true;
-  socket.destroy();
-  return false;
+/** Gives a Unix connection a remote address and port, by which servers and grpc-js identify it. */
+function nameUnixSocket(socket: Socket, serial: number): void {
+  Object.defineProperties(socket, {
+    remoteAddress: { value: UNIX_ADDRESS, configurable: true },
+    remotePort: { value: serial, configurable: true },
+  });
+}
+
+/**
+ * Removes the socket file that a crashed process left behind.
+ *
+ * @throws Error if the path is another kind of file, or a process listens on it.
+ */
+async function removeStaleSocket(path: string): Promise<void> {
+  const file = lstatSync(path, { throwIfNoEntry: false });
+  if (file === undefined) return;
+  if (!file.isSocket()) throw new Error("the file exists and is not a socket");
+  const code = await new Promise<string | undefined>((resolve) => {
+    const probe = connect({ path }, () => {
+      probe.destroy();
+      resolve("EADDRINUSE");
+    });
+    probe.on("error", (error: Error & { code?: string }) => resolve(error.code));
+  });
+  if (code === "ECONNREFUSED" || code === "ENOENT") return rmSync(path, { force: true });
+  throw Object.assign(new Error(`the socket is in use (${code})`), { code });
 }
 
 function ignore(): void {

@@ -15,16 +15,17 @@ import {
 import type { Socket } from "node:net";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timers";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
+import { certificateSource, serverContext } from "../../tls/mod.ts";
 import { Addresses } from "./addresses.ts";
 import { Budget } from "./budget.ts";
 import { rejectStream } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
-import { Connection, peerOf, type ServerContext } from "./connection.ts";
+import { Connection, type ServerContext } from "./connection.ts";
 import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
 import { coalesceWrites } from "./write_coalescing.ts";
 import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits.ts";
-import { Listener, type ServerTls, type SocketSink } from "./listener.ts";
+import { connectionKey, Listener, type ServerTls } from "./listener.ts";
 import { readTimeoutMs } from "../metadata.ts";
 import type { Method, Methods } from "./methods.ts";
 import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
@@ -72,23 +73,44 @@ export interface GrpcServerOptions {
   readonly logger?: Logger;
 }
 
+/** Options of one listener of a `GrpcServer`. */
+export interface ListenOptions {
+  /**
+   * Serves plaintext even if the server has TLS options.
+   *
+   * @default false
+   */
+  readonly isPlaintext?: boolean;
+  /** Serves only this handler and no gRPC. It must be read-only, because any `Host` is accepted. */
+  readonly onlyHttp?: HttpHandler;
+}
+
+/** What one listener serves. */
+interface Port {
+  readonly tls: ServerTls | "insecure";
+  readonly http: HttpAdapter;
+  readonly servesGrpc: boolean;
+}
+
 /** Time allowed at shutdown for final call statuses to reach clients, in milliseconds. */
 const LAST_STATUS_MS = 200;
 
 /** Maximum interval between timeout checks, in milliseconds. */
 const TICK_MS_MAX = 1_000;
 
-/** Serves gRPC and HTTP on one port. */
-export class GrpcServer implements SocketSink {
+/** Serves gRPC and HTTP on any number of listeners, which share its limits. */
+export class GrpcServer {
   readonly #tls: ServerTls | "insecure";
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
   readonly #context: ServerContext;
   readonly #rejections: RejectionLog;
   readonly #addresses = new Addresses();
-  /** Keyed by remote address and port, which a connection's TCP and TLS sockets share. */
+  /** Keyed by local and remote address, which a connection's TCP and TLS sockets share. */
   readonly #connections = new Map<string, Connection>();
-  readonly #listener: Listener;
-  readonly #http: HttpAdapter;
+  readonly #ports = new WeakMap<Connection, Port>();
+  readonly #listeners: Listener[] = [];
+  readonly #http: HttpHandler;
+  readonly #isKnownAs: (name: string) => boolean;
   readonly #http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tickMs: number;
@@ -138,15 +160,20 @@ export class GrpcServer implements SocketSink {
         ) / 4,
       ),
     );
-    this.#listener = new Listener(tls, limits.firstByteTimeoutMs, this);
-    this.#http = new HttpAdapter(http, tls !== "insecure", isKnownAs);
+    if (tls !== "insecure") {
+      const { certificates, clientCertificates = "required", protocol } = tls;
+      // Report invalid certificates now instead of in `listen`.
+      serverContext(certificateSource(certificates).current(), clientCertificates, protocol);
+    }
+    this.#http = http;
+    this.#isKnownAs = isKnownAs;
     this.#http1 = createHttp1Server((request, response) => {
-      const connection = this.#connections.get(peerOf(request.socket));
+      const connection = this.#connections.get(connectionKey(request.socket));
       if (connection === undefined || connection.rejection !== undefined) {
         return void request.socket.destroy();
       }
       connection.trackHttp1Response(response);
-      this.#http.serve(request, response, connection);
+      this.#ports.get(connection)!.http.serve(request, response, connection);
     });
     // The HTTP/1 server is handed its sockets and never listens. Deno would therefore close them
     // after each response (denoland/deno#35609).
@@ -168,15 +195,34 @@ export class GrpcServer implements SocketSink {
     return { calls: new Map(calls), traffic, memory, waits, evictions };
   }
 
-  /** Listens on `host:port` and returns the bound port. Rejects with the system error. */
-  async listen(address: string): Promise<number> {
-    const port = await this.#listener.listen(address);
-    this.#timer = setInterval(() => this.#tick(), this.#tickMs);
-    return port;
+  /**
+   * Adds a listener on `host:port` or `unix://path`, and returns the bound port, or 0 for a Unix
+   * socket. Rejects with the system error.
+   */
+  async listen(address: string, { isPlaintext, onlyHttp }: ListenOptions = {}): Promise<number> {
+    const tls = isPlaintext ? "insecure" : this.#tls;
+    // DNS rebinding cannot reach a Unix socket.
+    const isKnown = onlyHttp || address.startsWith("unix://") ? () => true : this.#isKnownAs;
+    const http = new HttpAdapter(onlyHttp ?? this.#http, tls !== "insecure", isKnown);
+    const port: Port = { tls, http, servesGrpc: onlyHttp === undefined };
+    const listener = new Listener(tls, this.#context.limits.firstByteTimeoutMs, {
+      accepted: (socket) => this.#accept(socket, port),
+      serveConnection: (socket, version) => this.#serveConnection(socket, version, port),
+    });
+    try {
+      const bound = await listener.listen(address);
+      if (this.#closing !== undefined) throw new Error("the server is closed");
+      this.#listeners.push(listener);
+      this.#timer ??= setInterval(() => this.#tick(), this.#tickMs);
+      return bound;
+    } catch (error) {
+      listener.close();
+      throw error;
+    }
   }
 
   /** Admits a new connection, or returns false if it must be closed. */
-  accepted(socket: Socket): boolean {
+  #accept(socket: Socket, port: Port): boolean {
     const { remoteAddress } = socket;
     // A socket that has already disconnected has no remote address.
     if (remoteAddress === undefined || this.#closing !== undefined) return false;
@@ -191,16 +237,18 @@ export class GrpcServer implements SocketSink {
       return false;
     }
     const connection = new Connection(socket, address, this.#context);
-    this.#connections.set(connection.peer, connection);
-    socket.once("close", () => this.#forget(connection, remoteAddress));
+    const key = connectionKey(socket);
+    this.#connections.set(key, connection);
+    this.#ports.set(connection, port);
+    socket.once("close", () => this.#forget(key, connection, remoteAddress));
     return true;
   }
 
   /** Hands a connection to the HTTP/1 or HTTP/2 server. */
-  serveConnection(socket: Socket, version: 1 | 2): void {
-    const connection = this.#connections.get(peerOf(socket));
+  #serveConnection(socket: Socket, version: 1 | 2, port: Port): void {
+    const connection = this.#connections.get(connectionKey(socket));
     if (connection === undefined) return void socket.destroy();
-    if (this.#tls !== "insecure") connection.attachTls(socket, this.#tls.checkClient);
+    if (port.tls !== "insecure") connection.attachTls(socket, port.tls);
     if (version === 1) {
       connection.startHttp1();
       this.#http1.emit("connection", socket);
@@ -209,13 +257,18 @@ export class GrpcServer implements SocketSink {
     this.#http2.once("session", (session: ServerHttp2Session) => {
       connection.startHttp2(session);
       session.on("stream", (stream, headers) => {
-        this.#serve(stream as ServerHttp2Stream, headers, connection);
+        this.#serve(stream as ServerHttp2Stream, headers, connection, port);
       });
     });
     coalesceWrites(socket, () => this.#http2.emit("connection", socket));
   }
 
-  #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, connection: Connection): void {
+  #serve(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    connection: Connection,
+    port: Port,
+  ): void {
     const { rejection } = connection;
     if (rejection !== undefined) {
       return rejectStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: rejection });
@@ -228,9 +281,9 @@ export class GrpcServer implements SocketSink {
       this.#rejections.add("streams", text);
       return rejectStream(stream, TOO_MANY_CALLS);
     }
-    if (!headers["content-type"]?.startsWith("application/grpc")) {
+    if (!port.servesGrpc || !headers["content-type"]?.startsWith("application/grpc")) {
       releaseOnClose(stream, connection);
-      return this.#http.serveStream(stream, headers, connection);
+      return port.http.serveStream(stream, headers, connection);
     }
     const served = this.#methods.get(headers[":path"] ?? "");
     if (served === undefined) {
@@ -256,11 +309,9 @@ export class GrpcServer implements SocketSink {
     this.#rejections.tick(this.#tickMs);
   }
 
-  #forget(connection: Connection, remoteAddress: string): void {
+  #forget(key: string, connection: Connection, remoteAddress: string): void {
     // A new connection may reuse the client's port before the old socket's `close` event fires.
-    if (this.#connections.get(connection.peer) === connection) {
-      this.#connections.delete(connection.peer);
-    }
+    if (this.#connections.get(key) === connection) this.#connections.delete(key);
     connection.release();
     this.#addresses.forget(remoteAddress);
     if (this.#connections.size === 0) this.#allClosed?.();
@@ -276,7 +327,7 @@ export class GrpcServer implements SocketSink {
   }
 
   async #close(graceMs: number): Promise<void> {
-    this.#listener.close();
+    for (const listener of this.#listeners) listener.close();
     for (const connection of this.#connections.values()) connection.close();
     await this.#allClosedWithin(graceMs);
     // Send UNAVAILABLE so that clients fail over. Not all clients retry after a stream reset.

@@ -5,7 +5,6 @@
  */
 
 import { GrpcStatus } from "../../grpc/status.ts";
-import { certificateHasName, certificateNames } from "../../tls/mod.ts";
 import { encodeReply, type Hello } from "../../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import type { Context } from "./context.ts";
@@ -80,28 +79,13 @@ function certificateRejection(
   { tls }: CheckedOptions,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
-  if (tls === undefined) return undefined;
-  const name = tls.peerName(fromNode);
-  if (certificate !== undefined && certificateHasName(certificate, name)) return undefined;
-  const found = certificate === undefined
-    ? "no certificate was presented"
-    : `it has ${certificateNames(certificate)}`;
+  const rejection = tls?.nameRejection(fromNode, certificate);
+  if (rejection === undefined) return undefined;
   return {
     counter: "rejectedCertificate",
-    reason: `the certificate of node ${fromNode} must carry the name ${name}: ${found}`,
+    reason: `the certificate of node ${fromNode} ${rejection}`,
     publicReason: `the certificate is not valid for node ${fromNode} of this cluster`,
   };
-}
-
-/** Counts and logs a rejection. */
-export function recordRejection(
-  context: Context,
-  counter: keyof TransportCounters,
-  sender: string,
-  reason: string,
-): void {
-  context.counters[counter]++;
-  context.log.warn(`${counter}:${sender}`, `Rejected peer traffic from ${sender}: ${reason}`);
 }
 
 /** Fails a stream with `FAILED_PRECONDITION`, and counts and logs the rejection. */
@@ -111,7 +95,7 @@ export function rejectStream(
   { counter, reason, publicReason = reason }: StreamRejection,
 ): void {
   if (!call.writable) return;
-  recordRejection(context, counter, nameOf(undefined, call.getPeer()), reason);
+  context.recordRejection(counter, nameOf(undefined, call.getPeer()), reason);
   failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: publicReason });
 }
 

@@ -5,12 +5,11 @@
  */
 
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
-import type { ConnectionOptions } from "node:tls";
 import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client/options.ts";
 import type { StatusError } from "../../grpc/status.ts";
-import { certificateHasName, certificateNames, pemBytes } from "../../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
-import { type CheckedOptions, type CheckedTls, FRAME_OVERHEAD_BYTES } from "./options.ts";
+import { endpointsOf } from "../address.ts";
+import { type CheckedOptions, FRAME_OVERHEAD_BYTES } from "./options.ts";
 import { RAFT_SERVICE, type RaftMethod } from "./service.ts";
 
 /** The client side of `Deliver` or `SendSnapshot`. */
@@ -31,10 +30,27 @@ export class PeerClient extends Client {
   readonly #credentials: ClosableCredentials;
   #hasConnected = false;
   #isClosed = false;
+  readonly #skipEndpoint: () => void;
 
-  constructor(options: CheckedOptions, nodeId: number, address: string) {
-    const credentials = new ClosableCredentials(options.tls && tlsOptions(options.tls, nodeId));
-    super(channelTarget(address), credentials, {
+  /**
+   * @param cursors Index of the endpoint to dial for each node. It advances if this client never
+   * connects, so that the next client tries the node's next endpoint.
+   */
+  constructor(
+    options: CheckedOptions,
+    nodeId: number,
+    address: string,
+    cursors: Map<number, number> = new Map(),
+  ) {
+    const endpoints = endpointsOf(address);
+    const index = (cursors.get(nodeId) ?? 0) % endpoints.length;
+    const endpoint = endpoints[index];
+    // A TLS endpoint is never dialed in plaintext, even if this node has no certificate.
+    const tls = options.tls?.dialOptions(nodeId, endpoint) ??
+      (endpoint.isSecure ? { host: endpoint.host } : undefined);
+    const credentials = new ClosableCredentials(tls);
+    super(channelTarget(endpoint.address), credentials, {
+      ...(endpoint.port === undefined && { "grpc.default_authority": "localhost" }),
       ...CHANNEL_OPTIONS,
       "grpc.keepalive_time_ms": options.keepaliveMs,
       "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
@@ -44,6 +60,7 @@ export class PeerClient extends Client {
       "grpc.per_rpc_retry_buffer_size": 0,
     });
     this.#credentials = credentials;
+    this.#skipEndpoint = () => cursors.set(nodeId, index + 1);
     this.#watchConnectivity();
   }
 
@@ -79,6 +96,7 @@ export class PeerClient extends Client {
   override close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    if (!this.#hasConnected) this.#skipEndpoint();
     super.close();
     this.#credentials.close();
   }
@@ -96,23 +114,4 @@ export class PeerClient extends Client {
 function summarize({ code, details }: StatusError): StatusError {
   const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
   return { code, details: cause?.replace(/\. Resolution note: .*/, "") ?? details };
-}
-
-/** Returns TLS options that accept only a certificate with the exact name of the node. */
-function tlsOptions(tls: CheckedTls, nodeId: number): ConnectionOptions {
-  const { ca, certificate, privateKey } = tls.source.current();
-  const name = tls.peerName(nodeId);
-  return {
-    ca: pemBytes(ca!),
-    // An intermediate CA is a trust anchor even without its root.
-    allowPartialTrustChain: true,
-    cert: pemBytes(certificate),
-    key: pemBytes(privateKey),
-    servername: name,
-    minVersion: "TLSv1.2",
-    checkServerIdentity: (_name, { raw }) =>
-      certificateHasName(raw, name)
-        ? undefined
-        : new Error(`its certificate must carry the name ${name}: it has ${certificateNames(raw)}`),
-  };
 }

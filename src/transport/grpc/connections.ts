@@ -49,6 +49,14 @@ export class ConnectionSlots {
   /** Tracks a new connection, and evicts a connection if the limit is exceeded. */
   add(socket: AcceptedSocket): void {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
+    // With several listeners, one source port can have two connections. grpc-js names a caller by
+    // its source alone, so only one of them can be tracked.
+    const previous = this.#slots.get(peer);
+    if (previous !== undefined) {
+      clearTimeout(previous.timer);
+      this.#slots.delete(peer);
+      previous.socket.destroy();
+    }
     const timer = setTimeout(() => slot.socket.destroy(), this.#options.identifyMs);
     const slot: Slot = { socket, nodeId: undefined, timer };
     this.#slots.set(peer, slot);

@@ -25,6 +25,8 @@ export class Context {
   readonly log: ThrottledLog;
   /** Inbound peer connections. */
   readonly slots: ConnectionSlots;
+  /** Index of the endpoint to dial for each node. See `PeerClient`. */
+  readonly dialCursors: Map<number, number> = new Map();
   /** Cluster identity; empty until this node has bootstrapped or joined. */
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
@@ -68,6 +70,12 @@ export class Context {
       messageBytesMax,
       windowBytes,
     };
+  }
+
+  /** Counts and logs rejected inbound traffic. */
+  recordRejection(counter: keyof TransportCounters, sender: string, reason: string): void {
+    this.counters[counter]++;
+    this.log.warn(`${counter}:${sender}`, `Rejected peer traffic from ${sender}: ${reason}`);
   }
 
   /** Schedules a flush of `link`. Requests in the same event loop iteration are coalesced. */

@@ -9,7 +9,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
-import { acceptStream, nameOf, recordRejection, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -52,7 +52,7 @@ export class IncomingStreams {
     const counter = status.code === GrpcStatus.RESOURCE_EXHAUSTED
       ? "rejectedOversized"
       : "rejectedMalformed";
-    recordRejection(this.context, counter, nameOf(nodeId, peer), status.details);
+    this.context.recordRejection(counter, nameOf(nodeId, peer), status.details);
   }
 
   /** @internal */
@@ -174,7 +174,7 @@ class IncomingStream {
 
   private rejectMessage(error: WireError): void {
     const sender = nameOf(this.nodeId, this.peer);
-    recordRejection(this.context, rejectionCounter(error.code), sender, error.message);
+    this.context.recordRejection(rejectionCounter(error.code), sender, error.message);
   }
 
   /** Rejects a stream whose handshake is malformed or timed out. */

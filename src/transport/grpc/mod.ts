@@ -19,12 +19,16 @@
  */
 
 export { GrpcTransport } from "./transport.ts";
-export { type GrpcTransportOptions, PROTOCOL_VERSION, type TlsOptions } from "./options.ts";
+export { type GrpcTransportOptions, PROTOCOL_VERSION } from "./options.ts";
+export type { TlsOptions } from "./trust.ts";
 export {
+  type AllowedNames,
   CertificateError,
   CertificateFiles,
   type CertificateFilesOptions,
   type Certificates,
   type CertificateSource,
   nodeCertificateName,
+  type Revocations,
+  type TlsProtocol,
 } from "../../tls/mod.ts";

@@ -5,39 +5,8 @@
  */
 
 import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
-import {
-  CertificateError,
-  certificateHasName,
-  certificateNames,
-  type Certificates,
-  type CertificateSource,
-  certificateSource,
-  checkCertificates,
-  nodeCertificateName,
-} from "../../tls/mod.ts";
-import { checkAddress } from "../address.ts";
-
-/** Options for mutual TLS between nodes. */
-export interface TlsOptions {
-  /**
-   * This node's certificate for inbound and outbound connections, and the required CA for verifying
-   * peers. With a source such as `CertificateFiles`, rotation affects only new connections.
-   */
-  readonly certificates: Certificates | CertificateSource;
-  /**
-   * Returns the exact DNS subject alternative name required in a node's certificate, on both
-   * inbound and outbound connections.
-   *
-   * @default `node-<nodeId>.<clusterId>.flaredb`
-   */
-  readonly peerName?: (nodeId: number) => string;
-}
-
-/** Validated TLS options with defaults applied. */
-export interface CheckedTls {
-  readonly source: CertificateSource;
-  readonly peerName: (nodeId: number) => string;
-}
+import { type Endpoint, listenEndpoints } from "../address.ts";
+import { PeerTrust, type TlsOptions } from "./trust.ts";
 
 /** Options for a `GrpcTransport`. */
 export interface GrpcTransportOptions {
@@ -45,8 +14,11 @@ export interface GrpcTransportOptions {
   readonly clusterId: string;
   /** This node's ID: a positive integer. */
   readonly nodeId: number;
-  /** Listen address as `host:port`. Port 0 selects a free port, which `address()` reports. */
-  readonly listen: string;
+  /**
+   * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
+   * free port, which `address()` reports.
+   */
+  readonly listen: string | readonly string[];
   /** Mutual TLS between all nodes. Required unless `insecure`. */
   readonly tls?: TlsOptions;
   /**
@@ -178,8 +150,9 @@ export interface GrpcTransportOptions {
 }
 
 /** Validated transport options with defaults applied. */
-export type CheckedOptions = Required<Omit<GrpcTransportOptions, "tls" | "insecure">> & {
-  readonly tls: CheckedTls | undefined;
+export type CheckedOptions = Required<Omit<GrpcTransportOptions, "tls" | "insecure" | "listen">> & {
+  readonly listen: readonly Endpoint[];
+  readonly tls: PeerTrust | undefined;
 };
 
 /** The version of the protocol in `proto/raft_service.proto`. */
@@ -214,13 +187,13 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
   };
   checkName(options.clusterId);
   checkInteger("nodeId", options.nodeId, 1);
-  checkAddress("listen", options.listen, 0);
+  const listen = listenEndpoints("listen", options.listen, options.tls !== undefined);
   const messageBytesMax = integer("messageBytesMax", 64 * MIB, KIB, GIB);
   const backoffMs = integer("backoffMs", 50, 1, TIMER_MS_MAX);
   const checked: CheckedOptions = {
     clusterId: options.clusterId,
     nodeId: options.nodeId,
-    listen: options.listen,
+    listen,
     tls: undefined,
     messageBytesMax,
     frameBytesMax: integer("frameBytesMax", MIB, KIB, 64 * MIB),
@@ -242,7 +215,8 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     logger: options.logger ?? SILENT_LOGGER,
   };
   checkSecurity(options);
-  return { ...checked, tls: options.tls && checkTls(options.tls, checked) };
+  const { tls, clusterId, nodeId } = options;
+  return { ...checked, tls: tls && new PeerTrust(tls, clusterId, nodeId, listen) };
 }
 
 function checkSecurity({ tls, insecure }: GrpcTransportOptions): void {
@@ -252,25 +226,6 @@ function checkSecurity({ tls, insecure }: GrpcTransportOptions): void {
   if (tls !== undefined && insecure === true) {
     throw new ConfigError("insecure cannot be combined with tls: set only one");
   }
-}
-
-function checkTls(tls: TlsOptions, { clusterId, nodeId }: CheckedOptions): CheckedTls {
-  const source = certificateSource(tls.certificates);
-  const certificates = source.current();
-  if (certificates.ca === undefined) {
-    throw new CertificateError(
-      "A CA certificate is required to verify peer certificates",
-    );
-  }
-  checkCertificates(certificates);
-  const peerName = tls.peerName ?? ((peer: number) => nodeCertificateName(clusterId, peer));
-  const own = certificateNames(certificates.certificate);
-  if (!certificateHasName(certificates.certificate, peerName(nodeId))) {
-    throw new CertificateError(
-      `The certificate of node ${nodeId} must carry the name ${peerName(nodeId)}: it has ${own}`,
-    );
-  }
-  return { source, peerName };
 }
 
 function checkName(clusterId: string): void {

@@ -178,7 +178,7 @@ export class OutgoingLink {
     this.state = "connecting";
     const { options } = this.context;
     this.sinceMs = options.nowMs();
-    this.client = new PeerClient(options, this.nodeId, this.address);
+    this.client = new PeerClient(options, this.nodeId, this.address, this.context.dialCursors);
     this.call = this.client.openStream(RAFT_SERVICE.deliver, {
       message: (bytes) => this.reply(bytes),
       ended: ({ details }) => this.fail(details || "the peer closed the stream"),

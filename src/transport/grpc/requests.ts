@@ -16,7 +16,7 @@ import {
   encodeAskResponse,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { nameOf, recordRejection, rejectionOf } from "./admission.ts";
+import { nameOf, rejectionOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
@@ -75,7 +75,12 @@ export class RequestClient {
     const idle = reuse ? this.#takeIdle(nodeId) : undefined;
     if (idle?.address === address) return idle;
     idle?.client.close();
-    const client = new PeerClient(this.#context.options, nodeId, address);
+    const client = new PeerClient(
+      this.#context.options,
+      nodeId,
+      address,
+      this.#context.dialCursors,
+    );
     return { client, address, openedAt: performance.now() };
   }
 
@@ -189,7 +194,7 @@ function open(context: Context, call: AskCall): AskRequest {
     request = decodeAskRequest(call.request);
   } catch (error) {
     const { message } = error as Error;
-    recordRejection(context, "rejectedHandshake", sender, message);
+    context.recordRejection("rejectedHandshake", sender, message);
     throw rejection(GrpcStatus.FAILED_PRECONDITION, message);
   }
   // A node without a cluster identity may send requests, which it needs to bootstrap or join.
@@ -199,7 +204,7 @@ function open(context: Context, call: AskCall): AskRequest {
     context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
-  recordRejection(context, rejected.counter, sender, rejected.reason);
+  context.recordRejection(rejected.counter, sender, rejected.reason);
   throw rejection(GrpcStatus.FAILED_PRECONDITION, rejected.publicReason ?? rejected.reason);
 }
 

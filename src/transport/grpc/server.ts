@@ -11,8 +11,12 @@ import {
   ServerCredentials,
   type ServerDuplexStream,
 } from "@grpc/grpc-js";
+import type { Socket } from "node:net";
+import { errorMessage } from "../../base/error_message.ts";
 import { Listener } from "../../grpc/server/listener.ts";
 import type { StatusError } from "../../grpc/status.ts";
+import { withPort } from "../address.ts";
+import { TransportError } from "../errors.ts";
 import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";
 import type { Context } from "./context.ts";
 import { receiveBytesMax } from "./options.ts";
@@ -38,7 +42,8 @@ const CALLS_MAX = 16;
 export class PeerServer {
   readonly #context: Context;
   readonly #server: Server;
-  readonly #listener: Listener;
+  /** One listener for each endpoint of `options.listen`. */
+  readonly #listeners: readonly Listener[];
 
   /** @throws CertificateError if the certificates cannot be used. */
   constructor(context: Context, handlers: RaftHandlers, onRejected: LimitListener) {
@@ -58,28 +63,53 @@ export class PeerServer {
     this.#server.addService(RAFT_SERVICE, handlers);
     // The listener terminates TLS and reloads certificates.
     const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
-    const tls = options.tls === undefined ? "insecure" : { certificates: options.tls.source };
-    this.#listener = new Listener(tls, options.connectTimeoutMs, {
-      accepted(socket) {
-        slots.add(socket);
-        return true;
-      },
-      serveConnection(socket, httpVersion) {
-        if (httpVersion === 1) return void socket.destroy();
-        slots.replaceSocket(socket);
-        injector.injectConnection(socket);
-      },
+    this.#listeners = options.listen.map(({ isSecure }) => {
+      const trust = isSecure === false ? undefined : options.tls;
+      return new Listener(trust?.listener ?? "insecure", options.connectTimeoutMs, {
+        accepted(socket) {
+          slots.add(socket);
+          return true;
+        },
+        serveConnection: (socket, httpVersion) => {
+          if (httpVersion === 1) return void socket.destroy();
+          slots.replaceSocket(socket);
+          if (!trust?.checksConnections) return injector.injectConnection(socket);
+          const { remoteAddress } = socket;
+          void trust.inboundRejection(socket).catch(errorMessage).then((rejection) => {
+            if (rejection !== undefined) this.#reject(socket, remoteAddress, rejection);
+            else if (!socket.destroyed) injector.injectConnection(socket);
+          });
+        },
+      });
     });
   }
 
-  /** Listens on `host:port` and returns the bound port. Rejects with the system's error. */
-  listen(address: string): Promise<number> {
-    return this.#listener.listen(address);
+  /**
+   * Starts all listeners and returns their addresses with the bound ports.
+   *
+   * @throws TransportError `LISTEN_FAILED`.
+   */
+  async listen(): Promise<string[]> {
+    const bound: string[] = [];
+    for (const [at, { text, address }] of this.#context.options.listen.entries()) {
+      try {
+        bound.push(withPort(text, await this.#listeners[at].listen(address)));
+      } catch (cause) {
+        const message = `Cannot listen on ${text}: ${errorMessage(cause)}`;
+        throw new TransportError("LISTEN_FAILED", message, { cause });
+      }
+    }
+    return bound;
+  }
+
+  #reject(socket: Socket, sender: string | undefined, reason: string): void {
+    this.#context.recordRejection("rejectedCertificate", String(sender), `its ${reason}`);
+    socket.destroy();
   }
 
   /** Stops listening and closes all connections. */
   close(): void {
-    this.#listener.close();
+    for (const listener of this.#listeners) listener.close();
     this.#context.slots.close();
     this.#server.forceShutdown();
   }

@@ -19,7 +19,7 @@ import {
 import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
-import { acceptStream, nameOf, recordRejection, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -164,7 +164,7 @@ class SnapshotStream {
       else this.take(this.nodeId, bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      recordRejection(this.context, "rejectedMalformed", this.name, error.message);
+      this.context.recordRejection("rejectedMalformed", this.name, error.message);
       this.end(GrpcStatus.INVALID_ARGUMENT, error.message);
     }
   }
@@ -214,7 +214,7 @@ class SnapshotStream {
     const text = result === "gap"
       ? `snapshot chunk at offset ${chunk.offset} is out of order`
       : `snapshot chunk at offset ${chunk.offset} is corrupt`;
-    recordRejection(this.context, "rejectedMalformed", this.name, text);
+    this.context.recordRejection("rejectedMalformed", this.name, text);
     this.end(GrpcStatus.DATA_LOSS, text);
   }
 

@@ -113,7 +113,7 @@ export class SnapshotSender implements SnapshotTransfer {
 
   private connect(): void {
     const { options } = this.context;
-    const client = new PeerClient(options, this.nodeId, this.address);
+    const client = new PeerClient(options, this.nodeId, this.address, this.context.dialCursors);
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.reply(attempt, bytes),
       ended: ({ code, details }) => {

@@ -40,8 +40,8 @@ export class GrpcTransport implements Transport {
   private readonly requestClient: RequestClient;
   private readonly senders = new Set<SnapshotSender>();
   private server: PeerServer | undefined;
-  private listening: Promise<number> | undefined;
-  private boundAddress: string | undefined;
+  private listening: Promise<string[]> | undefined;
+  private bound: readonly string[] | undefined;
   private closing: Promise<void> | undefined;
 
   /**
@@ -69,43 +69,44 @@ export class GrpcTransport implements Transport {
     if (this.server !== undefined || this.closing !== undefined) {
       throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
     }
-    const { listen } = this.context.options;
     this.server = new PeerServer(this.context, {
       deliver: (call) => this.incoming.serve(call),
       sendSnapshot: (call) => this.snapshots.serve(call),
       ask: (call, callback) => serveRequest(this.context, call, callback),
     }, (peer, status) => this.incoming.rejected(peer, status));
     this.context.handler = handler;
-    this.listening = this.server.listen(listen);
-    let port: number;
-    try {
-      port = await this.listening;
-    } catch (cause) {
-      const text = `Cannot listen on ${listen}: ${(cause as Error).message}`;
-      throw new TransportError("LISTEN_FAILED", text, { cause });
-    }
-    this.boundAddress = listen.replace(/:\d+$/, `:${port}`);
+    this.listening = this.server.listen();
+    this.bound = await this.listening;
     this.connect();
   }
 
   /**
-   * Returns the listen address as `host:port`, with the bound port.
+   * Returns the first listen address, with the bound port.
    *
    * @throws TransportError `TRANSPORT_STATE` if the transport has not started.
    */
   address(): string {
-    if (this.boundAddress === undefined) {
+    return this.addresses()[0];
+  }
+
+  /**
+   * Returns all listen addresses, with the bound ports.
+   *
+   * @throws TransportError `TRANSPORT_STATE` if the transport has not started.
+   */
+  addresses(): readonly string[] {
+    if (this.bound === undefined) {
       throw new TransportError(
         "TRANSPORT_STATE",
         "The transport has no address yet: call start() first",
       );
     }
-    return this.boundAddress;
+    return this.bound;
   }
 
   /**
    * Adds a node or updates its address. Connects on the first message, or as soon as the transport
-   * is listening and has a cluster identity.
+   * is listening and has a cluster identity. Several comma-separated URLs are tried in turn.
    *
    * @throws ConfigError if the ID is not a positive integer, or if the address is malformed or a
    * wildcard such as `0.0.0.0:2380`.
@@ -129,7 +130,7 @@ export class GrpcTransport implements Transport {
 
   /** Connects to all peers once listening and identified. Peers would reject an earlier attempt. */
   private connect(): void {
-    if (this.boundAddress === undefined || this.context.identity === "") return;
+    if (this.bound === undefined || this.context.identity === "") return;
     for (const { link } of this.links.values()) link.open();
   }
 

@@ -1,0 +1,69 @@
+/**
+ * The addresses that a server advertises, including those known only after binding port 0.
+ *
+ * @module
+ */
+
+import { setTimeout } from "node:timers/promises";
+import type { Node } from "../node/mod.ts";
+import { ConfigError } from "../raft/mod.ts";
+import { endpointsOf, isWildcard, withPort } from "../transport/address.ts";
+
+/** Delay between attempts to replicate the bound addresses, in milliseconds. */
+const RETRY_MS = 100;
+
+/**
+ * Returns an address without its wildcards. Yields undefined, which keeps the stored address, if
+ * nothing remains or a port is not bound yet.
+ */
+export function advertised(address: string | undefined): string | undefined {
+  const usable = endpointsOf(address ?? []).filter(({ host }) => !isWildcard(host));
+  if (usable.length === 0 || usable.some(({ port }) => port === 0)) return undefined;
+  return usable.map(({ text }) => text).join(",");
+}
+
+/**
+ * Replaces each port 0 in `address` with the port of a listener that was configured with port 0.
+ * Returns undefined if there is no port 0.
+ *
+ * @param bound The addresses of `listen` after binding.
+ * @throws ConfigError if no listener matches.
+ */
+export function withBoundPorts(
+  address: string,
+  listen: readonly string[],
+  bound: readonly string[],
+): string | undefined {
+  const endpoints = endpointsOf(address);
+  if (endpoints.every(({ port }) => port !== 0)) return undefined;
+  const ports = endpointsOf(bound).map(({ port }) => port);
+  const free = endpointsOf(listen).map((endpoint, at) => ({ ...endpoint, boundPort: ports[at]! }))
+    .filter(({ port }) => port === 0);
+  return endpoints.map(({ text, port, isSecure }) => {
+    if (port !== 0) return text;
+    const listener = free.find((other) => other.text === text) ??
+      free.find((other) => (other.isSecure ?? isSecure) === (isSecure ?? other.isSecure));
+    if (listener === undefined) {
+      throw new ConfigError(`cannot advertise ${text}: no matching listener has port 0`);
+    }
+    free.splice(free.indexOf(listener), 1);
+    return withPort(text, listener.boundPort);
+  }).join(",");
+}
+
+/** Replicates this node's addresses, retrying until that succeeds or `signal` aborts. */
+export async function publishAddresses(
+  node: Node,
+  member: Parameters<Node["updateMember"]>[0],
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      await node.updateMember(member);
+      return;
+    } catch {
+      // There is no leader yet, or another membership change is in progress.
+      await setTimeout(RETRY_MS, undefined, { signal }).catch(() => {});
+    }
+  }
+}

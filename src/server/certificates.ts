@@ -1,0 +1,130 @@
+/**
+ * Loads a server's certificates and revocation lists, and generates self-signed certificates.
+ *
+ * @module
+ */
+
+import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { createPrivateFile, makePrivateDirectory } from "../base/files.ts";
+import type { EtcdServerTls } from "../etcd/mod.ts";
+import type { Logger } from "../raft/mod.ts";
+import {
+  certificateExpiryMs,
+  CertificateFiles,
+  certificateIsForHost,
+  checkCertificates,
+  EXPIRY_WARNING_DAYS,
+  type Revocations,
+} from "../tls/mod.ts";
+import { endpointsOf, isWildcard } from "../transport/address.ts";
+import type { TlsOptions } from "../transport/grpc/mod.ts";
+import type { ResolvedOptions } from "./options.ts";
+import { peerAddresses, requiresClientCertificates, type TlsFiles } from "./security.ts";
+
+const DAY_MS = 86_400_000;
+
+/** Peer and client-port certificates, reloaded when their files change. */
+export interface OpenCertificates {
+  readonly peer: CertificateFiles | undefined;
+  readonly client: CertificateFiles | undefined;
+  /** TLS options of the peer transport; undefined for plaintext. */
+  readonly peerTls: TlsOptions | undefined;
+  /** TLS options of the client and metrics listeners. */
+  readonly clientTls: EtcdServerTls | "insecure";
+  close(): void;
+}
+
+/**
+ * Opens the TLS files of a server.
+ *
+ * @throws CertificateError if a file is missing or invalid.
+ */
+export async function openCertificates(options: ResolvedOptions): Promise<OpenCertificates> {
+  const { tls, logger } = options;
+  const self = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+  if (tls.peerAuto) await selfSign(tls.peer!, [self.peer, ...options.peerListen], options);
+  if (tls.clientAuto) await selfSign(tls.client!, [self.client!, ...options.clientListen], options);
+  const peerRevocations = await openRevocations(tls.peer, logger);
+  const clientRevocations = await openRevocations(tls.client, logger);
+  const opened: (CertificateFiles | undefined)[] = [];
+  const close = () => opened.forEach((files) => files?.close());
+  try {
+    for (const files of [tls.peer, tls.peerClient, tls.client]) {
+      opened.push(files && new CertificateFiles({ ...files, logger }));
+    }
+  } catch (error) {
+    close();
+    throw error;
+  }
+  const [peer, peerClient, client] = opened;
+  const { trust, minVersion, maxVersion, cipherSuites, clientCertificates = false } = tls;
+  const protocol = { minVersion, maxVersion, cipherSuites };
+  return {
+    peer,
+    client,
+    close,
+    peerTls: peer && {
+      certificates: peer,
+      dialCertificates: peerClient,
+      trust: tls.peerAuto ? "none" : trust,
+      allowed: { commonNames: tls.peerCommonNames, hostNames: tls.peerNames },
+      skipAddressCheck: tls.peerSkipAddressCheck,
+      revocations: peerRevocations,
+      protocol,
+      allowPlaintext: endpointsOf(peerAddresses(options)).some((url) => url.isSecure === false),
+    },
+    clientTls: client === undefined ? "insecure" : {
+      certificates: client,
+      clientCertificates: requiresClientCertificates(tls) ? "required" : "none",
+      certificateUsers: clientCertificates,
+      trust,
+      clientNames: tls.clientNames,
+      revocations: clientRevocations,
+      protocol,
+    },
+  };
+}
+
+async function openRevocations(
+  files: TlsFiles | undefined,
+  logger: Logger,
+): Promise<Revocations | undefined> {
+  if (files?.crl === undefined) return undefined;
+  const { RevocationFile } = await import("../tls/crl.ts");
+  return new RevocationFile(files.crl, logger);
+}
+
+/** Writes a self-signed certificate for the hosts of `addresses`, unless a usable one exists. */
+async function selfSign(
+  files: TlsFiles,
+  addresses: readonly string[],
+  { tls: { autoValidityYears = 1 }, logger }: ResolvedOptions,
+): Promise<void> {
+  const named = endpointsOf(addresses).map(({ host }) => host.replace(/\.$|%.*/, ""));
+  const hosts = [...new Set([...named, "localhost", "127.0.0.1"])]
+    .filter((host) => !isWildcard(host));
+  if (isUsable(files, hosts)) return;
+  const { selfSignedCertificate } = await import("../tls/ca.ts");
+  const notAfter = new Date(Date.now() + autoValidityYears * 365 * DAY_MS);
+  const pair = await selfSignedCertificate(hosts, notAfter);
+  makePrivateDirectory(dirname(files.certificate));
+  // An interrupted write leaves an unusable pair, which the next start replaces.
+  for (const name of ["privateKey", "certificate"] as const) {
+    const file = await createPrivateFile(files[name]);
+    await file.writeFile(pair[name]).finally(() => file.close());
+  }
+  logger.info(`generated the self-signed certificate ${files.certificate}`);
+}
+
+function isUsable(files: TlsFiles, hosts: readonly string[]): boolean {
+  try {
+    const certificate = readFileSync(files.certificate);
+    const pair = { certificate, privateKey: readFileSync(files.privateKey) };
+    checkCertificates(pair);
+    return certificateExpiryMs(pair) > Date.now() + EXPIRY_WARNING_DAYS * DAY_MS &&
+      hosts.every((host) => certificateIsForHost(certificate, host));
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * Peer TLS options, and the checks of each trust model on inbound and outbound connections.
+ *
+ * @module
+ */
+
+import { isIP, type Socket } from "node:net";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { type ServerTls, UNIX_ADDRESS } from "../../grpc/server/listener.ts";
+import { ConfigError } from "../../raft/mod.ts";
+import {
+  type AllowedNames,
+  allowListRejection,
+  CertificateError,
+  certificateHasName,
+  certificateIsForHost,
+  certificateNames,
+  type Certificates,
+  type CertificateSource,
+  certificateSource,
+  checkCertificates,
+  isRevoked,
+  nodeCertificateName,
+  pemBytes,
+  protocolOptions,
+  type Revocations,
+  sourceRejection,
+  type TlsProtocol,
+} from "../../tls/mod.ts";
+import type { Endpoint } from "../address.ts";
+
+/** Options for TLS between nodes. */
+export interface TlsOptions {
+  /**
+   * This node's certificate, and the CA for verifying peers. With a source such as
+   * `CertificateFiles`, rotation affects only new connections.
+   */
+  readonly certificates: Certificates | CertificateSource;
+  /**
+   * Certificate for outbound connections. Its CA is ignored.
+   *
+   * @default `certificates`
+   */
+  readonly dialCertificates?: Certificates | CertificateSource;
+  /**
+   * How peers are authenticated.
+   *
+   * - `"flaredb"`: by the CA, which is required, and `peerName`. No node can impersonate another.
+   * - `"etcd"`: by the CA, `allowed`, and SANs that match the dialed host or the source address.
+   *   Without a CA, dialed peers are verified with the system's CAs and callers not at all.
+   * - `"none"`: not at all. Traffic is only encrypted.
+   *
+   * @default {"flaredb"}
+   */
+  readonly trust?: "flaredb" | "etcd" | "none";
+  /**
+   * Returns the exact DNS subject alternative name required in a node's certificate under the
+   * `"flaredb"` trust model, on both inbound and outbound connections.
+   *
+   * @default `node-<nodeId>.<clusterId>.flaredb`
+   */
+  readonly peerName?: (nodeId: number) => string;
+  /** Allow lists for peer certificates. Requires a CA and the `"etcd"` trust model. */
+  readonly allowed?: AllowedNames;
+  /**
+   * Skips the source address check of the `"etcd"` trust model.
+   *
+   * @default {false}
+   */
+  readonly skipAddressCheck?: boolean;
+  /** Revoked peer certificates. */
+  readonly revocations?: Revocations;
+  /** TLS versions and cipher suites. */
+  readonly protocol?: TlsProtocol;
+  /**
+   * Permits `http://` and `unix://` URLs beside TLS, for example while migrating to it. A plaintext
+   * listener authenticates nobody. Otherwise listening on such a URL is an error, and dialing one
+   * uses TLS.
+   *
+   * @default {false}
+   */
+  readonly allowPlaintext?: boolean;
+}
+
+/** Applies validated `TlsOptions` to connections. */
+export class PeerTrust {
+  /** Settings of the TLS listeners. */
+  readonly listener: ServerTls;
+  readonly #options: TlsOptions;
+  readonly #source: CertificateSource;
+  readonly #dialSource: CertificateSource;
+  /** Defined only under the `"flaredb"` trust model. */
+  readonly #peerName: ((nodeId: number) => string) | undefined;
+  readonly #hasPlaintextListener: boolean;
+
+  /**
+   * @throws ConfigError if the options conflict.
+   * @throws CertificateError if the certificates are invalid.
+   */
+  constructor(options: TlsOptions, clusterId: string, nodeId: number, listen: Endpoint[]) {
+    const { trust = "flaredb", allowed = {}, protocol, revocations } = options;
+    this.#options = options;
+    this.#source = certificateSource(options.certificates);
+    this.#dialSource = certificateSource(options.dialCertificates ?? this.#source);
+    if (trust !== "etcd" && trust !== "none") {
+      this.#peerName = options.peerName ?? ((peer) => nodeCertificateName(clusterId, peer));
+    }
+    const plaintext = listen.find(({ isSecure }) => isSecure === false);
+    if (plaintext !== undefined && !options.allowPlaintext) {
+      throw new ConfigError(`${plaintext.text} is plaintext although TLS is configured: use https`);
+    }
+    this.#hasPlaintextListener = plaintext !== undefined;
+    const hasAllowList = Boolean(allowed.commonNames?.length || allowed.hostNames?.length);
+    if (hasAllowList && trust !== "etcd") {
+      throw new ConfigError(`Allowed peer names require the etcd trust model: it is ${trust}`);
+    }
+    const verifies = trust !== "none" && this.#source.current().ca !== undefined;
+    if (!verifies && (this.#peerName !== undefined || hasAllowList)) {
+      throw new CertificateError("A CA certificate is required to verify peer certificates");
+    }
+    for (const source of new Set([this.#source, this.#dialSource])) {
+      checkCertificates(source.current());
+      const rejection = this.nameRejection(nodeId, pemBytes(source.current().certificate));
+      if (rejection !== undefined) {
+        throw new CertificateError(`The certificate of node ${nodeId} ${rejection}`);
+      }
+    }
+    protocolOptions(protocol);
+    const clientCertificates = verifies ? "required" : "none";
+    this.listener = { certificates: this.#source, clientCertificates, protocol, revocations };
+  }
+
+  /** Returns why a certificate is not valid for a node, as a predicate, or undefined if it is. */
+  nameRejection(nodeId: number, certificate: Uint8Array | undefined): string | undefined {
+    if (this.#peerName === undefined) return undefined;
+    // TLS listeners require a certificate, so a caller without one came through plaintext.
+    if (certificate === undefined && this.#hasPlaintextListener) return undefined;
+    const name = this.#peerName(nodeId);
+    if (certificate !== undefined && certificateHasName(certificate, name)) return undefined;
+    const found = certificate === undefined
+      ? "no certificate was presented"
+      : `it has ${certificateNames(certificate)}`;
+    return `must carry the name ${name}: ${found}`;
+  }
+
+  /** Whether inbound TLS connections must pass `inboundRejection` before they are served. */
+  get checksConnections(): boolean {
+    return this.#options.trust === "etcd" && this.listener.clientCertificates === "required";
+  }
+
+  /** Returns the reason to close an inbound TLS connection under etcd's rules, if any. */
+  async inboundRejection(socket: Socket): Promise<string | undefined> {
+    const { allowed = {}, skipAddressCheck } = this.#options;
+    const { remoteAddress } = socket;
+    const certificate = (socket as TLSSocket).getPeerCertificate()?.raw;
+    if (certificate === undefined || remoteAddress === undefined) return "certificate is missing";
+    const rejection = allowListRejection(certificate, allowed);
+    if (rejection !== undefined || skipAddressCheck || remoteAddress === UNIX_ADDRESS) {
+      return rejection;
+    }
+    return await sourceRejection(certificate, remoteAddress);
+  }
+
+  /** Returns the TLS options for dialing a node, or undefined for plaintext. */
+  dialOptions(nodeId: number, { host, isSecure }: Endpoint): ConnectionOptions | undefined {
+    const { trust, allowed = {}, allowPlaintext, protocol, revocations } = this.#options;
+    if (isSecure === false && allowPlaintext) return undefined;
+    const name = this.#peerName?.(nodeId) ?? host;
+    const common = {
+      ...protocolOptions(protocol),
+      host: name,
+      // SNI allows only host names.
+      ...(isIP(name) === 0 && { servername: name }),
+    };
+    if (trust === "none") return { ...common, rejectUnauthorized: false };
+    const { ca } = this.#source.current();
+    const { certificate, privateKey } = this.#dialSource.current();
+    const rejectionOf = (raw: Uint8Array): string | undefined => {
+      if (trust === "etcd") {
+        return certificateIsForHost(raw, host)
+          ? allowListRejection(raw, allowed)
+          : `certificate must be for ${host}: it is for ${certificateNames(raw)}`;
+      }
+      const rejection = this.nameRejection(nodeId, raw);
+      return rejection && `certificate ${rejection}`;
+    };
+    return {
+      ...common,
+      ...(ca !== undefined && { ca: pemBytes(ca) }),
+      // An intermediate CA is a trust anchor even without its root.
+      allowPartialTrustChain: true,
+      cert: pemBytes(certificate),
+      key: pemBytes(privateKey),
+      checkServerIdentity: (_name, peer) => {
+        if (peer.raw === undefined) return new Error("it presented no certificate");
+        if (revocations !== undefined && isRevoked(peer, revocations)) {
+          return new Error("its certificate is revoked");
+        }
+        const rejection = rejectionOf(peer.raw);
+        return rejection === undefined ? undefined : new Error(`its ${rejection}`);
+      },
+    };
+  }
+}
