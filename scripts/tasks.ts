@@ -49,12 +49,16 @@ export const TASKS: Readonly<Record<string, Task>> = {
     },
   },
   generate: {
-    defaults: ["proto", "error-codes", "dashboard", "log-writer"],
+    defaults: ["proto", "error-codes", "settings", "dashboard", "log-writer"],
     subcommands: {
       proto: [run("scripts/generate/proto.ts")],
       "error-codes": [
         run("scripts/generate/error_codes.ts"),
         ["fmt", "--quiet", "docs/reference/error-codes.md"],
+      ],
+      settings: [
+        run("scripts/generate/settings.ts"),
+        ["fmt", "--quiet", "docs/reference/configuration.md"],
       ],
       dashboard: [run("scripts/generate/dashboard.ts")],
       "log-writer": [run("scripts/generate/log_writer.ts")],

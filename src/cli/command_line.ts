@@ -195,7 +195,11 @@ function createProgram(terminal: Terminal, setExitCode: SetExitCode): Command {
  * Rejects two mistakes that commander accepts: a repeated option, and an omitted value that
  * consumes the next option. `--data --join` must not bootstrap a cluster in `./--join`.
  */
-function rejectAmbiguousOptions(command: CommandUnknownOpts, args: readonly string[], allowsRepeats = false): void {
+function rejectAmbiguousOptions(
+  command: CommandUnknownOpts,
+  args: readonly string[],
+  allowsRepeats = false,
+): void {
   for (const option of command.options) {
     let seen = false;
     command.on(`option:${option.name()}`, (value = "") => {

@@ -81,3 +81,4 @@ export {
   SessionCounters,
   type SessionStatus,
 } from "./contract/status.ts";
+export { NAME_LENGTH_MAX } from "./common/member_list.ts";

@@ -9,7 +9,7 @@ import type { Node } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { endpointsOf, isWildcard, withPort } from "../transport/address.ts";
 
-/** Delay between attempts to replicate the bound addresses, in milliseconds. */
+/** Delay between attempts to publish the name and addresses, in milliseconds. */
 const RETRY_MS = 100;
 
 /**
@@ -30,7 +30,7 @@ export function advertised(address: string | undefined): string | undefined {
  * @throws ConfigError if no listener matches.
  */
 export function withBoundPorts(
-  address: string,
+  address: string | readonly string[],
   listen: readonly string[],
   bound: readonly string[],
 ): string | undefined {
@@ -51,19 +51,33 @@ export function withBoundPorts(
   }).join(",");
 }
 
-/** Replicates this node's addresses, retrying until that succeeds or `signal` aborts. */
-export async function publishAddresses(
+/**
+ * Waits for a quorum, then replicates this node's name if it has changed, and the addresses in `own`.
+ * Retries until that succeeds or `signal` aborts, and returns whether it succeeded.
+ */
+export async function publish(
   node: Node,
-  member: Parameters<Node["updateMember"]>[0],
+  own: Omit<Parameters<Node["updateMember"]>[0], "peerId">,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   while (!signal.aborted) {
     try {
-      await node.updateMember(member);
-      return;
+      await node.read({ signal });
+      const stored = node.members().find(({ nodeId }) => nodeId === node.nodeId);
+      if (stored === undefined) throw new Error("this member has been removed");
+      const { peerId, clientAddress } = stored;
+      if (own.address ?? own.clientAddress ?? (own.name && own.name !== stored.name)) {
+        await node.updateMember({
+          ...own,
+          peerId,
+          clientAddress: own.clientAddress ?? clientAddress,
+        });
+      }
+      return true;
     } catch {
       // There is no leader yet, or another membership change is in progress.
       await setTimeout(RETRY_MS, undefined, { signal }).catch(() => {});
     }
   }
+  return false;
 }

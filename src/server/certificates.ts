@@ -43,7 +43,9 @@ export interface OpenCertificates {
 export async function openCertificates(options: ResolvedOptions): Promise<OpenCertificates> {
   const { tls, logger } = options;
   const self = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
-  if (tls.peerAuto) await selfSign(tls.peer!, [self.peer, ...options.peerListen], options);
+  if (tls.peerAuto) {
+    await selfSign(tls.peer!, [self.peer ?? [], options.peerListen].flat(), options);
+  }
   if (tls.clientAuto) await selfSign(tls.client!, [self.client!, ...options.clientListen], options);
   const peerRevocations = await openRevocations(tls.peer, logger);
   const clientRevocations = await openRevocations(tls.client, logger);

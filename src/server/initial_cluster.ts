@@ -10,7 +10,8 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { ConfigError, type MemberRecord } from "../raft/mod.ts";
-import { isAddress, isWildcardAddress } from "../transport/address.ts";
+import { type Endpoint, endpointsOf, isWildcard, parseEndpoint } from "../transport/address.ts";
+import { advertised } from "./advertised.ts";
 
 /** etcd's settings that describe a new cluster. */
 export interface InitialClusterOptions {
@@ -48,7 +49,7 @@ export interface InitialMember {
   readonly name: string;
   /** Peer URLs, sorted. */
   readonly peerUrls: readonly string[];
-  /** `host:port` of the first peer URL, which the other members connect to. */
+  /** The peer URLs as a member address: separated by commas. */
   readonly peer: string;
 }
 
@@ -66,9 +67,7 @@ export interface InitialCluster {
 export const DEFAULT_NAME = "default";
 
 /** Default peer URL, as in etcd. */
-export const DEFAULT_PEER_URL = "http://localhost:2380";
-
-const NAME_LENGTH_MAX = 253;
+const DEFAULT_PEER_URL = "http://localhost:2380";
 
 /**
  * Derives the IDs of a new cluster. As in etcd, they depend only on the peer URLs and the token.
@@ -78,9 +77,9 @@ const NAME_LENGTH_MAX = 253;
  * @throws ConfigError if the list is malformed, or does not match this member's name or URLs.
  */
 export function resolveInitialCluster(options: InitialClusterOptions): InitialCluster {
-  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: advertised } = options;
+  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: ownUrls } = options;
   const list = options.initialCluster ??
-    (advertised ?? [DEFAULT_PEER_URL]).map((url) => `${name}=${url}`).join(",");
+    (ownUrls ?? [DEFAULT_PEER_URL]).map((url) => `${name}=${url}`).join(",");
   const members = parseInitialCluster(list);
   const self = members.find((member) => member.name === name);
   if (self === undefined) {
@@ -89,9 +88,9 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
         members.map(({ name }) => name).join(", "),
     );
   }
-  const unlisted = advertised?.find((url) => {
-    const address = peerAddress("--initial-advertise-peer-urls", url);
-    return !self.peerUrls.some((own) => mayBeEqual(address, peerAddress("--initial-cluster", own)));
+  const unlisted = ownUrls?.find((url) => {
+    const endpoint = parseUrl("--initial-advertise-peer-urls", url);
+    return !endpointsOf(self.peer).some((listed) => mayBeEqual(endpoint, listed));
   });
   if (unlisted !== undefined) {
     throw new ConfigError(
@@ -99,7 +98,8 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
         `${self.peerUrls.join(", ")}: correct --name or the URLs`,
     );
   }
-  const inputs = [options.initialClusterToken ?? "etcd-cluster", members.map(({ peer }) => peer)];
+  const sockets = members.map(({ peer }) => endpointsOf(peer).map(socketOf));
+  const inputs = [options.initialClusterToken ?? "etcd-cluster", sockets];
   const hash = createHash("sha256").update(JSON.stringify(inputs)).digest("hex");
   return { clusterId: `etcd-${hash.slice(0, 16)}`, nodeId: self.nodeId, members };
 }
@@ -112,7 +112,7 @@ export function memberRecords({ members }: InitialCluster): MemberRecord[] {
   return members.map(({ nodeId, name, peer }) => ({
     peerId: nodeId,
     nodeId,
-    ...(!isWildcardAddress(peer) && { address: peer }),
+    address: advertised(peer),
     name,
   }));
 }
@@ -122,52 +122,56 @@ export function memberRecords({ members }: InitialCluster): MemberRecord[] {
  *
  * @throws ConfigError if an entry is malformed or an address is repeated.
  */
-export function parseInitialCluster(list: string): InitialMember[] {
-  const urlsByName = new Map<string, string[]>();
-  const addresses = new Set<string>();
-  for (const entry of list.split(",").map((entry) => entry.trim()).filter(Boolean)) {
+function parseInitialCluster(list: string): InitialMember[] {
+  const entries = list.split(",").map((entry) => entry.trim()).filter(Boolean).map((entry) => {
     const [, name, url] = /^([^=]*)=(.+)$/.exec(entry) ?? [];
-    if (name === undefined || name.length > NAME_LENGTH_MAX) {
+    if (name === undefined) {
       throw new ConfigError(`--initial-cluster must be NAME=PEER-URL,…: got "${entry}"`);
     }
-    const address = peerAddress("--initial-cluster", url);
-    if (addresses.has(address)) {
-      throw new ConfigError(`--initial-cluster contains duplicate address ${address}`);
+    const endpoint = parseUrl("--initial-cluster", url);
+    return { name, endpoint, socket: socketOf(endpoint) };
+  }).sort((a, b) => a.socket < b.socket ? -1 : 1);
+  if (entries.length === 0) throw new ConfigError("--initial-cluster must list a member");
+  const names = [...new Set(entries.map(({ name }) => name))];
+  for (const [at, { socket, endpoint: { host, port } }] of entries.entries()) {
+    if (socket === entries[at - 1]?.socket) {
+      throw new ConfigError(`--initial-cluster contains duplicate address ${socket}`);
     }
-    addresses.add(address);
-    urlsByName.set(name, [...urlsByName.get(name) ?? [], url].sort());
+    if (names.length > 1 && (isWildcard(host) || port === 0)) {
+      throw new ConfigError(
+        `--initial-cluster contains ${socket}, which others cannot connect to: specify a ` +
+          "reachable host and port",
+      );
+    }
   }
-  if (urlsByName.size === 0) throw new ConfigError("--initial-cluster must list a member");
-  const wildcard = [...addresses].find(isWildcardAddress);
-  if (wildcard !== undefined && urlsByName.size > 1) {
-    throw new ConfigError(
-      `--initial-cluster contains wildcard address ${wildcard}: specify a reachable host`,
-    );
-  }
-  return [...urlsByName]
-    .map(([name, peerUrls]) => ({
-      name,
-      peerUrls,
-      peer: peerAddress("--initial-cluster", peerUrls[0]),
-    }))
-    .sort((a, b) => a.peer < b.peer ? -1 : 1)
-    .map((member, position) => ({ nodeId: position + 1, ...member }));
+  return names.map((name, position) => {
+    const peerUrls = entries.flatMap((entry) => entry.name === name ? entry.endpoint.text : []);
+    return { nodeId: position + 1, name, peerUrls, peer: peerUrls.join(",") };
+  });
 }
 
-/** Returns the lowercase `host:port` of a peer URL. */
-function peerAddress(flag: string, url: string): string {
-  const address = /^https?:\/\/(.+)$/.exec(url)?.[1];
-  if (address !== undefined && isAddress(address)) return address.toLowerCase();
+/** Whether two member addresses have a socket address in common. */
+export function sharesEndpoint(left: string, right: string | undefined): boolean {
+  const sockets = endpointsOf(right ?? []).map(socketOf);
+  return endpointsOf(left).some((endpoint) => sockets.includes(socketOf(endpoint)));
+}
+
+/** Returns an endpoint without its scheme. Host names are case-insensitive. */
+function socketOf({ address, port }: Endpoint): string {
+  return port === undefined ? address : address.toLowerCase();
+}
+
+function parseUrl(flag: string, url: string): Endpoint {
+  const endpoint = parseEndpoint(url);
+  if (endpoint?.isSecure !== undefined) return endpoint;
   throw new ConfigError(
-    `a peer URL in ${flag} must be http://HOST:PORT or https://HOST:PORT: got "${url}"`,
+    `a peer URL in ${flag} must be http://HOST:PORT, https://HOST:PORT or a unix or unixs URL: ` +
+      `got "${url}"`,
   );
 }
 
-/** Whether two addresses are equal, or could be if a host name resolves to the other's IP address. */
-function mayBeEqual(left: string, right: string): boolean {
-  const [a, b] = [left, right].map((address) => {
-    const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address)!;
-    return { host, port, isName: isIP(host) === 0 };
-  });
-  return a.port === b.port && (a.host === b.host || a.isName !== b.isName);
+/** Whether two endpoints are equal, or could be if a host name resolves to the other's IP address. */
+function mayBeEqual(a: Endpoint, b: Endpoint): boolean {
+  return socketOf(a) === socketOf(b) ||
+    a.port !== undefined && a.port === b.port && (isIP(a.host) === 0) !== (isIP(b.host) === 0);
 }

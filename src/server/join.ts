@@ -31,14 +31,14 @@ export async function checkJoining(
   logger: Logger,
 ): Promise<void> {
   const { nodeId } = options;
-  const others = options.members.filter((member) => member.nodeId !== nodeId);
+  const others = options.members.filter((member) => member.nodeId !== nodeId && member.peer);
   if (others.length === 0) {
     throw new ServerError(
       "MEMBERS_REQUIRED",
       `node ${nodeId} has not joined a cluster yet and no other member is listed`,
     );
   }
-  for (const other of others) transport.addNode(other.nodeId, other.peer);
+  for (const other of others) transport.addNode(other.nodeId, other.peer!);
   const responses = await Promise.all(others.map(async (other): Promise<MemberRole | undefined> => {
     try {
       return await requestMemberRole(transport, other.nodeId, STORE_REGION, nodeId, REQUEST_MS);

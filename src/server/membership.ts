@@ -38,7 +38,7 @@ export function removedError(
 
 /** Creates the error for a node that is a voter in its cluster but has no data. */
 export function lostDataError(
-  { nodeId, clusterId, data }: ServerOptions,
+  { nodeId, clusterId, data }: Pick<ServerOptions, "nodeId" | "clusterId" | "data">,
 ): ServerError {
   return new ServerError(
     "MEMBER_DATA_LOST",

@@ -6,7 +6,7 @@
 
 import { join } from "node:path";
 import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
-import type { CompactionOptions } from "../node/mod.ts";
+import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
 import { ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
@@ -20,9 +20,16 @@ export interface ServerMember {
   readonly nodeId: number;
   /**
    * Advertised peer address: `host:port`, or up to 8 comma-separated URLs in the forms of
-   * `clientListen`. For the local node, port 0 stands for the bound port.
+   * `clientListen`. For the local node, port 0 stands for the bound port. If omitted, the stored
+   * address applies.
    */
-  readonly peer: string;
+  readonly peer?: string;
+  /**
+   * Name in the member list, up to 253 characters. Each member publishes its own when it starts.
+   *
+   * @default the stored name, or `node-<nodeId>`
+   */
+  readonly name?: string;
   /**
    * Advertised client address, in the same forms as `peer`. For the local node, defaults to the
    * bound addresses of `clientListen`, without wildcards.
@@ -74,6 +81,13 @@ export interface ServerOptions extends SecurityOptions {
    * @default {[]}
    */
   readonly metricsListen?: readonly string[];
+  /**
+   * Rejects a membership change with etcd's `unhealthy cluster` unless this member has been
+   * connected for 5 seconds to enough voters for a quorum after the change.
+   *
+   * @default {true}
+   */
+  readonly strictReconfigCheck?: boolean;
   /**
    * Raft tick interval in milliseconds.
    *
@@ -189,18 +203,24 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   if (self === undefined) {
     throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
   }
+  if (self.name !== undefined && (self.name === "" || self.name.length > NAME_LENGTH_MAX)) {
+    throw new ConfigError(`name must have 1 to ${NAME_LENGTH_MAX} characters: got "${self.name}"`);
+  }
   const listeners = (name: ListenOption, fallback: string | readonly string[]) =>
     endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
-  const peers = endpointsOf(options.members.map(({ peer }) => peer), "A peer address in members");
+  const peers = endpointsOf(
+    options.members.flatMap(({ peer }) => peer ?? []),
+    "A peer address in members",
+  );
   endpointsOf(options.members.flatMap(({ client }) => client ?? []), "A client address in members");
   const listen = {
-    peerListen: listeners("peerListen", self.peer),
+    peerListen: listeners("peerListen", self.peer ?? []),
     clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
     metricsListen: listeners("metricsListen", []),
   };
   checkSecurity({ ...options, ...listen });
   const { client = listen.clientListen.join(",") } = self;
-  withBoundPorts(self.peer, listen.peerListen, listen.peerListen);
+  withBoundPorts(self.peer ?? [], listen.peerListen, listen.peerListen);
   withBoundPorts(client, listen.clientListen, listen.clientListen);
   return {
     ...options,

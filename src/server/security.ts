@@ -165,7 +165,7 @@ export interface SecurityOptions {
 
 /** Addresses that a server listens on or connects to. */
 export interface ServerAddresses {
-  readonly members: readonly { readonly peer: string }[];
+  readonly members: readonly { readonly peer?: string }[];
   readonly peerListen: string | readonly string[];
   readonly clientListen: string | readonly string[];
   readonly metricsListen?: readonly string[];
@@ -197,7 +197,7 @@ type OptionNames = typeof OPTION_NAMES;
 
 /** Returns every peer address that a server listens on or dials. */
 export function peerAddresses({ peerListen, members }: ServerAddresses): string[] {
-  return [peerListen, members.map(({ peer }) => peer)].flat();
+  return [peerListen, members.flatMap(({ peer }) => peer ?? [])].flat();
 }
 
 /**
@@ -219,7 +219,10 @@ export function checkSecurity(
   const inMembers = `a peer address in ${names.members}`;
   const peers = [
     [names.peerListen, listenEndpoints(names.peerListen, options.peerListen, hasPeerTls)],
-    [inMembers, members.flatMap(({ peer }) => listenEndpoints(inMembers, peer, hasPeerTls))],
+    [
+      inMembers,
+      members.flatMap(({ peer }) => peer ? listenEndpoints(inMembers, peer, hasPeerTls) : []),
+    ],
   ] as const;
   const clients = listenEndpoints(names.clientListen, options.clientListen, hasClientTls);
   for (const address of metricsListen) listenEndpoints(names.metricsListen, address, hasClientTls);

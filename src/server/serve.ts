@@ -17,10 +17,11 @@ import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
-import { advertised, publishAddresses, withBoundPorts } from "./advertised.ts";
+import { advertised, publish, withBoundPorts } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
+import { describeCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
 import { checkJoining } from "./join.ts";
 import { toServerError } from "./membership.ts";
@@ -33,6 +34,11 @@ const COMMAND_OVERHEAD_BYTES = 4096;
 
 /** Handle of a server started by {@linkcode serve}. */
 export interface RunningServer {
+  /**
+   * Resolves with true once this member has caught up with a quorum and published its name, or with
+   * false if it stops first.
+   */
+  readonly ready: Promise<boolean>;
   /** URLs of the client listeners with their bound ports, in the order of `clientListen`. */
   readonly clientUrls: readonly string[];
   /** URLs of the peer listeners with their bound ports, in the order of `peerListen`. */
@@ -76,12 +82,14 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
     Object.assign(own, boundAddresses(options, bound));
     const stopping = new AbortController();
-    if (own.address !== undefined || own.clientAddress !== undefined) {
-      void publishAddresses(node, { peerId: options.nodeId, ...own }, stopping.signal);
-      void node.stopped.then(() => stopping.abort());
-    }
+    void node.stopped.then(() => stopping.abort());
     logListeners(options, bound);
+    const { name } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+    const ready = publish(node, { name, ...own }, stopping.signal);
+    // Tools that run etcd wait for this line.
+    void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     return {
+      ready,
       clientUrls: urlsOf(bound.client, tls.client !== undefined),
       peerUrls: urlsOf(bound.peer, tls.peer !== undefined),
       metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
@@ -118,7 +126,7 @@ interface OwnAddresses {
 function boundAddresses(options: ResolvedOptions, bound: BoundAddresses): OwnAddresses {
   const { peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
   return {
-    address: advertised(withBoundPorts(peer, options.peerListen, bound.peer)),
+    address: advertised(withBoundPorts(peer ?? [], options.peerListen, bound.peer)),
     clientAddress: advertised(withBoundPorts(client!, options.clientListen, bound.client)),
   };
 }
@@ -200,6 +208,7 @@ async function openNode(
   const requestLatency = new RequestLatency();
   const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
+  transport.serveDiscovery(() => describeCluster(node, clusterId));
   return components;
 }
 
@@ -298,7 +307,12 @@ async function openApi(
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
     clusterId: options.clusterId,
     members: () => listMembers(node, options, own),
-    membership: membershipOf(node, options),
+    membership: membershipOf(node, {
+      ...options,
+      ...(options.strictReconfigCheck !== false && {
+        connectedMs: (nodeId) => transport.connectedMs(nodeId),
+      }),
+    }),
     listen: options.clientListen,
     metricsListen: options.metricsListen,
     tls: certificates.clientTls,

@@ -137,6 +137,8 @@ export function flaredbArguments(
   members?: readonly MemberConfig[],
 ): string[] {
   const args = ["start", "--id", `${id}`, "--cluster-id", clusterId, "--data", data];
+  // Tests change members right after a start and during faults.
+  args.push("--strict-reconfig-check=false");
   return members === undefined ? args : [...args, "--members", memberList(members)];
 }
 

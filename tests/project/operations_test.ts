@@ -1,4 +1,4 @@
-/** Checks that the reference pages cover every error code and log message. */
+/** Checks that the reference pages cover every setting, error code and log message. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -7,6 +7,7 @@ import {
   PAGE,
   tableInPage,
 } from "../../scripts/generate/error_codes.ts";
+import { SETTINGS_PAGE, withTables } from "../../scripts/generate/settings.ts";
 import { logLines } from "../harness/log_lines.ts";
 import { readSource } from "../../scripts/project_files.ts";
 
@@ -22,6 +23,11 @@ test("the error code table is up to date", () => {
     flat(errorCodeTable()),
     "run `deno task generate error-codes`",
   );
+});
+
+test("the tables of settings are up to date", () => {
+  const settings = readSource(SETTINGS_PAGE);
+  assert.equal(flat(settings), flat(withTables(settings)), "run `deno task generate settings`");
 });
 
 test("every error code is documented", () => {

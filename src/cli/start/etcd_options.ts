@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import type { AutoCompactionOptions } from "../../etcd/mod.ts";
 import type { EtcdOptions, ServerMember } from "../../server/mod.ts";
 import { SERVER_DEFAULTS } from "../../server/options.ts";
-import { isAddress, isWildcardAddress } from "../../transport/address.ts";
+import { isHostPort, isWildcardAddress } from "../../transport/address.ts";
 import { formatAddress, parseMembers } from "../common/addresses.ts";
 import { environment } from "../common/client_tls.ts";
 import { toInteger } from "../common/command.ts";
@@ -37,13 +37,14 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
   const member = settings.id === undefined
     ? namedMember(settings, joins)
     : numberedMember(settings, settings.id, data, joins);
+  const metricsListen = settings["listen-metrics-urls"];
   return {
     data,
     name: settings.name,
     advertiseClientUrls: settings["advertise-client-urls"],
-    metricsListen: settings["listen-metrics-urls"],
+    metricsListen,
     ...member,
-    ...securityOptions(settings, { members: [], ...member }),
+    ...securityOptions(settings, { members: [], ...member, metricsListen }),
     ...timing(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],
     storageWriter: settings["storage-writer"],
@@ -93,7 +94,7 @@ function numberedMember(settings: Settings, nodeId: number, data: string, joins:
     (self.client === undefined ? CLIENT_LISTEN : [self.client]);
   // Without --members, the advertised client address comes from the stored membership.
   const isAdvertised = self.client ?? settings["advertise-client-urls"] ?? !settings.members;
-  const wildcard = clientListen.find((listen) => isAddress(listen) && isWildcardAddress(listen));
+  const wildcard = clientListen.find((listen) => isHostPort(listen) && isWildcardAddress(listen));
   if (!isAdvertised && wildcard !== undefined) {
     throw new UsageError(
       `cannot advertise wildcard --client-listen ${wildcard}: add a client address ` +

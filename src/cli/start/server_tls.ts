@@ -1,118 +1,66 @@
 /**
- * TLS options of `flaredb start`, named as in etcd. Plaintext on a non-loopback address requires an
- * explicit opt-in.
+ * Converts the TLS settings of `flaredb start` to server options.
  *
  * @module
  */
 
 import { resolve } from "node:path";
-import { type Command, Option, type OptionValues } from "@commander-js/extra-typings";
 import {
   checkSecurity,
   type SecurityOptions,
   type ServerAddresses,
+  type ServerTls,
   type TlsFiles,
 } from "../../server/security.ts";
 import { errorMessage, UsageError } from "../common/errors.ts";
+import type { Settings } from "./settings.ts";
 
 /** Flags that correspond to the server's security options, for error messages. */
 const FLAG_NAMES = {
   members: "--members",
-  peerListen: "--peer-listen",
-  clientListen: "--client-listen",
+  peerListen: "--listen-peer-urls or --peer-listen",
+  clientListen: "--listen-client-urls or --client-listen",
+  metricsListen: "--listen-metrics-urls",
   peerTls: "--peer-cert-file (see `flaredb cert`)",
+  peerCa: "--peer-trusted-ca-file",
+  peerCrl: "--peer-crl-file",
+  peerClient: "--peer-client-cert-file",
+  peerCertificates: "--peer-client-cert-auth",
+  peerCommonNames: "--peer-cert-allowed-cn",
+  peerNames: "--peer-cert-allowed-hostname",
   clientTls: "--cert-file (see `flaredb cert`)",
+  clientCrl: "--client-crl-file",
   clientCertificates: "--client-cert-auth and --trusted-ca-file",
+  clientNames: "--client-cert-allowed-hostname",
+  autoValidityYears: "--self-signed-cert-validity",
   insecurePeer: "--insecure-peer",
   insecureClient: "--insecure-client",
   openClient: "--open-client",
 };
 
-type ServerTlsFlags = ReturnType<
-  ReturnType<typeof addServerTlsOptions<Record<never, never>>>["opts"]
->;
-
-/** Adds the TLS options of `flaredb start`. */
-export function addServerTlsOptions<Flags extends OptionValues>(command: Command<[], Flags>) {
-  return command
-    .optionsGroup("Security options:")
-    .option(
-      "--peer-cert-file <file>",
-      "peer TLS certificate, issued for node-ID.CLUSTER-ID.flaredb; reloaded on change",
-    )
-    .option("--peer-key-file <file>", "private key for --peer-cert-file")
-    .option("--peer-trusted-ca-file <file>", "CA for verifying peer certificates")
-    .option("--cert-file <file>", "TLS certificate for the client port; reloaded on change")
-    .option("--key-file <file>", "private key for --cert-file")
-    .option("--trusted-ca-file <file>", "CA for verifying client certificates")
-    .option(
-      "--client-cert-auth",
-      "require client certificates signed by --trusted-ca-file and issued for this cluster " +
-        "(see `flaredb cert client`)",
-    )
-    .option(
-      "--client-cert-allowed-hostname <list>",
-      "DNS SANs to accept in client certificates instead of the cluster's names; a leading " +
-        "*. matches one label",
-    )
-    .addOption(
-      new Option(
-        "--open-client",
-        "allow TLS without client certificates on a non-loopback address; anyone who can " +
-          "connect can read, write and change membership",
-      ).conflicts("clientCertAuth"),
-    )
-    .option(
-      "--host-whitelist <list>",
-      "Host headers to accept in plaintext HTTP requests besides IP addresses, localhost " +
-        "and advertised client hosts (DNS rebinding protection)",
-    )
-    .addOption(
-      new Option(
-        "--insecure-peer",
-        "allow plaintext peer traffic on non-loopback addresses; anyone who can connect can " +
-          "modify data",
-      ).conflicts("peerCertFile"),
-    )
-    .addOption(
-      new Option(
-        "--insecure-client",
-        "allow plaintext client traffic on a non-loopback address; anyone who can connect can " +
-          "read and write",
-      ).conflicts("certFile"),
-    );
-}
-
 /**
- * Converts the TLS flags to server options.
+ * Converts the TLS settings to server options.
  *
- * @throws UsageError if the flags are inconsistent or leave a non-loopback address unprotected.
+ * @throws UsageError if they are inconsistent or leave a non-loopback address unprotected.
  */
-export function securityOptions(
-  flags: ServerTlsFlags,
-  addresses: ServerAddresses,
-): SecurityOptions {
-  const { insecurePeer, insecureClient, openClient } = flags;
-  const peer = filesOf("peer-", flags.peerTrustedCaFile, flags.peerCertFile, flags.peerKeyFile);
-  const client = filesOf("", flags.trustedCaFile, flags.certFile, flags.keyFile);
-  const clientCertificates = flags.clientCertAuth ?? false;
-  if (peer !== undefined && peer.ca === undefined) {
+export function securityOptions(settings: Settings, addresses: ServerAddresses): SecurityOptions {
+  const options = {
+    tls: tlsOf(settings),
+    insecurePeer: settings["insecure-peer"],
+    insecureClient: settings["insecure-client"],
+    openClient: settings["open-client"],
+  };
+  const { trust, peer, client, clientCertificates = false } = options.tls;
+  if (trust === "flaredb" && peer !== undefined && peer.ca === undefined) {
     throw new UsageError("--peer-trusted-ca-file is required with --peer-cert-file");
   }
-  if (clientCertificates !== (client?.ca !== undefined)) {
+  const hasCa = client?.ca !== undefined;
+  if (clientCertificates ? !hasCa : hasCa && trust === "flaredb") {
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
-  if (openClient && client === undefined) {
+  if (options.openClient && client === undefined) {
     throw new UsageError("--open-client requires --cert-file; use --insecure-client for plaintext");
   }
-  const clientNames = flags.clientCertAllowedHostname?.split(",")
-    .map((name) => name.trim());
-  if (clientNames !== undefined && !clientCertificates) {
-    throw new UsageError("--client-cert-allowed-hostname requires --client-cert-auth");
-  }
-  const hostNames = flags.hostWhitelist?.split(",").map((name) => name.trim());
-  const tls = { peer, client, clientCertificates, clientNames, hostNames };
-  const options = { tls, insecurePeer, insecureClient, openClient };
   try {
     checkSecurity({ ...options, ...addresses }, FLAG_NAMES);
   } catch (error) {
@@ -121,18 +69,45 @@ export function securityOptions(
   return options;
 }
 
+function tlsOf(settings: Settings): ServerTls {
+  return {
+    trust: settings["tls-trust"] ?? (settings.id === undefined ? "etcd" : "flaredb"),
+    peer: filesOf(settings, "peer-", settings["peer-trusted-ca-file"], settings["peer-crl-file"]),
+    peerClient: filesOf(settings, "peer-client-"),
+    peerCertificates: settings["peer-client-cert-auth"],
+    peerCommonNames: settings["peer-cert-allowed-cn"],
+    peerNames: settings["peer-cert-allowed-hostname"],
+    peerSkipAddressCheck: settings["peer-skip-client-san-verification"],
+    peerAuto: settings["peer-auto-tls"],
+    client: filesOf(settings, "", settings["trusted-ca-file"], settings["client-crl-file"]),
+    clientAuto: settings["auto-tls"],
+    autoValidityYears: settings["self-signed-cert-validity"],
+    clientCertificates: settings["client-cert-auth"],
+    clientNames: settings["client-cert-allowed-hostname"],
+    minVersion: settings["tls-min-version"] || undefined,
+    maxVersion: settings["tls-max-version"] || undefined,
+    cipherSuites: settings["cipher-suites"],
+    hostNames: settings["host-whitelist"],
+  };
+}
+
 function filesOf(
-  prefix: "peer-" | "",
+  settings: Settings,
+  prefix: "" | "peer-" | "peer-client-",
   ca?: string,
-  certificate?: string,
-  privateKey?: string,
+  crl?: string,
 ): TlsFiles | undefined {
-  if (certificate === undefined && privateKey === undefined && ca === undefined) return undefined;
+  const [certificate, privateKey] = [settings[`${prefix}cert-file`], settings[`${prefix}key-file`]];
+  if ((certificate ?? privateKey ?? ca ?? crl) === undefined) return undefined;
   if (certificate === undefined || privateKey === undefined) {
-    throw new UsageError(`--${prefix}cert-file and --${prefix}key-file must be given together`);
+    throw new UsageError(
+      `--${prefix}cert-file and --${prefix}key-file must be given together, and are required ` +
+        "with a CA or a revocation list",
+    );
   }
   return {
     ...(ca !== undefined && { ca: resolve(ca) }),
+    ...(crl !== undefined && { crl: resolve(crl) }),
     certificate: resolve(certificate),
     privateKey: resolve(privateKey),
   };

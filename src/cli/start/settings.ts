@@ -112,7 +112,8 @@ const CLUSTER = {
   id: {
     type: integer("id", 1),
     own: true,
-    help: "node ID, instead of one derived from --initial-cluster; requires --cluster-id and --data",
+    help:
+      "node ID, instead of one derived from --initial-cluster; requires --cluster-id and --data",
   },
   "cluster-id": {
     type: text("name"),

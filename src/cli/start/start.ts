@@ -123,7 +123,9 @@ async function runStart(
 
 function loggerOf(settings: Settings, terminal: Terminal): Logger {
   const { "log-level": level, "log-outputs": outputs = [] } = settings;
-  const targets = outputs.map((name) => /^(default|systemd\/journal)$/.test(name) ? "stderr" : name);
+  const targets = outputs.map((name) =>
+    /^(default|systemd\/journal)$/.test(name) ? "stderr" : name
+  );
   const writers = [...new Set(targets)].map((target) => writerOf(target, terminal));
   return lineLogger(
     level === "panic" || level === "fatal" ? "error" : level,

@@ -4,20 +4,36 @@
  * @module
  */
 
+import { CallRejection } from "../../grpc/mod.ts";
 import type { Node } from "../../node/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
-import { isLocal, isWildcardAddress, urlsOf } from "../../transport/address.ts";
+import {
+  type Endpoint,
+  endpointsOf,
+  isLocal,
+  isWildcard,
+  urlsOf,
+} from "../../transport/address.ts";
+import { EtcdStatus } from "../api/statuses.ts";
 import type { ClusterMember, ClusterMembership } from "./options.ts";
 
 /** The settings of a node that determine how members are listed and validated. */
 export interface ClusterSettings {
   /** TLS settings of each port, or undefined for plaintext. */
-  readonly tls: { readonly peer?: object; readonly client?: object };
+  readonly tls: { readonly peer?: object; readonly client?: object; readonly trust?: string };
   /** Whether plaintext peers may have non-loopback addresses. */
   readonly insecurePeer?: boolean;
   /** Members that count as started even without a client address. */
-  readonly members: readonly { readonly nodeId: number }[];
+  readonly members: readonly { readonly nodeId: number; readonly name?: string }[];
+  /**
+   * Returns the age of the connection to a node in milliseconds, or undefined if there is none. If
+   * set, membership changes require a healthy cluster.
+   */
+  readonly connectedMs?: (nodeId: number) => number | undefined;
 }
+
+/** Time in milliseconds for which a voter must be connected to count as healthy, as in etcd. */
+const HEALTHY_MS = 5_000;
 
 /** Maximum attempts to allocate a member ID when concurrent additions conflict. */
 const ID_ATTEMPTS_MAX = 5;
@@ -25,12 +41,13 @@ const ID_ATTEMPTS_MAX = 5;
 /** Lists the members for the etcd API. As in etcd, an unstarted member has an empty name. */
 export function membersOf(node: Node, options: ClusterSettings): ClusterMember[] {
   const { peer, client } = options.tls;
-  const configured = new Set(options.members.map(({ nodeId }) => nodeId));
+  const configured = new Map(options.members.map(({ nodeId, name }) => [nodeId, name]));
   const { voters, votersOutgoing } = node.status();
   const isReplacing = votersOutgoing.length > 0;
-  return node.members().map(({ peerId, nodeId, address, clientAddress, voter }) => ({
+  return node.members().map(({ peerId, nodeId, name, address, clientAddress, voter }) => ({
     nodeId,
-    name: clientAddress === undefined && !configured.has(nodeId) ? "" : `node-${nodeId}`,
+    name: name ?? configured.get(nodeId) ??
+      (clientAddress === undefined && !configured.has(nodeId) ? "" : `node-${nodeId}`),
     peerUrls: urlsOf(address ?? [], peer !== undefined),
     clientUrls: urlsOf(clientAddress ?? [], client !== undefined),
     isLearner: !voter,
@@ -43,9 +60,12 @@ export function membersOf(node: Node, options: ClusterSettings): ClusterMember[]
 export function membershipOf(node: Node, options: ClusterSettings): ClusterMembership {
   return {
     add: async ({ peerAddress, isLearner, replaces }, call) => {
+      // A replacement keeps the number of voters, and is the remedy for a failed one.
+      if (replaces === undefined) requireHealthy(node, options);
+      const address = storedAddress(options, peerAddress);
       for (let attempt = 1;; attempt++) {
         const peerId = node.nextPeerId();
-        const member = { peerId, address: peerAddress, becomesVoter: !isLearner, replaces };
+        const member = { peerId, address, becomesVoter: !isLearner, replaces };
         try {
           await node.addLearner(member, call);
           return peerId;
@@ -56,9 +76,13 @@ export function membershipOf(node: Node, options: ClusterSettings): ClusterMembe
       }
     },
     promote: (nodeId, call) => node.promote(nodeId, call),
-    remove: (nodeId, call) => node.remove(nodeId, call),
-    update: (nodeId, address, call) => node.updateMember({ peerId: nodeId, address }, call),
-    rejectPeer: (scheme, address) => rejectPeer(options, scheme, address),
+    remove: async (nodeId, call) => {
+      requireHealthy(node, options, nodeId);
+      await node.remove(nodeId, call);
+    },
+    update: (peerId, urls, call) =>
+      node.updateMember({ peerId, address: storedAddress(options, urls) }, call),
+    rejectPeer: (url) => rejectPeer(options, endpointsOf(url)[0]),
   };
 }
 
@@ -69,21 +93,45 @@ function isTaken(error: unknown): boolean {
 }
 
 /**
- * Returns the reason to reject a peer URL, if any. Its scheme must match the cluster's, and
- * plaintext to a non-loopback address requires `insecurePeer`.
+ * Applies etcd 3.7's rule for membership changes: this member must have been connected for a while
+ * to a quorum of the voters that result. A single voter may always grow, and a learner or a
+ * disconnected voter may always be removed.
+ *
+ * @param removed The node to remove, or undefined when adding a member.
+ */
+function requireHealthy(node: Node, { connectedMs }: ClusterSettings, removed?: number): void {
+  const voters = node.members().filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
+  if (connectedMs === undefined || voters.length === 1) return;
+  const ageOf = (nodeId: number) => nodeId === node.nodeId ? Infinity : connectedMs(nodeId);
+  if (removed !== undefined && (!voters.includes(removed) || ageOf(removed) === undefined)) return;
+  const stable = voters.filter((nodeId) => (ageOf(nodeId) ?? 0) >= HEALTHY_MS).length;
+  // An added member counts as down, and a removed one as healthy.
+  const [active, size] = removed === undefined
+    ? [stable, voters.length + 1]
+    : [stable - 1, voters.length - 1];
+  if (active <= size / 2) throw new CallRejection(EtcdStatus.unhealthy);
+}
+
+/** Returns peer URLs as stored. Unless members choose their own schemes, the scheme is implied. */
+function storedAddress({ tls }: ClusterSettings, urls: string): string {
+  return tls.trust === "etcd" ? urls : urls.replace(/(?<=^|,)https?:\/\//g, "");
+}
+
+/**
+ * Returns the reason to reject a peer URL, if any. Except under etcd's trust model, its scheme must
+ * match the cluster's, and plaintext to a non-loopback address requires `insecurePeer`.
  */
 function rejectPeer(
   { tls, insecurePeer }: ClusterSettings,
-  scheme: "http" | "https",
-  address: string,
+  { address, host, isSecure }: Endpoint,
 ): string | undefined {
-  const expected = tls.peer === undefined ? "http" : "https";
-  if (scheme !== expected) {
-    return `this cluster's peer TLS configuration requires ${expected} URLs`;
-  }
-  if (isWildcardAddress(address)) {
+  if (isWildcard(host)) {
     return `cannot advertise wildcard address ${address}: specify a reachable host`;
   }
-  if (expected === "https" || insecurePeer || isLocal(address)) return undefined;
+  if (tls.trust === "etcd") return undefined;
+  if (isSecure !== (tls.peer !== undefined)) {
+    return `this cluster's peer TLS configuration requires ${isSecure ? "http" : "https"} URLs`;
+  }
+  if (isSecure || insecurePeer || isLocal(address)) return undefined;
   return `${address} is not a loopback address: enable peer TLS or allow insecure peers`;
 }

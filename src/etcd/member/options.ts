@@ -126,7 +126,7 @@ export interface ClusterMember {
 
 /** A member to add to the cluster. */
 export interface NewMember {
-  /** The new member's peer address, as `host:port`. */
+  /** The new member's peer URLs, separated by commas. */
   readonly peerAddress: string;
   /** Whether promotion is manual. If false, the member becomes a voter once it has caught up. */
   readonly isLearner: boolean;
@@ -145,10 +145,10 @@ export interface ClusterMembership {
   promote(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
   /** Removes a member. */
   remove(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
-  /** Changes a member's peer address (`host:port`). */
+  /** Changes a member's peer URLs, which are separated by commas. */
   update(nodeId: number, peerAddress: string, call: ReplicatedNodeCall): Promise<unknown>;
-  /** Validates a peer address. Returns the reason to reject it, or undefined if it is allowed. */
-  rejectPeer(scheme: "http" | "https", peerAddress: string): string | undefined;
+  /** Validates a peer URL. Returns the reason to reject it, or undefined if it is allowed. */
+  rejectPeer(url: string): string | undefined;
 }
 
 /** TLS settings of the client port. */

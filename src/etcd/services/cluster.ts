@@ -7,7 +7,7 @@
 import { setTimeout } from "node:timers";
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { RaftError } from "../../raft/mod.ts";
-import { isHostPort } from "../../transport/address.ts";
+import { isAddress, parseEndpoint } from "../../transport/address.ts";
 import { listMembers, type MemberHandlers } from "../member/handlers.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, MemberAddResponse, MemberListResponse } from "../api/messages.ts";
@@ -125,20 +125,20 @@ class ClusterHandlers {
     return { header: this.#handlers.memberHeader(), members: await this.#membersAfter(call) };
   }
 
-  /** Validates that there is exactly one peer URL, and returns its `host:port`. */
+  /** Validates peer URLs, and returns them as a member address. */
   #peerAddress(urls: readonly string[]): string {
-    const [url, more] = urls;
-    if (url === undefined) throw badUrls();
-    if (more !== undefined) throw badUrls("specify exactly one peer URL");
-    const match = /^(https?):\/\/(.+:(\d{1,5}))$/.exec(url);
-    const port = Number(match?.[3]);
-    if (match === null || !isHostPort(match[2]) || port < 1 || port > 65_535) {
-      const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
-      throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
-    }
-    const [, , address] = match;
-    const rejection = this.#membership.rejectPeer(match[1] as "http" | "https", address);
-    if (rejection !== undefined) throw badUrls(rejection);
+    if (urls.length === 0) throw badUrls();
+    const address = urls.map((url) => {
+      const endpoint = parseEndpoint(url);
+      if (endpoint?.isSecure === undefined || endpoint.port === 0) {
+        const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
+        throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
+      }
+      const rejection = this.#membership.rejectPeer(url);
+      if (rejection !== undefined) throw badUrls(rejection);
+      return endpoint.text;
+    }).join(",");
+    if (!isAddress(address)) throw badUrls(`${urls.length} peer URLs are too many`);
     return address;
   }
 
@@ -207,7 +207,7 @@ function rejectDuplicateUrls(
   urls: readonly string[],
   self: bigint,
 ): void {
-  const bare = (url: string): string => url.replace(/^https?:\/\//, "");
+  const bare = (url: string): string => parseEndpoint(url)?.address.toLowerCase() ?? url;
   const taken = new Set(
     members.filter(({ id }) => id !== self).flatMap(({ peerUrls }) => peerUrls.map(bare)),
   );

@@ -12,7 +12,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
   "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
   "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"}}},
-  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"metadata":{"id":7,"type":"string"}}},
+  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"}}},
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
   "eraftpb.Message": {"fields":{"type":{"id":1,"type":".eraftpb.MessageType","options":{"protoName":"msg_type"}},"to":{"id":2,"type":"uint64"},"from":{"id":3,"type":"uint64"},"term":{"id":4,"type":"uint64"},"logTerm":{"id":5,"type":"uint64","options":{"protoName":"log_term"}},"index":{"id":6,"type":"uint64"},"entries":{"id":7,"type":".eraftpb.Entry","rule":"repeated"},"commit":{"id":8,"type":"uint64"},"snapshot":{"id":9,"type":".eraftpb.Snapshot"},"reject":{"id":10,"type":"bool"},"rejectHint":{"id":11,"type":"uint64","options":{"protoName":"reject_hint"}},"context":{"id":12,"type":"bytes"},"requestSnapshot":{"id":13,"type":"uint64","options":{"protoName":"request_snapshot"}},"deprecatedPriority":{"id":14,"type":"uint64","options":{"protoName":"deprecated_priority"}},"commitTerm":{"id":15,"type":"uint64","options":{"protoName":"commit_term"}},"priority":{"id":16,"type":"int64","options":{"overflow":"reject"}}}},
@@ -24,6 +24,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application"]}}},
+  "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
@@ -123,8 +124,8 @@ export interface Member {
   readonly becomesVoter: boolean;
   /** ID of the voter that this learner replaces on promotion, or 0. */
   readonly replaces: number;
-  /** Defined by the application; at most 2048 bytes. */
-  readonly metadata: string;
+  /** Name for member lists; at most 253 characters. */
+  readonly name: string;
 }
 /** @ignore */
 export const Member: Codec<Member> = /* @__PURE__ */ codec(".eraftpb.Member");
@@ -259,6 +260,20 @@ export interface PeerRequest {
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
 
+/** Response to a discovery request: an Ask whose Hello has no cluster ID and no node IDs, from a joining etcd server that knows only peer URLs. */
+export interface ClusterDescription {
+  /** `flaredb.raft.v1.ClusterDescription.cluster_id`. */
+  readonly clusterId: string;
+  /** `flaredb.raft.v1.ClusterDescription.members`. */
+  readonly members: readonly Member[];
+  /** Node IDs of the voters. */
+  readonly voters: readonly number[];
+  /** Whether a quorum confirmed the list after the request arrived. */
+  readonly current: boolean;
+}
+/** @ignore */
+export const ClusterDescription: Codec<ClusterDescription> = /* @__PURE__ */ codec(".flaredb.raft.v1.ClusterDescription");
+
 /** A node's bootstrap state. */
 export interface BootstrapReport {
   /** Random ID of the node's data directory: 32 lowercase hexadecimal digits. */
@@ -327,7 +342,7 @@ export interface MemberChangeRequest {
   readonly timeoutMs: number;
   /** `flaredb.raft.v1.MemberChangeRequest.add_learner`. */
   readonly addLearner?: Member;
-  /** Changes the addresses and the metadata, where not empty. */
+  /** Changes the addresses and the name, where not empty. */
   readonly update?: Member;
   /** `flaredb.raft.v1.MemberChangeRequest.promote`. */
   readonly promote?: MemberPromotion;

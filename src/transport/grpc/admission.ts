@@ -32,13 +32,7 @@ export function rejectionOf(
   identity: string,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
-  if (hello.protocolVersion !== PROTOCOL_VERSION) {
-    return {
-      counter: "rejectedHandshake",
-      reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
-    };
-  }
-  const rejection = certificateRejection(hello.fromNode, options, certificate);
+  const rejection = callerRejection(hello, options, certificate);
   if (rejection !== undefined) return rejection;
   if (hello.clusterId !== options.clusterId) {
     return {
@@ -59,6 +53,21 @@ export function rejectionOf(
     };
   }
   return identityRejection(hello, identity);
+}
+
+/** Checks the protocol version and the certificate, which is all that discovery requires. */
+export function callerRejection(
+  hello: Hello,
+  options: CheckedOptions,
+  certificate: Uint8Array | undefined,
+): StreamRejection | undefined {
+  if (hello.protocolVersion !== PROTOCOL_VERSION) {
+    return {
+      counter: "rejectedHandshake",
+      reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
+    };
+  }
+  return certificateRejection(hello.fromNode, options, certificate);
 }
 
 /** Compares cluster identities, which distinguish separately bootstrapped clusters of one name. */

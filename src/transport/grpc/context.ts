@@ -13,6 +13,11 @@ import type { Hello, Welcome } from "../../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 
+/** Receiver of a discovery request, whose sender knows no IDs yet. */
+export const ANY_NODE = 0;
+
+const ANONYMOUS = { clusterId: "", nodeId: 0 };
+
 /** An object with buffered output that can be flushed later. */
 export interface Flushable {
   flush(): void;
@@ -31,6 +36,8 @@ export class Context {
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
   handler: TransportHandler | undefined;
+  /** Responds to discovery requests. Without it, they are rejected. */
+  describe: (() => Promise<Uint8Array>) | undefined;
   private readonly waiting = new Set<Flushable>();
   private reports: ((handler: TransportHandler) => void)[] = [];
   private scheduled = false;
@@ -54,7 +61,7 @@ export class Context {
 
   /** Builds the handshake request for an outbound call. */
   hello(toNode: number): Hello {
-    const { clusterId, nodeId: fromNode } = this.options;
+    const { clusterId, nodeId: fromNode } = toNode === ANY_NODE ? ANONYMOUS : this.options;
     const { identity, features } = this;
     const protocolVersion = PROTOCOL_VERSION;
     return { protocolVersion, clusterId, fromNode, toNode, features, identity };

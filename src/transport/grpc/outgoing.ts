@@ -75,6 +75,11 @@ export class OutgoingLink {
     this.backoff = new Backoff(backoffMs, backoffMsMax, random);
   }
 
+  /** Age of the connection in milliseconds, or undefined if the link is not connected. */
+  get connectedMs(): number | undefined {
+    return this.state === "connected" ? this.context.options.nowMs() - this.sinceMs : undefined;
+  }
+
   /** Starts connecting if the link has not been opened yet. */
   open(): void {
     if (this.state === "idle") this.connect();

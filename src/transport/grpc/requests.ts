@@ -16,9 +16,9 @@ import {
   encodeAskResponse,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { nameOf, rejectionOf } from "./admission.ts";
+import { callerRejection, nameOf, rejectionOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
-import type { Context } from "./context.ts";
+import { ANY_NODE, type Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
@@ -177,6 +177,7 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
     throw rejection(GrpcStatus.FAILED_PRECONDITION, "the node has no request handler");
   }
   try {
+    if (hello.toNode === ANY_NODE) return await context.describe!();
     return await handler.respond(hello.fromNode, body);
   } catch (error) {
     counters.handlerErrors++;
@@ -199,9 +200,12 @@ function open(context: Context, call: AskCall): AskRequest {
   }
   // A node without a cluster identity may send requests, which it needs to bootstrap or join.
   const identity = request.hello.identity && context.identity;
-  const rejected = rejectionOf(request.hello, context.options, identity, peerCertificate(call));
+  const isDiscovery = request.hello.toNode === ANY_NODE && context.describe !== undefined;
+  const rejected = isDiscovery
+    ? callerRejection(request.hello, context.options, peerCertificate(call))
+    : rejectionOf(request.hello, context.options, identity, peerCertificate(call));
   if (rejected === undefined) {
-    context.slots.identify(peer, request.hello.fromNode);
+    if (!isDiscovery) context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
   context.recordRejection(rejected.counter, sender, rejected.reason);

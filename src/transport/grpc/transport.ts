@@ -15,7 +15,7 @@ import type {
 import { checkReachable } from "../address.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NoResponseError, TransportError } from "../errors.ts";
-import { Context } from "./context.ts";
+import { ANY_NODE, Context } from "./context.ts";
 import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
 import { OutgoingLink } from "./outgoing.ts";
@@ -192,6 +192,26 @@ export class GrpcTransport implements Transport {
       );
     }
     return Promise.reject(new NoResponseError(nodeId, "its address is not known", false));
+  }
+
+  /**
+   * Asks the node at `address` to describe its cluster, without naming a cluster or node ID. The
+   * transport need not be started. Fails if certificates must carry node names.
+   *
+   * @throws NoResponseError if the request fails or takes more than `deadlineMs` milliseconds.
+   */
+  discover(address: string, deadlineMs: number): Promise<Uint8Array> {
+    return this.requestClient.request(ANY_NODE, address, new Uint8Array(), deadlineMs);
+  }
+
+  /** Sets the function that responds to other transports' `discover` calls. */
+  serveDiscovery(describe: () => Promise<Uint8Array>): void {
+    this.context.describe = describe;
+  }
+
+  /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
+  connectedMs(nodeId: number): number | undefined {
+    return this.links.get(nodeId)?.link.connectedMs;
   }
 
   /** Returns the features from a node's latest handshake. */

@@ -25,7 +25,7 @@ class FakeMembership implements ClusterMembership {
 
   async add(...[member]: Parameters<ClusterMembership["add"]>): Promise<number> {
     await this.#take("add", member);
-    const peerUrls = [`http://${member.peerAddress}`];
+    const peerUrls = [member.peerAddress];
     this.members.push({ nodeId: 3, name: "", peerUrls, clientUrls: [], isLearner: true });
     return 3;
   }
@@ -43,8 +43,8 @@ class FakeMembership implements ClusterMembership {
     await this.#take("update", nodeId, address);
   }
 
-  rejectPeer(scheme: string): string | undefined {
-    return scheme === "https" ? "peers speak http" : undefined;
+  rejectPeer(url: string): string | undefined {
+    return url.startsWith("https:") ? "peers speak http" : undefined;
   }
 
   #take(...call: unknown[]): Promise<void> {
@@ -85,11 +85,11 @@ test("a member is added, promoted, updated and removed, and each response lists 
     assert.deepEqual(removed.members.map(({ id }) => id), [ids[2], ids[3]]);
     await client.memberAdd("http://h:2", { replaces: ids[2] });
     assert.deepEqual(membership.calls, [
-      ["add", { peerAddress: "127.0.0.1:30", isLearner: true, replaces: undefined }],
+      ["add", { peerAddress: "http://127.0.0.1:30", isLearner: true, replaces: undefined }],
       ["promote", 3],
-      ["update", 3, "[::1]:31"],
+      ["update", 3, "http://[::1]:31"],
       ["remove", 1],
-      ["add", { peerAddress: "h:2", isLearner: false, replaces: 2 }],
+      ["add", { peerAddress: "http://h:2", isLearner: false, replaces: 2 }],
     ]);
     assert.ok(node.reads >= 5, "every change is preceded by a read barrier");
   }));

@@ -10,7 +10,13 @@ import { join } from "node:path";
 import { syncDirectory } from "../../../base/files.ts";
 import type { NodeIdentity } from "../../contract.ts";
 import { corruptError, withStorageErrors } from "../disk_errors.ts";
-import { checkWal, DATABASE_FILE, readBootstrapRecord, readExisting, readIdentity } from "../files.ts";
+import {
+  checkWal,
+  DATABASE_FILE,
+  readBootstrapRecord,
+  readExisting,
+  readIdentity,
+} from "../files.ts";
 import { DirectoryLock } from "../lock.ts";
 import { decodeRegion, REGION_COLUMNS, type RegionRow } from "../rows.ts";
 
@@ -63,11 +69,15 @@ function read(path: string): StoredNode | undefined {
   checkWal(path);
   return readExisting(path, (database, version) => {
     const identity = readIdentity(database, version, path);
-    const regions = database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all().map((row) => {
-      const region = decodeRegion(row);
-      if (region !== undefined) return region;
-      throw corruptError(`In ${path}, the row of region ${row[1]} in raft_state fails its checksum`);
-    });
+    const regions = database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all().map(
+      (row) => {
+        const region = decodeRegion(row);
+        if (region !== undefined) return region;
+        throw corruptError(
+          `In ${path}, the row of region ${row[1]} in raft_state fails its checksum`,
+        );
+      },
+    );
     const isUsed = regions.length > 0 || readBootstrapRecord(database, path) !== undefined;
     return { identity, isUsed, regions };
   });

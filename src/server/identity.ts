@@ -1,0 +1,166 @@
+/**
+ * Determines the cluster ID, node ID and members of a server that is configured with etcd's
+ * settings, which contain no IDs.
+ *
+ * - A used data directory is the only source of its IDs. As in etcd, the `initial…` settings may be
+ *   stale or absent by then.
+ * - A new cluster derives its IDs from the initial members (`initial_cluster.ts`).
+ * - A joining member asks the cluster which learner has its peer URL. The cluster chose that ID at
+ *   `member add`, and never reuses one.
+ *
+ * None of this admits a voter that lost its data. If it bootstraps again, the other members reject
+ * its new disk ID. If it joins, the cluster lists its URL as a voter.
+ *
+ * @module
+ */
+
+import { ConfigError } from "../raft/mod.ts";
+import { discardUnusedStorage, readStoredNode, type StoredNode } from "../storage/sqlite/mod.ts";
+import { endpointsOf, isWildcard, urlsOf } from "../transport/address.ts";
+import { type ClusterDescription, discoverCluster } from "./discovery.ts";
+import { ServerError } from "./errors.ts";
+import {
+  DEFAULT_NAME,
+  type InitialCluster,
+  type InitialClusterOptions,
+  resolveInitialCluster,
+  sharesEndpoint,
+} from "./initial_cluster.ts";
+import { lostDataError } from "./membership.ts";
+import type { ServerMember, ServerOptions } from "./options.ts";
+
+/** Default listener: a free port on loopback. */
+export const FREE_PORT = "127.0.0.1:0";
+
+/** The server options that etcd's settings leave open. */
+export type Identity = Pick<
+  ServerOptions,
+  "nodeId" | "clusterId" | "members" | "join" | "peerListen"
+>;
+
+/** Options for {@linkcode resolveIdentity}. */
+export type IdentityOptions =
+  & InitialClusterOptions
+  & Omit<ServerOptions, "nodeId" | "clusterId" | "members">
+  & { readonly signal?: AbortSignal };
+
+/**
+ * Returns the IDs and members to start with.
+ *
+ * @throws ConfigError if the settings are needed and invalid.
+ * @throws ServerError if this member cannot join its cluster.
+ * @throws StorageError if the data directory is locked or corrupt.
+ */
+export async function resolveIdentity(options: IdentityOptions): Promise<Identity> {
+  const stored = readStoredNode(options.data);
+  if (stored?.isUsed) {
+    return fromRecords(stored, options) ?? await withoutRecords(stored, options);
+  }
+  const initial = initialClusterOf(options);
+  const identity = options.join ? await asNewMember(initial, options) : identityOf(initial);
+  if (stored !== undefined) discardUnusedStorage(options.data);
+  return identity;
+}
+
+function initialClusterOf(options: IdentityOptions): InitialCluster {
+  const { initialCluster, initialAdvertisePeerUrls } = options;
+  return resolveInitialCluster(
+    (initialCluster ?? initialAdvertisePeerUrls) === undefined
+      ? { ...options, initialAdvertisePeerUrls: listenerUrls(options) }
+      : options,
+  );
+}
+
+/** Returns the URLs of the peer listeners. As in etcd, a wildcard is advertised as `localhost`. */
+function listenerUrls({ peerListen = FREE_PORT, tls = {} }: IdentityOptions): string[] {
+  const reachable = endpointsOf(peerListen, "peerListen").map(({ text, host }) =>
+    isWildcard(host) ? text.replace(/[^/]+(?=:\d+$)/, "localhost") : text
+  );
+  return [...new Set(urlsOf(reachable, tls.peer !== undefined || tls.peerAuto === true))];
+}
+
+function identityOf({ clusterId, nodeId, members }: InitialCluster): Identity {
+  return { clusterId, nodeId, members, join: false };
+}
+
+/** Uses the stored member list, which is complete once it includes this member. */
+function fromRecords(
+  { identity, regions }: StoredNode,
+  options: IdentityOptions,
+): Identity | undefined {
+  if (regions.length === 0) return undefined;
+  const { members: { records }, confState: { voters } } = regions[0].state;
+  const own = records.find(({ nodeId }) => nodeId === identity.nodeId);
+  if (own === undefined && `${voters}` !== `${identity.nodeId}`) return undefined;
+  // Announcing the stored address would undo a `member update` made while this member was down.
+  // It is replaced only if there is none, or if it has a port that is chosen at each start.
+  const urls = options.initialAdvertisePeerUrls ?? listenerUrls(options);
+  const isRenewed = own?.address === undefined || endpointsOf(urls).some(({ port }) => port === 0);
+  const peer = isRenewed && voters.length === 1 ? urls.join(",") : undefined;
+  const self = { nodeId: identity.nodeId, name: own?.name ?? DEFAULT_NAME, peer };
+  const others = records.filter((record) => record !== own && voters.includes(record.peerId))
+    .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
+  const peerListen = options.peerListen ?? peer ?? own?.address;
+  // The voters matter only to a restored member, which has yet to bootstrap with them.
+  return { ...identity, members: [self, ...others], join: false, peerListen };
+}
+
+/** Completes a first start that was interrupted before the member list was stored. */
+async function withoutRecords(
+  { identity }: StoredNode,
+  options: IdentityOptions,
+): Promise<Identity> {
+  const { clusterId, nodeId } = identity;
+  const initial = initialClusterOf(options);
+  if (initial.clusterId === clusterId && initial.nodeId === nodeId) return identityOf(initial);
+  if (!options.join) {
+    throw new ServerError(
+      "PEER_ADDRESS_UNKNOWN",
+      `${options.data} belongs to node ${nodeId} of the cluster "${clusterId}" and has no member ` +
+        "list yet, but the settings describe another member or cluster",
+    );
+  }
+  // The quorum may depend on this member, so a stale description must do.
+  const cluster = await discover(initial, options, (found) => found.clusterId === clusterId);
+  return asMember(nodeId, cluster, initial);
+}
+
+/** Finds the learner that was added with this member's peer URL. */
+async function asNewMember(initial: InitialCluster, options: IdentityOptions): Promise<Identity> {
+  const { peer } = initial.members[initial.nodeId - 1];
+  // A stale description could list a removed member at the same URL.
+  const cluster = await discover(initial, options, ({ isCurrent }) => isCurrent);
+  const { clusterId, members, voters } = cluster;
+  const matches = members.filter(({ address }) => sharesEndpoint(peer, address));
+  // A replacement may have the URL of the voter that it replaces.
+  const learner = matches.find(({ nodeId }) => !voters.includes(nodeId));
+  if (learner !== undefined) return asMember(learner.nodeId, cluster, initial);
+  if (matches.length > 0) throw lostDataError({ ...options, clusterId, nodeId: matches[0].nodeId });
+  throw new ServerError(
+    "MEMBER_NOT_ADDED",
+    `no member of the cluster "${clusterId}" has the peer URL ${peer}`,
+  );
+}
+
+function discover(
+  initial: InitialCluster,
+  options: IdentityOptions,
+  accepts: (cluster: ClusterDescription) => boolean,
+): Promise<ClusterDescription> {
+  if (options.tls?.peer !== undefined && options.tls.trust !== "etcd") {
+    throw new ConfigError("joining under the flaredb trust model requires the node ID: set it");
+  }
+  if (initial.members.length === 1) {
+    throw new ServerError("MEMBERS_REQUIRED", "cannot join a cluster: no other member is listed");
+  }
+  return discoverCluster({ ...options, ...identityOf(initial) }, accepts, options.signal);
+}
+
+function asMember(nodeId: number, cluster: ClusterDescription, initial: InitialCluster): Identity {
+  const { name, peer } = initial.members[initial.nodeId - 1];
+  const others = cluster.members
+    .filter((member) => member.nodeId !== nodeId && cluster.voters.includes(member.nodeId))
+    .map(({ nodeId, name, address }): ServerMember => ({ nodeId, name, peer: address }));
+  const members = [{ nodeId, name, peer }, ...others];
+  return { clusterId: cluster.clusterId, nodeId, members, join: true };
+}

@@ -1,0 +1,252 @@
+/** `startEtcd()`: defaults, and where the IDs come from at bootstrap, restart and join. */
+import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
+import { memberRecords, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
+import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
+import { withClient } from "../harness/process_cluster.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { until } from "../harness/wait.ts";
+import { withDirectory } from "../kv/support.ts";
+import { Lines } from "../transport/support.ts";
+
+/** Members named a, b, c and d, each with a peer URL and a data directory. */
+interface Members {
+  readonly directory: string;
+  url(name: string): string;
+  /** Returns `--initial-cluster` for these names. */
+  list(...names: string[]): string;
+  start(name: string, options?: EtcdOptions): Promise<RunningEtcd>;
+  /** Bootstraps a cluster and waits until all members are ready. */
+  bootstrap(names: string[], options?: EtcdOptions): Promise<RunningEtcd[]>;
+}
+
+function withMembers(body: (members: Members) => Promise<void>, scheme = "http"): Promise<void> {
+  return withDirectory(async (directory) => {
+    const ports = await reservePorts(4);
+    const running: RunningEtcd[] = [];
+    const url = (name: string) => `${scheme}://127.0.0.1:${ports["abcd".indexOf(name)]}`;
+    const list = (...names: string[]) => names.map((name) => `${name}=${url(name)}`).join();
+    const start = async (name: string, options?: EtcdOptions) => {
+      const etcd = await startEtcd({
+        name,
+        data: join(directory, name),
+        tickMs: 20,
+        electionTicks: 25,
+        storageWriter: "direct",
+        strictReconfigCheck: false,
+        tls: { peerAuto: scheme === "https" },
+        ...options,
+      });
+      running.push(etcd);
+      return etcd;
+    };
+    const bootstrap = async (names: string[], options?: EtcdOptions) => {
+      const servers = [];
+      const initialCluster = list(...names);
+      for (const name of names) servers.push(await start(name, { initialCluster, ...options }));
+      for (const { ready } of servers) assert.equal(await ready, true);
+      return servers;
+    };
+    try {
+      await body({ directory, url, list, start, bootstrap });
+    } finally {
+      for (const etcd of running) await etcd.stop();
+    }
+  });
+}
+
+const OPTIONS = { deadlineMs: 60_000 };
+const call: typeof withClient = (endpoints, body) => withClient(endpoints, body, OPTIONS);
+
+async function listed({ endpoints }: RunningEtcd) {
+  const { members } = await call(endpoints, (client) => client.memberList({ linearizable: true }));
+  return members.toSorted((a, b) => a.name < b.name ? -1 : 1);
+}
+
+async function valueAt({ endpoints }: RunningEtcd, key: string): Promise<string> {
+  const { kvs } = await call(
+    endpoints,
+    (client) => client.range({ key: new TextEncoder().encode(key) }),
+  );
+  return new TextDecoder().decode(kvs[0].value);
+}
+
+test("startEtcd() serves on free ports, and disposal deletes its temporary data", async () => {
+  const servers = [await startEtcd(), await startEtcd()];
+  try {
+    for (const etcd of servers) {
+      assert.match(etcd.endpoints.join(), /^http:\/\/127\.0\.0\.1:[1-9]\d*$/);
+      await call(etcd.endpoints, (client) => client.put("a", etcd.data));
+    }
+    for (const etcd of servers) {
+      assert.equal(await valueAt(etcd, "a"), etcd.data);
+      assert.equal(await etcd.ready, true);
+      const [{ name, clientUrls, peerUrls }] = await listed(etcd);
+      assert.deepEqual([name, clientUrls, peerUrls], ["default", etcd.endpoints, etcd.peerUrls]);
+    }
+  } finally {
+    for (const etcd of servers) await etcd[Symbol.asyncDispose]();
+  }
+  assert.deepEqual(servers.map(({ data }) => existsSync(data)), [false, false]);
+});
+
+test("a failed first start does not bind the data directory to its IDs", () =>
+  withMembers(async ({ start, list }) => {
+    const waiting = await start("a", { initialCluster: list("a", "b") });
+    await waiting.stop();
+    assert.equal(await waiting.ready, false);
+    assert.equal(await (await start("a", { initialCluster: list("a") })).ready, true);
+  }));
+
+test("a running server's directory cannot be started again, and stays intact", () =>
+  withMembers(async ({ start, list }) => {
+    const waiting = await start("a", { initialCluster: list("a", "b") });
+    await assert.rejects(start("a"), { code: "STORAGE_LOCKED" });
+    assert.ok(existsSync(join(waiting.data, "raft.db")));
+  }));
+
+test("the signal interrupts the search for an unreachable cluster", () =>
+  withMembers(async ({ start, list, url }) => {
+    const controller = new AbortController();
+    const logger = new Lines();
+    const options = { initialCluster: list("a", "b"), join: true, signal: controller.signal };
+    const failure = start("b", { ...options, logger }).catch((error) => error);
+    await until("the warning", () => logger.warnings.some((line) => line.includes(url("a"))));
+    controller.abort("stop");
+    assert.equal(await failure, "stop");
+  }));
+
+fullTest(
+  "members restart with their IDs and names when the settings are stale or absent",
+  () =>
+    withMembers(async ({ start, bootstrap, list, url }) => {
+      const before = await bootstrap(["a", "b", "c"]);
+      await call(before[0].endpoints, (client) => client.put("k", "v"));
+      const members = await listed(before[0]);
+      assert.deepEqual(
+        members.map(({ name, peerUrls, clientUrls }) => [name, peerUrls, clientUrls]),
+        ["a", "b", "c"].map((name, at) => [name, [url(name)], before[at].endpoints]),
+      );
+      for (const etcd of before) await listed(etcd);
+      for (const etcd of before) await etcd.stop();
+      const after = [
+        await start("a", { name: undefined }),
+        await start("b", { initialCluster: list("b"), initialClusterToken: "other" }),
+        await start("c", {
+          initialCluster: list("d"),
+          initialAdvertisePeerUrls: [url("d")],
+          join: true,
+        }),
+      ];
+      for (const etcd of after) {
+        assert.equal(await etcd.ready, true);
+        assert.equal(await valueAt(etcd, "k"), "v");
+      }
+      assert.deepEqual(
+        await listed(after[0]),
+        members.map((member, at) => ({ ...member, clientUrls: after[at].endpoints })),
+      );
+    }),
+);
+
+for (const scheme of ["http", "https"]) {
+  fullTest(
+    `a member that was added joins by its ${scheme} peer URL and becomes a voter`,
+    () =>
+      withMembers(async ({ start, bootstrap, list, url }) => {
+        const [a] = await bootstrap(["a"]);
+        await call(a.endpoints, (client) => client.put("k", "v"));
+        const joining = { initialCluster: list("a", "b"), join: true };
+        await assert.rejects(start("b", joining), { code: "MEMBER_NOT_ADDED" });
+        const { member } = await call(a.endpoints, (client) => client.memberAdd(url("b")));
+        assert.equal(member.name, "");
+        const b = await start("b", joining);
+        assert.equal(await b.ready, true);
+        assert.equal(await valueAt(b, "k"), "v");
+        await until("the promotion", async () => !(await listed(a))[1].isLearner);
+        const [, { id, name, clientUrls }] = await listed(a);
+        assert.deepEqual([id, name, clientUrls], [member.id, "b", b.endpoints]);
+      }, scheme),
+  );
+}
+
+fullTest(
+  "a voter that lost its disk is kept out until it is added again with a new ID",
+  () =>
+    withMembers(async ({ start, bootstrap, list, url }) => {
+      const [a, , c] = await bootstrap(["a", "b", "c"]);
+      const [, , lost] = await listed(a);
+      await c.stop();
+      rmSync(c.data, { recursive: true });
+      const initialCluster = list("a", "b", "c");
+      await assert.rejects(start("c", { initialCluster, join: true }), {
+        code: "MEMBER_DATA_LOST",
+      });
+      const asNew = await start("c", { initialCluster }).then(async (etcd) => {
+        const error = await etcd.stopped;
+        await etcd.stop();
+        return error;
+      }, (error) => error);
+      assert.equal(asNew.code, "MEMBER_DATA_LOST");
+
+      await call(a.endpoints, (client) => client.memberRemove(lost.id));
+      await call(a.endpoints, (client) => client.memberAdd(url("c")));
+      assert.equal(await (await start("c", { initialCluster, join: true })).ready, true);
+      const [, , { name, nodeId }] = await listed(a);
+      assert.deepEqual([name, nodeId], ["c", 4]);
+    }),
+);
+
+fullTest(
+  "a member follows a change of its peer URL that was made while it was down",
+  () =>
+    withMembers(async ({ start, bootstrap, list, url }) => {
+      const [a, , c] = await bootstrap(["a", "b", "c"]);
+      const [, , { id }] = await listed(c);
+      await c.stop();
+      await call(a.endpoints, (client) => client.memberUpdate(id, url("d")));
+      const stale = { initialCluster: list("a", "b", "c"), initialAdvertisePeerUrls: [url("c")] };
+      const moved = await start("c", { ...stale, peerListen: url("d") });
+      assert.equal(await moved.ready, true);
+      assert.deepEqual((await listed(moved))[2].peerUrls, [url("d")]);
+    }),
+);
+
+fullTest(
+  "restored members start without the initial cluster settings",
+  () =>
+    withMembers(async ({ start, bootstrap, list, directory }) => {
+      const [old] = await bootstrap(["d"]);
+      const file = join(directory, "backup.db");
+      await call(old.endpoints, async (client) => {
+        await client.put("k", "v");
+        await saveBackup(client, file);
+      });
+      const servers = [];
+      for (const name of ["a", "b"]) {
+        const cluster = resolveInitialCluster({ name, initialCluster: list("a", "b") });
+        const { nodeId, clusterId } = cluster;
+        const [data, members] = [join(directory, name), memberRecords(cluster)];
+        await restoreBackup({ file, data, nodeId, clusterId, voters: [1, 2], members });
+        servers.push(await start(name));
+      }
+      for (const etcd of servers) assert.equal(await valueAt(etcd, "k"), "v");
+    }),
+);
+
+fullTest(
+  "by default, a member cannot be added while a voter is disconnected",
+  () =>
+    withMembers(async ({ bootstrap, url }) => {
+      const [a, , c] = await bootstrap(["a", "b", "c"], { strictReconfigCheck: undefined });
+      await c.stop();
+      await assert.rejects(
+        withClient(a.endpoints, (client) => client.memberAdd(url("d"))),
+        { code: "UNAVAILABLE", reason: "etcdserver: unhealthy cluster" },
+      );
+    }),
+);
