@@ -12,6 +12,7 @@ import { VERSION } from "../../base/version.ts";
 import { SERVER_VERSION } from "../../etcd/mod.ts";
 import { type Logger, RaftError } from "../../raft/mod.ts";
 import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../server/mod.ts";
+import { environment } from "../common/client_tls.ts";
 import { examples, type SetExitCode } from "../common/command.ts";
 import {
   attempt,
@@ -96,7 +97,9 @@ function variables(): Record<string, string | undefined> {
   try {
     return { ...process.env };
   } catch {
-    return {};
+    // Deno lists variables only with permission for all of them.
+    const names = [...FLAGS.values()].flatMap(({ variable }) => variable ?? []);
+    return Object.fromEntries(names.map((name) => [name, environment(name)]));
   }
 }
 
