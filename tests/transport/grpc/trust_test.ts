@@ -1,0 +1,134 @@
+/** Tests of peer listeners and trust models, with real TLS handshakes. */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
+import { DEADLINE_MS } from "../../harness/wait.ts";
+import { ForeignCa, type Issued } from "../../tls/foreign_pki.ts";
+import { withDirectory } from "../../tls/support.ts";
+
+const ca = new ForeignCa("cfssl");
+const LOCAL = ca.issue({ commonName: "peer", hosts: ["127.0.0.1"] });
+const ELSEWHERE = ca.issue({ commonName: "peer", hosts: ["10.9.9.9"] });
+
+function etcd(certificates: TlsOptions["certificates"], more?: Partial<TlsOptions>): TlsOptions {
+  return { certificates, trust: "etcd", ...more };
+}
+
+/**
+ * Sends a request from node 1 to node 2 once for each endpoint of node 2. Returns "ok" at the first
+ * success, or else the last error and node 2's warnings.
+ */
+async function dial(
+  caller: TlsOptions | undefined,
+  callee: TlsOptions | undefined,
+  { listen = ["127.0.0.1:0"], address = (bound: readonly string[]) => bound[0] } = {},
+): Promise<string> {
+  const warnings: string[] = [];
+  const logger = { ...SILENT_LOGGER, warn: (text: string) => void warnings.push(text) };
+  const [from, to] = [caller, callee].map((tls, at) =>
+    new GrpcTransport({
+      clusterId: "shop",
+      nodeId: at + 1,
+      ...(at === 0 ? { listen: "127.0.0.1:0" } : { listen, logger }),
+      ...(tls === undefined ? { insecure: true } : { tls }),
+    })
+  );
+  try {
+    await to.start({ receive() {}, unreachable() {}, respond: (_, body) => Promise.resolve(body) });
+    const target = address(to.addresses());
+    from.addNode(2, target);
+    let failure = "";
+    for (const _ of target.split(",")) {
+      failure = await from.request(2, Uint8Array.of(1), DEADLINE_MS).then(() => "", String);
+      if (failure === "") return "ok";
+    }
+    return [failure, ...warnings].join("\n");
+  } finally {
+    await Promise.all([from.close(), to.close()]);
+  }
+}
+
+test("etcd trust requires a certificate from the CA on both sides", async () => {
+  const foreign: Issued = new ForeignCa("cfssl").issue({ commonName: "a", hosts: ["127.0.0.1"] });
+  assert.equal(await dial(etcd(LOCAL), etcd(LOCAL)), "ok");
+  assert.notEqual(await dial(etcd({ ...foreign, ca: LOCAL.ca }), etcd(LOCAL)), "ok");
+  assert.notEqual(await dial(etcd(LOCAL), etcd({ ...foreign, ca: LOCAL.ca })), "ok");
+  assert.notEqual(await dial({ certificates: LOCAL, trust: "none" }, etcd(LOCAL)), "ok");
+  assert.notEqual(await dial(undefined, etcd(LOCAL)), "ok");
+});
+
+test("etcd trust requires the dialed host in the callee's certificate", async () => {
+  assert.match(await dial(etcd(LOCAL), etcd(ELSEWHERE)), /must be for 127\.0\.0\.1: it is for/);
+});
+
+test("etcd trust requires the source address in the caller's certificate", async () => {
+  assert.match(await dial(etcd(ELSEWHERE), etcd(LOCAL)), /for its source address 127\.0\.0\.1/);
+  assert.equal(await dial(etcd(ELSEWHERE), etcd(LOCAL, { skipAddressCheck: true })), "ok");
+  for (const hosts of [[], ["localhost"]]) {
+    assert.equal(await dial(etcd(ca.issue({ commonName: "a", hosts })), etcd(LOCAL)), "ok");
+  }
+});
+
+test("etcd trust applies allow lists in both directions", async () => {
+  const named = ca.issue({ commonName: "other", hosts: ["127.0.0.1", "*.etcd.svc"] });
+  for (const allowed of [{ commonNames: ["x", "other"] }, { hostNames: ["x", "a.etcd.svc"] }]) {
+    assert.equal(await dial(etcd(named, { allowed }), etcd(named, { allowed })), "ok");
+    assert.match(await dial(etcd(LOCAL), etcd(named, { allowed })), /its certificate must .* x or/);
+    assert.match(await dial(etcd(named, { allowed }), etcd(LOCAL)), /its certificate must .* x or/);
+  }
+});
+
+test("a node dials with its separate client certificate", async () => {
+  const server = ca.issue({ commonName: "server", hosts: ["127.0.0.1"], only: "server" });
+  const dialCertificates = ca.issue({ commonName: "client", only: "client" });
+  assert.notEqual(await dial(etcd(server), etcd(server)), "ok");
+  assert.equal(await dial(etcd(server, { dialCertificates }), etcd(server)), "ok");
+});
+
+test("a revoked peer is rejected in both directions", async () => {
+  const revoked = ca.issue({ commonName: "peer", hosts: ["127.0.0.1"] });
+  const revocations = { has: (serial: string) => parseInt(serial, 16) === revoked.serialNumber };
+  const strict = etcd(LOCAL, { revocations });
+  assert.equal(await dial(strict, strict), "ok");
+  assert.notEqual(await dial(etcd(revoked), strict), "ok");
+  assert.match(await dial(strict, etcd(revoked)), /its certificate is revoked/);
+});
+
+test("peers without a common TLS version do not connect", async () => {
+  const old = etcd(LOCAL, { protocol: { maxVersion: "TLS1.2" } });
+  const recent = etcd(LOCAL, { protocol: { minVersion: "TLS1.3" } });
+  assert.equal(await dial(old, etcd(LOCAL)), "ok");
+  assert.notEqual(await dial(old, recent), "ok");
+  assert.notEqual(await dial(recent, old), "ok");
+});
+
+test("the default trust model rejects certificates without a node name, and allow lists", () => {
+  const open = (tls: TlsOptions) => () =>
+    new GrpcTransport({ clusterId: "shop", nodeId: 1, listen: "127.0.0.1:0", tls });
+  assert.throws(open({ certificates: LOCAL }), /must carry the name node-1\.shop\.flaredb/);
+  assert.throws(open({ certificates: LOCAL, allowed: { commonNames: ["a"] } }), /etcd trust model/);
+});
+
+test("plaintext beside TLS requires allowPlaintext, to listen and to dial", async () => {
+  const listen = ["https://127.0.0.1:0", "http://127.0.0.1:0"];
+  const mixed = etcd(LOCAL, { allowPlaintext: true });
+  const second = { listen, address: (bound: readonly string[]) => bound[1] };
+  await assert.rejects(dial(undefined, etcd(LOCAL), second), /is plaintext although TLS/);
+  assert.equal(await dial(undefined, mixed, second), "ok");
+  assert.equal(await dial(mixed, mixed, second), "ok");
+  assert.equal(await dial(mixed, mixed, { listen }), "ok");
+  assert.notEqual(await dial(etcd(LOCAL), mixed, second), "ok");
+});
+
+test("peers connect over Unix sockets, and try the next URL after a failure", () =>
+  withDirectory(async (directory) => {
+    const tls = etcd(ca.issue({ commonName: "peer", hosts: ["localhost"] }));
+    for (const [scheme, options] of [["unix", undefined], ["unixs", tls]] as const) {
+      const listen = [`${scheme}://${join(directory, scheme)}`];
+      const address = ([bound]: readonly string[]) => `${bound}-missing,${bound}`;
+      assert.equal(await dial(options, options, { listen, address }), "ok");
+    }
+  }));
