@@ -188,9 +188,7 @@ async function issueLeaf(
   cert.issuer = issuer?.certificate.subject ?? distinguishedName(request.commonName);
   await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
   addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
-  // BoringSSL accepts a self-signed certificate as its own issuer only if its key usage is
-  // unrestricted or includes certificate signing.
-  if (issuer !== undefined) addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
+  addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
   const keyPurposes = request.clientOnly === true
     ? [OID.clientAuth]
     : [OID.serverAuth, OID.clientAuth];

@@ -85,7 +85,7 @@ export interface ListenOptions {
   readonly onlyHttp?: HttpHandler;
 }
 
-/** What one listener serves. */
+/** Settings of one listener. */
 interface Port {
   readonly tls: ServerTls | "insecure";
   readonly http: HttpAdapter;

@@ -74,7 +74,7 @@ export interface TlsOptions {
   readonly protocol?: TlsProtocol;
   /**
    * Permits `http://` and `unix://` URLs beside TLS, for example while migrating to it. A plaintext
-   * listener authenticates nobody. Otherwise listening on such a URL is an error, and dialing one
+   * listener accepts any caller. Otherwise listening on such a URL is an error, and dialing one
    * uses TLS.
    *
    * @default {false}
