@@ -153,6 +153,7 @@ const ENTRY_POINTS = [
   "backup/save.ts",
   "backup/verify.ts",
   "monitor/disk_space.ts",
+  "server/defaults.ts",
   "server/errors.ts",
   "server/options.ts",
   "server/security.ts",

@@ -12,6 +12,7 @@ import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
 import { withBoundPorts } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
+import { SERVER_DEFAULTS } from "./defaults.ts";
 import { checkSecurity, type SecurityOptions, type ServerTls } from "./security.ts";
 
 /** ID and advertised addresses of a cluster member. */
@@ -172,14 +173,6 @@ export interface ServerOptions extends SecurityOptions {
   /** Destination of log messages. If omitted, nothing is logged. */
   readonly logger?: Logger;
 }
-
-/** Default timing and request size limit, matching etcd. */
-export const SERVER_DEFAULTS = {
-  tickMs: 100,
-  electionTicks: 10,
-  heartbeatTicks: 1,
-  requestBytesMax: 1_572_864,
-};
 
 type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
 type ListenOption = "peerListen" | "clientListen" | "metricsListen";

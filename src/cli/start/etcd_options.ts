@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { AutoCompactionOptions } from "../../etcd/mod.ts";
 import type { EtcdOptions, ServerMember } from "../../server/mod.ts";
-import { SERVER_DEFAULTS } from "../../server/options.ts";
+import { SERVER_DEFAULTS } from "../../server/defaults.ts";
 import { isHostPort, isWildcardAddress } from "../../transport/address.ts";
 import { formatAddress, parseMembers } from "../common/addresses.ts";
 import { environment } from "../common/client_tls.ts";

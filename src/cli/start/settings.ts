@@ -5,7 +5,7 @@
  * @module
  */
 
-import { SERVER_DEFAULTS } from "../../server/options.ts";
+import { SERVER_DEFAULTS } from "../../server/defaults.ts";
 import {
   BOOLEAN,
   choice,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { ETCD_VERSION, VERSION } from "../../base/version.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
@@ -349,7 +350,7 @@ export interface EtcdServerOptions {
  * detect features: Kubernetes requires 3.5.13 for watch progress requests. A prerelease such as
  * `3.7.4-flaredb` would sort below 3.7.4, and etcd's client rejects a leading `v`.
  */
-export const SERVER_VERSION = "3.7.4+flaredb.0.1.0";
+export const SERVER_VERSION: string = `${ETCD_VERSION}+flaredb.${VERSION}`;
 
 /** The etcd storage version reported to clients. */
 export const STORAGE_VERSION = "3.7.0";

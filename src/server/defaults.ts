@@ -1,0 +1,13 @@
+/**
+ * Server defaults, apart from the options so that the CLI's help does not load the server.
+ *
+ * @module
+ */
+
+/** Default timing and request size limit, matching etcd. */
+export const SERVER_DEFAULTS = {
+  tickMs: 100,
+  electionTicks: 10,
+  heartbeatTicks: 1,
+  requestBytesMax: 1_572_864,
+};
