@@ -49,7 +49,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     strictReconfigCheck: settings["strict-reconfig-check"],
     storageWriter: settings["storage-writer"],
     compaction: {
-      entriesMax: settings["snapshot-count"] || undefined,
+      entriesMax: settings["snapshot-count"],
       keepEntries: settings["snapshot-catchup-entries"],
       laggingEntriesMax: settings["compact-keep-lagging"],
     },

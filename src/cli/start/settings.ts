@@ -171,7 +171,7 @@ const RAFT = {
       "choose by measured disk latency",
   },
   "snapshot-count": {
-    type: integer("n", 0),
+    type: integer("n", 1),
     short: "compact-entries",
     help: "compact the log when it exceeds n applied entries (default: 50000)",
   },

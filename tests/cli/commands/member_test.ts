@@ -66,8 +66,7 @@ async function withMembers(
     promote: change,
     remove: change,
     update: change,
-    rejectPeer: (_scheme, address) =>
-      address.startsWith("10.") ? "not a loopback address" : undefined,
+    rejectPeer: (url) => url.includes("//10.") ? "not a loopback address" : undefined,
   };
   const member = (nodeId: number, more: Partial<ClusterMember> = {}): ClusterMember => ({
     nodeId,

@@ -116,7 +116,7 @@ listen-client-urls: https://10.0.0.1:1,https://10.0.0.1:2
 watch-progress-notify-interval: 5000000000
 corrupt-check-time: 1h
 auto-compaction-retention: "1"
-cipher-suites: [TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256]
+log-outputs: [stderr]
 client-transport-security:
   cert-file: /c
   key-file: /k
