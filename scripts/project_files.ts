@@ -8,7 +8,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import ts from "typescript";
 
 /** Absolute path of the repository root. */
 export const PROJECT_ROOT: string = fileURLToPath(new URL("..", import.meta.url)).replace(
@@ -33,22 +32,6 @@ export function sourceFiles(directory: string): string[] {
 /** Reads a file relative to the project root. */
 export function readSource(path: string): string {
   return readFileSync(join(PROJECT_ROOT, path), "utf8");
-}
-
-/** A static, dynamic or type-only import, or a re-export. */
-export interface ImportStatement {
-  readonly specifier: string;
-  /** One-based line number. */
-  readonly line: number;
-}
-
-/** Returns the imports of a source text, in order. */
-export function importsOf(text: string): ImportStatement[] {
-  const found = ts.preProcessFile(text, true, true);
-  return found.importedFiles.map((file) => ({
-    specifier: file.fileName,
-    line: text.slice(0, file.pos).split("\n").length,
-  }));
 }
 
 /** Prints a check's violations and exits: with 1 if there are any, otherwise with 0. */
