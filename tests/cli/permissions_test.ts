@@ -33,6 +33,7 @@ test("a node with a log writer thread needs only its addresses and data", {
     const [program, args] = selfCommand(start, { net: [client, peer], directories: [data] });
     const flags = process.versions.deno === undefined ? [] : [
       "run",
+      "--quiet",
       "--no-prompt",
       `--allow-net=${client},${peer}`,
       `--allow-read=${data}`,

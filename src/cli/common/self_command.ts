@@ -34,7 +34,8 @@ export function selfCommand(
   const entry = import.meta.url.endsWith(".ts") ? "../main.ts" : "./main.js";
   const main = fileURLToPath(new URL(entry, import.meta.url));
   if (process.versions.deno === undefined) return [process.execPath, [main, ...args]];
-  return [process.execPath, ["run", ...denoFlags(permissions), main, ...args]];
+  // Otherwise Deno reports that it waits for a sibling's lock on `node_modules`.
+  return [process.execPath, ["run", "--quiet", ...denoFlags(permissions), main, ...args]];
 }
 
 /** Converts permissions to `deno run` flags. */
