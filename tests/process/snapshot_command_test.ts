@@ -19,7 +19,7 @@ import { until } from "../harness/wait.ts";
 const LONG = { timeout: 300_000 };
 process.env.ETCDCTL_API = "3";
 
-async function freeMembers(count: number): Promise<Required<ServerMember>[]> {
+async function freeMembers(count: number): Promise<Required<Omit<ServerMember, "name">>[]> {
   const ports = await reservePorts(2 * count);
   return Array.from({ length: count }, (_, at) => ({
     nodeId: at + 1,

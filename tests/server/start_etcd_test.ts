@@ -4,8 +4,10 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
+import { runCommandLine } from "../../src/cli/mod.ts";
 import { memberRecords, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
+import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { withClient } from "../harness/process_cluster.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -70,7 +72,7 @@ async function listed({ endpoints }: RunningEtcd) {
 async function valueAt({ endpoints }: RunningEtcd, key: string): Promise<string> {
   const { kvs } = await call(
     endpoints,
-    (client) => client.range({ key: new TextEncoder().encode(key) }),
+    (client) => client.get(key),
   );
   return new TextDecoder().decode(kvs[0].value);
 }
@@ -93,6 +95,23 @@ test("startEtcd() serves on free ports, and disposal deletes its temporary data"
   }
   assert.deepEqual(servers.map(({ data }) => existsSync(data)), [false, false]);
 });
+
+test("flaredb member add prints etcd's flags for a cluster of named members", () =>
+  withMembers(async ({ bootstrap, url }) => {
+    const [a] = await bootstrap(["a"]);
+    const terminal = new FakeTerminal();
+    const args = [
+      "member",
+      "add",
+      url("b"),
+      "--endpoints",
+      a.endpoints[0],
+      "--timeout-ms",
+      "60000",
+    ];
+    assert.equal(await runCommandLine(args, terminal), 0, terminal.errors);
+    assert.ok(terminal.output.includes(`--initial-cluster a=${url("a")},NAME=${url("b")}\n`));
+  }));
 
 test("a failed first start does not bind the data directory to its IDs", () =>
   withMembers(async ({ start, list }) => {

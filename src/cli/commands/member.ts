@@ -155,6 +155,9 @@ function requireVoter(replaced: Member): void {
 
 /** Returns the command that starts a new member, with uppercase placeholders for unknown values. */
 function startCommandOf(added: Member, members: readonly Member[]): string {
+  if (members.some(({ name, nodeId }) => name !== "" && name !== `node-${nodeId}`)) {
+    return namedStartCommandOf(added, members);
+  }
   const list = members.map((member) => {
     const [peer, client] = [member.peerUrls[0], member.clientUrls[0]];
     const clients = client === undefined ? "" : `/${withoutScheme(client)}`;
@@ -170,6 +173,16 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
     : "";
   return `  ${displayedCommand()} start --join --id ${id} --cluster-id NAME --data DIR \\\n` +
     `    --client-listen HOST:PORT --members ${list.join(",")}${peerTls}${clientTls}`;
+}
+
+/** Returns the start command for a cluster whose members are configured with etcd's flags. */
+function namedStartCommandOf(added: Member, members: readonly Member[]): string {
+  const list = members.flatMap(({ id, name, peerUrls }) =>
+    id !== added.id && name === "" ? [] : peerUrls.map((url) => `${name || "NAME"}=${url}`)
+  );
+  return `  ${displayedCommand()} start --name NAME --data-dir DIR --initial-cluster-state existing \\\n` +
+    `    --listen-client-urls URL --listen-peer-urls ${added.peerUrls} --initial-cluster ${list}\n` +
+    "Add the TLS flags of the other members, if any.";
 }
 
 /** Returns the call that starts a new member of an embedded cluster. */

@@ -53,6 +53,27 @@ test("nodes with valid certificates from the same CA exchange messages", () =>
     await delivers(b, a, 1);
   }));
 
+test("discovery is refused where certificates must carry node names", () =>
+  withTransports(async (start) => {
+    const authority = await createTestCa();
+    const certificates = trusting(authority, await issue(authority, ["localhost"]));
+    const names = [nodeCertificateName("test", 2), "localhost"];
+    const both = trusting(authority, await issue(authority, names));
+    const outsider = await start(1, {
+      tls: { certificates, trust: "etcd", skipAddressCheck: true },
+    });
+    for (const trust of ["etcd", "flaredb"] as const) {
+      const { transport } = await start(2, {
+        tls: { certificates: both, trust, skipAddressCheck: true },
+      });
+      transport.serveDiscovery(() => Promise.resolve(Uint8Array.of(7)));
+      const address = transport.address().replace("127.0.0.1", "localhost");
+      const response = outsider.transport.discover(address, 60_000);
+      if (trust === "etcd") assert.deepEqual([...await response], [7]);
+      else await assert.rejects(response, /certificate is not valid/);
+    }
+  }));
+
 test("with TLS, a silent connection times out while a peer's connection stays open", () =>
   withTransports(async (start) => {
     const authority = await createTestCa();
