@@ -125,6 +125,16 @@ test(
 );
 
 test(
+  "a task that throws a value without a string form is reported and retried",
+  withCluster(async (cluster) => {
+    await cluster.leader();
+    const runs = record(cluster, () => Promise.reject(Object.create(null)));
+    await cluster.until("the task is retried", () => runs.length === 2);
+    assert.match(errorsOf(cluster).join(), /leader task .* a thrown object/);
+  }),
+);
+
+test(
   "after an abort, cancellation errors are ignored and other errors are reported",
   withCluster(async (cluster) => {
     const node = cluster.node(await cluster.leader());
