@@ -106,6 +106,8 @@ export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
  * until all initial members are. If the node was removed or has lost its data, `Node.stopped`
  * reports a `BootstrapError`.
  *
+ * The node owns the state machine and closes it when it stops or fails to open.
+ *
  * Warnings about the runtime, file permissions, disk space and certificate expiry go to `logger`
  * or, without one, to `process.emitWarning`.
  *
@@ -150,11 +152,33 @@ type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "result
   readonly machine: RegionOptions["stateMachine"];
 };
 
+type TransportFactory = (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport;
+
 /** Implements `open` on the given transport. */
 export async function openWith(
-  createTransport: (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport,
+  createTransport: TransportFactory,
   options: AnyOpenOptions,
 ): Promise<Node> {
+  const { monitoring, nodeOptions } = await prepare(createTransport, options).catch(
+    async (error) => {
+      // Close the state machine as `Node.open` would, without masking the error.
+      await Promise.allSettled([Promise.resolve().then(() => options.machine.close?.())]);
+      throw error;
+    },
+  );
+  const { storage, transport } = nodeOptions;
+  const node = await Node.open(nodeOptions);
+  try {
+    await monitoring.start({ node, storage, transport });
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+  return node;
+}
+
+/** Validates the options, creates the transport and opens the storage. */
+async function prepare(createTransport: TransportFactory, options: AnyOpenOptions) {
   const { id, cluster, data, machine, commands, results, tls, insecure, listen, ...rest } = options;
   checkInteger("id", id, 1);
   const { commandBytesMax = COMMAND_BYTES_BOUND } = rest.limits ?? {};
@@ -183,7 +207,7 @@ export async function openWith(
   });
   const storage = await SqliteNodeStorage.open({ directory: data, identity, writer, logger });
   const join = !(id in options.members);
-  const node = await Node.open({
+  const nodeOptions = {
     ...rest,
     ...identity,
     localOnly,
@@ -194,14 +218,8 @@ export async function openWith(
       await monitoring.stop();
       await rest.onStop?.();
     },
-  });
-  try {
-    await monitoring.start({ node, storage, transport });
-  } catch (error) {
-    await node.stop();
-    throw error;
-  }
-  return node;
+  } satisfies NodeOptions;
+  return { monitoring, nodeOptions };
 }
 
 /** Returns the initial members, plus this node if `address` is set. */

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, open } from "../../mod.ts";
+import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 
 const LONG = { deadlineMs: 60_000 };
@@ -41,6 +42,32 @@ test("open() and addLearner() reject non-loopback members without TLS or insecur
     }
   } finally {
     await rm(directory, { recursive: true });
+  }
+});
+
+test("a failed open() closes the state machine, so that it can be created again", async () => {
+  const data = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+  const [port] = await reservePorts(1);
+  const start = (changes: { id?: number; cluster?: string }) =>
+    open({
+      id: 1,
+      cluster: "a",
+      data,
+      members: { 1: `127.0.0.1:${port}` },
+      machine: new SqliteMachine({
+        path: join(data, "app.db"),
+        schema: "CREATE TABLE t (a)",
+        apply() {},
+      }),
+      ...changes,
+    });
+  try {
+    await assert.rejects(start({ id: 2 }), /address is required/);
+    await (await start({})).stop();
+    await assert.rejects(start({ cluster: "other" }), /other/);
+    await (await start({})).stop();
+  } finally {
+    await rm(data, { recursive: true });
   }
 });
 
