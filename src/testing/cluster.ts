@@ -20,7 +20,7 @@ import {
   StoppedError,
   TimedOutError,
 } from "../node/mod.ts";
-import { checkInteger, ConfigError } from "../raft/mod.ts";
+import { checkInteger, ConfigError, type RaftError } from "../raft/mod.ts";
 import { MemoryNetwork } from "../transport/mod.ts";
 
 const TICK_MS_DEFAULT = 20;
@@ -130,15 +130,21 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   readonly #options: TestClusterOptions<Machine>;
   readonly #directory = mkdtempSync(join(tmpdir(), "flaredb-test-"));
   readonly #deadlineMs: number;
-  readonly #initialIds: readonly number[];
+  readonly #size: number;
   /** The latest incarnation of each member, running or not. */
   readonly #members = new Map<number, TestMember<Machine>>();
+  /** The errors that stopped members, by incarnation. */
+  readonly #failures = new WeakMap<TestMember<Machine>, RaftError>();
+  /** Nodes that are being opened. */
+  readonly #opening = new Set<Promise<unknown>>();
+  /** The groups of the current partition, which together hold all members. */
+  #groups: number[][] = [];
   #isClosed = false;
 
   private constructor(options: TestClusterOptions<Machine>, size: number) {
     this.#options = options;
     this.#deadlineMs = options.deadlineMs ?? DEADLINE_MS_DEFAULT;
-    this.#initialIds = Array.from({ length: size }, (_, at) => at + 1);
+    this.#size = size;
   }
 
   /**
@@ -156,7 +162,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     }
     const cluster = new TestCluster(options, size);
     try {
-      for (const id of cluster.#initialIds) await cluster.#start(id);
+      for (const id of idsUpTo(size)) await cluster.#start(id);
       await cluster.#waitForLeader(cluster.#deadlineMs, true);
     } catch (error) {
       await cluster.close();
@@ -178,7 +184,9 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   member(id: number): TestMember<Machine> {
     const member = this.#known(id);
     if (isRunning(member)) return member;
-    throw new ConfigError(`member ${id} has stopped: call restart(${id}) first`);
+    const failure = this.#failures.get(member);
+    const reason = failure === undefined ? "" : ` (${failure.message})`;
+    throw new ConfigError(`member ${id} has stopped${reason}: call restart(${id}) first`);
   }
 
   /**
@@ -186,7 +194,8 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
    * returns a leader that is in the minority of a partition.
    *
    * @param deadlineMs Maximum wait in milliseconds. Defaults to the cluster's `deadlineMs`.
-   * @throws TimedOutError if there is no such leader in time.
+   * @throws TimedOutError if there is no such leader in time. It names the members that failed.
+   * @throws StoppedError if the cluster is closed.
    */
   leader(deadlineMs: number = this.#deadlineMs): Promise<TestMember<Machine>> {
     return this.#waitForLeader(deadlineMs, false);
@@ -206,14 +215,23 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     return await this.#start(id);
   }
 
-  /** Starts a new member, and waits until it is a voter. Needs a quorum. */
+  /**
+   * Starts a new member, and waits until it is a voter. Needs a quorum. In a partition, it joins the
+   * leader's group.
+   *
+   * @throws The error that stops the new member, or those of `leader`.
+   */
   async add(): Promise<TestMember<Machine>> {
-    await this.leader();
+    const leader = await this.leader();
     const id = this.#members.size + 1;
+    this.#groups.find((group) => group.includes(leader.id))?.push(id);
+    this.network.partition(...this.#groups);
     const member = await this.#start(id);
     const learner = { peerId: id, address: addressOf(id), becomesVoter: true };
     const end = performance.now() + this.#deadlineMs;
-    while (!member.node.status().voters.includes(id)) {
+    for (;;) {
+      await throwIfStopped(member);
+      if (member.node.status().voters.includes(id)) return member;
       if (performance.now() > end) throw new TimedOutError("membership change", true);
       const { node } = await this.leader();
       try {
@@ -224,7 +242,6 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       }
       await sleep(POLL_MS);
     }
-    return member;
   }
 
   /**
@@ -240,17 +257,20 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       if (!rest.delete(id)) throw new ConfigError(`member ${id} is listed twice: list it once`);
     }
     this.network.heal();
-    this.network.partition(...groups, [...rest]);
+    this.#groups = [...groups, rest].map((group) => [...group]);
+    this.network.partition(...this.#groups);
   }
 
   /** Ends all partitions. */
   heal(): void {
     this.network.heal();
+    this.#groups = [];
   }
 
-  /** Stops all members and deletes their data. Idempotent. */
+  /** Stops all members and deletes their data. Pending calls reject. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    await Promise.allSettled(this.#opening);
     await Promise.all([...this.#members.keys()].map((id) => this.stop(id)));
     rmSync(this.#directory, { recursive: true, force: true });
   }
@@ -267,8 +287,23 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   async #start(id: number): Promise<TestMember<Machine>> {
+    this.#checkOpen();
+    const opening = this.#open(id);
+    this.#opening.add(opening);
+    const member = await opening.finally(() => this.#opening.delete(opening));
+    this.#checkOpen();
+    await this.#options.onStart?.(member);
+    return member;
+  }
+
+  #checkOpen(): void {
     if (this.#isClosed) throw new StoppedError(false);
-    const { machine: create, onStart, seed, ...options } = this.#options;
+  }
+
+  async #open(id: number): Promise<TestMember<Machine>> {
+    const { machine: create, seed, ...options } = this.#options;
+    // A joining member needs a running seed, and the initial members may all be gone.
+    const seedIds = idsUpTo(Math.max(this.#size, id - 1));
     const data = join(this.#directory, String(id));
     mkdirSync(data, { recursive: true, mode: 0o700 });
     const machine = create({ id, data });
@@ -281,7 +316,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       tickMs: options.tickMs ?? TICK_MS_DEFAULT,
       // Equal seeds would give equal election timeouts, and so repeated split votes.
       seed: seed === undefined ? undefined : seed + id,
-      members: Object.fromEntries(this.#initialIds.map((id) => [id, addressOf(id)])),
+      members: Object.fromEntries(seedIds.map((id) => [id, addressOf(id)])),
       address: addressOf(id),
       listen: undefined,
       tls: undefined,
@@ -289,7 +324,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     }) as unknown as TestMember<Machine>["node"];
     const member = { id, data, node, machine };
     this.#members.set(id, member);
-    await onStart?.(member);
+    void node.stopped.then((error) => error && this.#failures.set(member, error));
     return member;
   }
 
@@ -298,15 +333,32 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const end = performance.now() + deadlineMs;
     const { tickMs = TICK_MS_DEFAULT, electionTick = 10 } = this.#options;
     do {
+      this.#checkOpen();
       for (const member of this.#members.values()) {
-        if (needsAll && !isRunning(member)) throw await member.node.stopped;
+        if (needsAll) await throwIfStopped(member);
         if (await isConfirmedLeader(member, tickMs * electionTick)) return member;
       }
       await sleep(POLL_MS);
     } while (performance.now() < end);
     const reason = this.members.map(({ node }) => node.status().waitsFor).find(Boolean);
-    throw new TimedOutError(reason ? `bootstrap (${reason})` : "leader election", false);
+    const failures = [...this.#members.values()].map((member) => {
+      const failure = this.#failures.get(member);
+      return failure === undefined ? "" : ` (member ${member.id} failed: ${failure.message})`;
+    });
+    const operation = reason ? `bootstrap (${reason})` : "leader election";
+    throw new TimedOutError(operation + failures.join(""), false);
   }
+}
+
+function idsUpTo(last: number): number[] {
+  return Array.from({ length: last }, (_, at) => at + 1);
+}
+
+/** Throws the error that stopped a member, or `StoppedError` after a clean stop. */
+async function throwIfStopped(
+  member: { readonly node: Pick<Node, "status" | "stopped"> },
+): Promise<void> {
+  if (!isRunning(member)) throw await member.node.stopped ?? new StoppedError(false);
 }
 
 /** Returns a placeholder address. The in-memory network routes by ID. */

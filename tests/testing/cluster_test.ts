@@ -113,3 +113,55 @@ test("open reports why the cluster does not start, and cleans up", async () => {
   await assert.rejects(failing, { name: "StateMachineError", message: /full/ });
   await assert.rejects(TestCluster.open({ machine: new MemoryNames() as never }), /a function/);
 });
+
+fullTest("a member added during a partition cannot reach the isolated member", async () => {
+  await withResource(await TestCluster.open(MEMORY), async (cluster) => {
+    cluster.partition([1], [2, 3]);
+    const { node } = await cluster.add();
+    await assert.rejects(node.request(1, Uint8Array.of(1), DEADLINE_MS), /partitioned/);
+  });
+});
+
+fullTest("a member can be added after all initial members are gone", async () => {
+  await withResource(await TestCluster.open({ ...MEMORY, size: 1 }), async (cluster) => {
+    const second = await cluster.add();
+    await second.node.remove(1);
+    await cluster.stop(1);
+    assert.deepEqual((await cluster.add()).node.status().voters, [2, 3]);
+  });
+});
+
+test("close stops a member that is still starting, and rejects pending calls", async () => {
+  let closing: Promise<void> | undefined;
+  let starts = 0;
+  let stops = 0;
+  const cluster: TestCluster<MemoryNames> = await TestCluster.open({
+    ...MEMORY,
+    size: 1,
+    onStop: () => void stops++,
+    machine() {
+      if (++starts === 2) queueMicrotask(() => closing = cluster.close());
+      return new MemoryNames();
+    },
+  });
+  await cluster.stop(1);
+  await Promise.all([
+    assert.rejects(cluster.leader(), { code: "STOPPED" }),
+    assert.rejects(cluster.restart(1), { code: "STOPPED" }),
+  ]);
+  await closing;
+  assert.equal(stops, 2);
+});
+
+test("member and leader report the error that stopped a member", async () => {
+  const options = { ...OPTIONS, size: 1 };
+  const opened = await TestCluster.open({ ...options, machine: (at) => new FileNames(at) });
+  await withResource(opened, async (cluster) => {
+    const { node, machine } = cluster.member(1);
+    machine.apply = () => assert.fail("disk full");
+    await assert.rejects(node.propose("a"));
+    await node.stopped;
+    assert.throws(() => cluster.member(1), /disk full/);
+    await assert.rejects(cluster.leader(1), /member 1 failed: .*disk full/);
+  });
+});
