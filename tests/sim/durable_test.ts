@@ -73,6 +73,20 @@ fullTest("an incomplete restore is detected", async () => {
   assert.match(found ?? "", /^equal-state.*restored/);
 });
 
+fullTest("a lastTimeMs that is not persisted is detected", async () => {
+  const found = await firstViolation((replica) => {
+    let timeMs = 0;
+    const machine = new FileNames(replica);
+    const apply = machine.apply.bind(machine);
+    machine.apply = (batch) => {
+      timeMs = batch.commands.at(-1)?.timeMs ?? timeMs;
+      return apply(batch);
+    };
+    return Object.assign(machine, { lastTimeMs: () => timeMs });
+  });
+  assert.match(found ?? "", /^equal-state/);
+});
+
 test("an in-memory state machine is rejected", () => {
   assert.throws(() => names(() => new MemoryNames() as never), /use simulated\(\)/);
 });

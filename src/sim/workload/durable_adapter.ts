@@ -17,7 +17,7 @@ import { ConfigError } from "../../raft/mod.ts";
 import { violated } from "../errors.ts";
 import type { SimulationOptions } from "../simulation.ts";
 import type { RandomStream } from "../world/random.ts";
-import { hashBytes, hashText } from "../world/trace.ts";
+import { hashBytes, hashText, mix } from "../world/trace.ts";
 import type { SimContext, SimStateMachine } from "./machine.ts";
 import { commandWorkload, plainResult } from "./machine_adapter.ts";
 
@@ -33,7 +33,8 @@ const DIGEST_BYTES = 4;
 export interface SimulatedDurableOptions<Command = Uint8Array> {
   /**
    * Opens the state machine whose files are in the directory `data`, which is empty at first.
-   * Replicas are compared by `digest()` or, without it, by their snapshot bytes.
+   * Replicas are compared by `digest()` or, without it, by their snapshot bytes, and by
+   * `lastTimeMs()`.
    */
   readonly machine: (replica: { readonly data: string }) => DurableStateMachine<unknown, Command>;
   /** Generates a client's next command. Must use no randomness but `random`. */
@@ -206,7 +207,9 @@ class DurableAdapter implements SimStateMachine {
     for await (const chunk of machine.snapshot()) chunks.push(chunk);
     const bytes = new Uint8Array(Buffer.concat(chunks));
     const digest = machine.digest ? hashText(machine.digest()) : hashBytes(bytes);
-    new DataView(bytes.buffer).setInt32(0, digest);
+    // Virtual time never goes back, so a lost `lastTimeMs` would otherwise have no visible effect.
+    const timeMs = machine.lastTimeMs?.() ?? 0;
+    new DataView(bytes.buffer).setInt32(0, mix(digest, hashText(String(timeMs))));
     return bytes;
   }
 }
