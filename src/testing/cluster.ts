@@ -97,7 +97,7 @@ export interface TestClusterOptions<Machine> extends
    * Sets up a member's services, such as leader tasks, at every start. Must not wait for a quorum,
    * because members start one at a time.
    */
-  readonly onStart?: ((member: TestMember<NoInfer<Machine>>) => unknown) | undefined;
+  readonly onStart?: ((member: TestMember<Machine>) => unknown) | undefined;
 }
 
 /**

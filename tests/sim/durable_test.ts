@@ -90,3 +90,16 @@ fullTest("a lastTimeMs that is not persisted is detected", async () => {
 test("an in-memory state machine is rejected", () => {
   assert.throws(() => names(() => new MemoryNames() as never), /use simulated\(\)/);
 });
+
+test("a named generator type-checks, and must return bytes if there is no codec", async () => {
+  const next = (): string => "a";
+  const typed = simulatedDurable({ machine: (replica) => new FileNames(replica), next });
+  assert.equal(typed.durable, true);
+  const raw = simulatedDurable({
+    machine: (replica): DurableStateMachine =>
+      Object.assign(new FileNames(replica), { commandCodec: undefined }),
+    next,
+  });
+  const { violation } = await simulate({ seed: 0, ...raw });
+  assert.match(violation?.message ?? "", /next must return bytes/);
+});

@@ -4,7 +4,12 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { json, TimedOutError } from "../../mod.ts";
-import { TestCluster, type TestClusterOptions, type TestMachine } from "../../src/testing/mod.ts";
+import {
+  TestCluster,
+  type TestClusterOptions,
+  type TestMachine,
+  type TestMember,
+} from "../../src/testing/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { DEADLINE_MS, until } from "../harness/wait.ts";
 import { withResource } from "../node/support/cluster.ts";
@@ -81,6 +86,15 @@ test("production options are accepted, onStart runs at every start, and close cl
   });
   assert.equal(existsSync(data), false);
   await assert.rejects(cluster.restart(1), { code: "STOPPED" });
+});
+
+test("the machine's type is inferred when onStart is a named function", async () => {
+  const ids: number[] = [];
+  const onStart = ({ id }: TestMember<FileNames>) => ids.push(id);
+  const opened = await TestCluster.open({ size: 1, machine: (at) => new FileNames(at), onStart });
+  await withResource(opened, async (cluster) => {
+    assert.deepEqual([ids, (await cluster.leader()).machine.names], [[1], []]);
+  });
 });
 
 test("leader times out without a quorum, and invalid members are rejected", async () => {

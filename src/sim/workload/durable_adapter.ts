@@ -68,7 +68,7 @@ type OpenMachine = (replica: { readonly data: string }) => DurableStateMachine;
  * if (violation !== undefined) throw violation;
  * ```
  */
-export function simulatedDurable<Command = Uint8Array>(
+export function simulatedDurable<Command>(
   { machine, next }: SimulatedDurableOptions<Command>,
 ): Required<Pick<SimulationOptions, "stateMachine" | "workload" | "durable">> {
   // Clients need the command codec, which only an instance can supply.

@@ -82,7 +82,13 @@ export function commandWorkload<Command>(
       kind: random.hits(READS_PER_MILLE) ? "read" : "write",
       input: next(random),
     }),
-    encode: (command) => commands?.encode(command) ?? (command as Uint8Array).slice(),
+    encode(command) {
+      if (commands !== undefined) return commands.encode(command);
+      if (command instanceof Uint8Array) return command.slice();
+      throw new ConfigError(
+        `next must return bytes without a codec: it returned a ${typeof command}`,
+      );
+    },
     read: () => undefined,
     output: (result) => result,
   };
