@@ -24,7 +24,6 @@ const FIELD_RULES: Readonly<
   "flaredb.raft.v1.SessionCommand.session": { always: true },
   "eraftpb.Message.msg_type": { name: "type" },
   "eraftpb.Message.priority": { overflow: "reject" },
-  "flaredb.kv.SnapshotHeader.purged_links": { overflow: "reject" },
   "authpb.Permission.permType": { name: "type" },
   "etcdserverpb.AlarmMember.alarm": { name: "type" },
   "etcdserverpb.AlarmRequest.alarm": { name: "type" },

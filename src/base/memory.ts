@@ -4,6 +4,7 @@
  * @module
  */
 
+import { totalmem } from "node:os";
 import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 
@@ -32,6 +33,16 @@ function availableMemory(): number {
   } catch {
     // Deno may lack the permission to read the cgroup limit.
     return heap;
+  }
+}
+
+/** Returns the smaller of the machine's memory and the cgroup limit, or `Infinity` if unknown. */
+export function processMemory(): number {
+  try {
+    return Math.min(process.constrainedMemory() || Infinity, totalmem() || Infinity);
+  } catch {
+    // Deno may lack the permission to read them.
+    return Infinity;
   }
 }
 

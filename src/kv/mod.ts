@@ -17,7 +17,7 @@ export type { WatchLimits } from "./watch/dispatcher.ts";
 export type { LargeRevision, Watch, WatchRequest, WatchSink } from "./watch/watcher.ts";
 export type { KvEvent } from "./mvcc/event_reader.ts";
 export { isPlainRange } from "./mvcc/range.ts";
-export type { RangeChunks } from "./store/range_chunks.ts";
+export type { EncodedPairs, RangeChunks, RangeSize } from "./store/range_chunks.ts";
 export { type Privilege, StoreView } from "./store/view.ts";
 export type { IncrementalRead } from "./mvcc/range_cursor.ts";
 export { type StoreReport, verifyStore } from "./verify/verify.ts";

@@ -238,7 +238,7 @@ function requireAddresses(node: Node): void {
  */
 function checkpointLimits(nodeId: number) {
   const commits = 3 + nodeId % 3;
-  return { checkpointRows: commits * 4096, checkpointBytes: commits * 4 * 1024 * 1024 };
+  return { checkpointRows: commits * 4096, checkpointBytes: commits * 1024 * 1024 };
 }
 
 /**

@@ -98,6 +98,7 @@ export type ReadableStore = Pick<
   | "revision"
   | "size"
   | "valueBytes"
+  | "isIndexFull"
   | "logBytes"
   | "lastApplied"
   | "compactedRevision"

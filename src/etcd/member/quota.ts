@@ -1,7 +1,8 @@
 /**
  * The storage quota, as in etcd. A write that would exceed it is rejected before it is proposed,
  * and the member raises the NOSPACE alarm. Until the alarm is cleared, all members reject writes,
- * except for deletions and other operations that free space.
+ * except for deletions and other operations that free space. The same applies when the store's key
+ * index runs out of memory, even if the quota is disabled.
  *
  * @module
  */
@@ -51,10 +52,19 @@ export class Quota {
    * @throws CallRejection (as a rejection) if the write does not fit. This raises the NOSPACE alarm.
    */
   charge<Result>(bytes: number, propose: () => Promise<Result>): Promise<Result> {
-    if (bytes === 0 || this.bytesMax === Infinity) return propose();
+    if (bytes === 0) return propose();
+    if (this.#options.store.isIndexFull) {
+      return this.#reject(
+        "rejecting writes because the key index uses a quarter of the available memory: add " +
+          "memory or delete keys, compact old revisions, and clear the alarm",
+      );
+    }
+    if (this.bytesMax === Infinity) return propose();
     if (!this.#fits(bytes)) {
-      this.#raiseAlarm();
-      return Promise.reject(new CallRejection(EtcdStatus.noSpace));
+      return this.#reject(
+        `rejecting writes that would exceed the quota of ${this.bytesMax} bytes: compact old ` +
+          "revisions, defragment, and clear the alarm",
+      );
     }
     const proposal = propose();
     this.#pendingBytes += bytes;
@@ -94,8 +104,13 @@ export class Quota {
     this.#isWarned = isNear;
   }
 
+  #reject(warning: string): Promise<never> {
+    this.#raiseAlarm(warning);
+    return Promise.reject(new CallRejection(EtcdStatus.noSpace));
+  }
+
   /** Proposes the NOSPACE alarm. Best effort: the write is rejected even if the proposal fails. */
-  #raiseAlarm(): void {
+  #raiseAlarm(warning: string): void {
     const { clusterId, logger, node, requestTimeoutMs, store } = this.#options;
     const memberId = memberIdOf(clusterId, node.status().nodeId);
     const alarm = { memberId, type: AlarmType.noSpace };
@@ -104,10 +119,7 @@ export class Quota {
     );
     if (isRaised || this.#isRaising) return;
     this.#isRaising = true;
-    logger.warn(
-      `rejecting writes that would exceed the quota of ${this.bytesMax} bytes: compact old ` +
-        "revisions, defragment, and clear the alarm",
-    );
+    logger.warn(warning);
     const command = withCaller(
       encodeCommand("alarm", { action: AlarmAction.activate, ...alarm }),
       MEMBER,

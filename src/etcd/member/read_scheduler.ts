@@ -15,6 +15,12 @@ const TICK_MS = 3;
 /** Maximum pause between two ticks of the read scheduler. */
 const PAUSE_MS_MAX = 50;
 
+/**
+ * Time after which the scheduler pauses for a millisecond although no call is waiting. Deno rarely
+ * polls sockets while immediates are pending, so new calls and peer messages would go unnoticed.
+ */
+const UNPAUSED_MS_MAX = 10;
+
 /** Maximum number of multi-chunk reads started immediately per tick. Further reads are queued. */
 const BEGUN_PER_TICK_MAX = 2;
 
@@ -52,6 +58,14 @@ export class ReadScheduler {
   #next = 0;
   #begunInTick = 0;
   #isTickDue = false;
+  /** Time spent in ticks since the last pause. */
+  #unpausedMs = 0;
+  readonly #isContended: () => boolean;
+
+  /** @param isContended whether other calls are in progress and need the event loop. */
+  constructor(isContended: () => boolean) {
+    this.#isContended = isContended;
+  }
 
   /**
    * Runs a read and passes its result or error to `settle`.
@@ -147,8 +161,16 @@ export class ReadScheduler {
       if (this.#long.length < LONG_READS_MAX) this.#admitOne();
       this.#advanceNext();
     } while (performance.now() < end && this.#isBusy);
-    // Pause for as long as this tick ran, so that long reads use at most half of the time.
-    if (this.#isBusy) this.#requestTick(Math.min(performance.now() - start, PAUSE_MS_MAX));
+    if (this.#isBusy) this.#requestTick(this.#pauseAfter(performance.now() - start));
+  }
+
+  /** Returns the pause after a tick. While other calls wait, long reads use half of the time. */
+  #pauseAfter(tickMs: number): number {
+    this.#unpausedMs += tickMs;
+    const isContended = this.#isContended();
+    if (!isContended && this.#unpausedMs < UNPAUSED_MS_MAX) return 0;
+    this.#unpausedMs = 0;
+    return isContended ? Math.min(tickMs, PAUSE_MS_MAX) : 1;
   }
 
   get #isBusy(): boolean {

@@ -30,7 +30,7 @@ import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
 import { MemberHandlers } from "../member/handlers.ts";
-import { type LargeResponse, measureDeletion, measureRange } from "./large_range.ts";
+import { type LargeResponse, measureDeletion, readOrderedRange } from "./large_range.ts";
 import type { StatusResponse } from "../api/messages.ts";
 import { Quota } from "../member/quota.ts";
 import { ReadScheduler } from "../member/read_scheduler.ts";
@@ -48,7 +48,9 @@ type Write = Extract<TxnOperation, { kind: "put" | "delete-range" | "txn" }>;
 export class EtcdHandlers extends MemberHandlers {
   readonly #options: CheckedServerOptions;
   /** Scheduler that interleaves long reads. */
-  readonly reads: ReadScheduler = new ReadScheduler();
+  readonly reads: ReadScheduler = new ReadScheduler(() => this.#awaitingNode > 0);
+  /** Number of calls that wait for a read barrier or a proposal. */
+  #awaitingNode = 0;
   readonly #costlyWrites = pLimit(COSTLY_WRITES_MAX);
   /** Storage quota that is checked before writes. */
   readonly quota: Quota;
@@ -72,31 +74,32 @@ export class EtcdHandlers extends MemberHandlers {
     const isSingle = request.rangeEnd.length === 0;
     const read = (): void => {
       const view = store.as(this.authenticator.of(call));
-      const onResult: Respond<Encoded> = isSingle ? respond : (error, encoded) => {
-        const isTooLong = error === EtcdStatus.responseTooLarge;
-        if (!isTooLong || !isPlainRange(request)) return respond(error, encoded);
-        this.#readLarge(measureRange(request, view, () => this.header()), call, respond);
-      };
-      this.#read(() => view.readRange(request, responseBytesMax), isSingle, call, onResult);
+      if (isSingle || request.countOnly || !isPlainRange(request)) {
+        return this.#read(() => view.readRange(request, responseBytesMax), isSingle, call, respond);
+      }
+      const reading = () => readOrderedRange(request, view, () => this.header(), responseBytesMax);
+      this.#readLarge(reading, call, respond);
     };
     if (this.isLocal(request)) read();
     else this.#afterBarrier(call, respond, read);
   }
 
-  /** Sends a range that is too large for memory in chunks, if the transport supports that. */
+  /** Responds with a range. One that is too large for memory needs a transport that sends chunks. */
   #readLarge(
-    reading: IncrementalRead<LargeResponse>,
+    reading: () => IncrementalRead<Encoded | LargeResponse>,
     call: Call,
     respond: Respond<Encoded>,
   ): void {
-    if (call.sendChunks === undefined) return respond(EtcdStatus.responseTooLarge);
     this.reads.read(reading, call, call.deadline, false, (error, response) => {
-      if (error !== null) return respond(this.statusOf(error));
+      if (response === undefined) return respond(this.statusOf(error));
+      if (!("parts" in response)) return respond(null, response);
       // A gRPC message has a 32-bit length prefix.
-      if (response!.bytes >= 2 ** 32) return respond(EtcdStatus.responseTooLarge);
+      if (call.sendChunks === undefined || response.bytes >= 2 ** 32) {
+        return respond(EtcdStatus.responseTooLarge);
+      }
       // The call counts as over once its response has started.
       const sending = { isOver: false, whenCapacity: call.whenCapacity.bind(call) };
-      call.sendChunks!(response!.bytes, this.reads.paced(response!.parts, sending));
+      call.sendChunks(response.bytes, this.reads.paced(response.parts, sending));
       respond(null, []);
     });
   }
@@ -219,9 +222,16 @@ export class EtcdHandlers extends MemberHandlers {
     action: () => void,
   ): void {
     this.#options.node.read({ deadlineMs: this.remaining(call) }).then(
-      () => this.#guard(respond, action),
-      (error) => respond(this.statusOf(error)),
+      () => {
+        this.#awaitingNode--;
+        this.#guard(respond, action);
+      },
+      (error) => {
+        this.#awaitingNode--;
+        respond(this.statusOf(error));
+      },
     );
+    this.#awaitingNode++;
   }
 
   /** Admits a write in order: size, authorization, quota, proposal. */
@@ -273,12 +283,17 @@ export class EtcdHandlers extends MemberHandlers {
         () => node.propose(called, { deadlineMs, session }),
       );
     (isCostly(write) ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
-      ({ term, result }) => this.#readOutcome(result, term, store.as(caller), call, respond),
+      ({ term, result }) => {
+        this.#awaitingNode--;
+        this.#readOutcome(result, term, store.as(caller), call, respond);
+      },
       (error) => {
+        this.#awaitingNode--;
         if (!(error instanceof CallRejection)) this.proposalsFailed++;
         respond(this.statusOf(error));
       },
     );
+    this.#awaitingNode++;
   }
 
   /** Responds to an applied write. Deleted pairs that do not fit in memory are streamed. */
@@ -297,7 +312,8 @@ export class EtcdHandlers extends MemberHandlers {
     this.#read(reading, false, call, (error, encoded) => {
       if (error === null || previous === undefined) return respond(error, encoded);
       const range = { ...previous.request, revision: previous.base };
-      const large = measureDeletion(range, view, { header: this.header(term, revision), deleted });
+      const header = this.header(term, revision);
+      const large = () => measureDeletion(range, view, { header, deleted });
       // If streaming fails too, keep the first status, which accounts for the applied write.
       this.#readLarge(large, call, (failure, rest) => respond(failure && error, rest));
     }, term);

@@ -143,11 +143,7 @@ class OrderedChunks {
     if (2 * bytes <= TARGET_BYTES) this.#size = 2 * kvs.length;
     else if (bytes > SHRINK_BYTES) this.#size = Math.max(1, Math.floor(kvs.length / 2));
     if (!parts.isDone && this.#count < this.#limit) return encode({ kvs });
-    let count = this.#count;
-    while (!parts.isDone) {
-      count += parts.skipChunk();
-      yield;
-    }
+    const count = this.#count + (yield* parts.count());
     this.isDone = true;
     return encode({ header: this.#header, kvs, count, more: count > this.#limit });
   }

@@ -37,9 +37,9 @@ export function storedBytes(write: TxnOperation, store: Pick<ReadableStore, "val
   return Math.min(kept, KEPT_BYTES_MAX) + sumOverPuts(write, suppliedBytes);
 }
 
-/** Returns the size of a put's rows. The key is stored in both the history and the key index. */
+/** Returns the size of a put's row. */
 function suppliedBytes({ key, value }: PutRequest): number {
-  return ROW_OVERHEAD_BYTES + 2 * key.length + value.length;
+  return ROW_OVERHEAD_BYTES + key.length + value.length;
 }
 
 function sumOverPuts(write: TxnOperation, bytesOf: (put: PutRequest) => number): number {

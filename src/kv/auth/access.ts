@@ -9,7 +9,7 @@ import type { AuthChange, AuthFailureReason, Login, Role } from "../model/auth_m
 import { changeAuth, ROOT } from "./changes.ts";
 import { type Caller, CERTIFICATE_REVISION } from "../model/caller.ts";
 import type { AuthTable } from "./table.ts";
-import type { AttachedKeys } from "../mvcc/lease_keys.ts";
+import type { AttachedKeys } from "../index/attached_keys.ts";
 import { KvAccessError } from "../model/errors.ts";
 import { type KeyAccess, KeyPermissions } from "./key_permissions.ts";
 import {
@@ -125,7 +125,7 @@ export class Access {
     caller: Caller,
     use: KeyAccess,
     id: bigint,
-    keysOf: AttachedKeys["ofLease"] = this.#versions.attached.ofLease.bind(this.#versions.attached),
+    keysOf: AttachedKeys["ofLease"] = this.#versions.index.leases.latest.ofLease,
   ): void {
     this.requireUser(caller);
     if (this.hasFullAccess(caller)) return;

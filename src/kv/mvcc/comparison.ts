@@ -15,7 +15,7 @@ import {
   NO_BYTES,
   NO_LEASE,
 } from "../model/types.ts";
-import { pairOf, type Version } from "./version_rows.ts";
+import { pairOf, type Version } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** Compared value bytes that count as one extra key against the comparison limit. */
@@ -41,9 +41,9 @@ export class ComparisonLimit {
   }
 }
 
-/** Whether a comparison loads the stored value, either to compare it or to verify the lease ID. */
+/** Whether a comparison loads the stored value. */
 export function needsValue({ target }: Compare): boolean {
-  return target === CompareTarget.value || target === CompareTarget.lease;
+  return target === CompareTarget.value;
 }
 
 /**
@@ -59,10 +59,11 @@ export function* evaluateCompare(
 ): IncrementalRead<boolean> {
   const range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
+    versions.meter.add(1, compare.key.length);
     const version = versions.find(compare.key, last, needsValue(compare));
     return version === undefined ? absentHolds(compare) : pairHolds(compare, pairOf(version));
   }
-  const cursor = new RangeCursor(versions, range, last, compare.target === CompareTarget.value);
+  const cursor = new RangeCursor(versions, range, last, needsValue(compare));
   let isEmpty = true;
   while (!cursor.isDone) {
     for (const version of cursor.read()) {

@@ -4,11 +4,9 @@
  * @module
  */
 
-import type { Database, Query } from "../sqlite/database.ts";
-import { KvCorruptError } from "../model/errors.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { KeyValue } from "../model/types.ts";
-import type { HistoryRow } from "./version_rows.ts";
+import type { HistoryRow } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** A change to one key. All watchers share the event object and its cached encodings. */
@@ -42,7 +40,7 @@ export function eventBytes({ pair, previous }: KvEvent, withPrevious: boolean): 
   return withPrevious && previous ? bytes + previous.key.length + previous.value.length : bytes;
 }
 
-/** Total key size above which a page of history is shortened. */
+/** Total key size at which a page of history ends. */
 const PAGE_KEY_BYTES = 4 * 1024 * 1024;
 
 /** Position and key of a `history` row, without the value. */
@@ -54,33 +52,18 @@ export interface HistoryRef {
 
 /** Reads watch events from the `history` table. Scans omit a partly applied batch. */
 export class EventReader {
-  readonly #path: string;
   readonly #versions: VersionTable;
   readonly #meta: Meta;
-  readonly #rowsFrom: Query<readonly ["integer", "integer", "bytes"]>;
-  readonly #keyBytesFrom: Query<readonly ["integer"]>;
 
-  constructor(database: Database, versions: VersionTable, meta: Meta) {
-    this.#path = database.path;
+  constructor(versions: VersionTable, meta: Meta) {
     this.#versions = versions;
     this.#meta = meta;
-    this.#keyBytesFrom = database.query(
-      `SELECT coalesce(sum(bytes), 0) FROM
-       (SELECT length(key) AS bytes FROM history WHERE sequence >= ? ORDER BY sequence LIMIT ?)`,
-      ["integer"],
-    );
-    this.#rowsFrom = database.query(
-      `SELECT sequence, revision, key FROM history WHERE sequence BETWEEN ? AND ?
-       ORDER BY sequence LIMIT ?`,
-      ["integer", "integer", "bytes"],
-    );
   }
 
   /** Converts a `history` row to an event. */
   eventOf(row: HistoryRow): KvEvent {
-    const { key, revision, createRevision, version, value, lease } = row;
     return {
-      pair: { key, createRevision, modRevision: revision, version, value, lease },
+      pair: row.pair,
       previousSequence: row.previous,
       previous: undefined,
       isPreviousLoaded: false,
@@ -95,9 +78,7 @@ export class EventReader {
    * @throws KvCorruptError if the row is missing or corrupt.
    */
   eventAt(sequence: number): KvEvent {
-    const row = this.#versions.row(sequence);
-    if (row !== undefined) return this.eventOf(row);
-    throw new KvCorruptError(this.#path, `row ${sequence} of history is missing`);
+    return this.eventOf(this.#versions.row(sequence));
   }
 
   /** Loads `event.previous` if it has not been loaded yet. */
@@ -106,10 +87,11 @@ export class EventReader {
     event.isPreviousLoaded = true;
     const { modRevision } = event.pair;
     if (modRevision <= this.#meta.compactedRevision) return;
+    const { index } = this.#versions;
     // A transaction may write a key more than once.
-    let before = this.#versions.row(event.previousSequence);
-    while (before?.revision === modRevision) before = this.#versions.row(before.previous);
-    if (before !== undefined && before.version > 0) event.previous = this.eventOf(before).pair;
+    const last = index.rowAt(modRevision - 1);
+    const before = index.versions.asOf(index.row(event.previousSequence), last);
+    if (index.versions.isLive(before)) event.previous = this.#versions.pair(before);
   }
 
   /** Returns the position in `history` from which to read the events at or after `revision`. */
@@ -122,11 +104,17 @@ export class EventReader {
    * single revision fills it, in which case `isWhole` is false.
    */
   writtenFrom(sequence: number, count: number): { page: HistoryRef[]; isWhole: boolean } {
-    while (count > 1 && this.#keyBytesFrom.first(sequence, count)![0] > PAGE_KEY_BYTES) count >>= 1;
-    const page = this.#rowsFrom.all(sequence, this.#meta.sequence, count)
-      .map(([sequence, revision, key]) => ({ sequence, revision, key }));
-    if (page.length < count) return { page, isWhole: true };
-    const last = page[count - 1].revision;
+    const { keys, versions } = this.#versions.index;
+    const page: HistoryRef[] = [];
+    let bytes = 0;
+    for (const id of this.#versions.index.rowsFrom(sequence, count)) {
+      if (versions.sequence(id) > this.#meta.sequence || bytes > PAGE_KEY_BYTES) break;
+      const key = keys.copy(versions.key(id));
+      page.push({ sequence: versions.sequence(id), revision: versions.revision(id), key });
+      bytes += key.length;
+    }
+    if (page.length < count && bytes <= PAGE_KEY_BYTES) return { page, isWhole: true };
+    const last = page[page.length - 1].revision;
     const end = page.findIndex(({ revision }) => revision === last);
     return end > 0 ? { page: page.slice(0, end), isWhole: true } : { page, isWhole: false };
   }
@@ -137,13 +125,12 @@ export class EventReader {
    */
   writtenTo(key: Uint8Array, revision: number, countMax: number): HistoryRef[] | undefined {
     const written: HistoryRef[] = [];
-    let sequence = this.#versions.head(key)?.sequence ?? 0;
-    for (;;) {
-      const link = this.#versions.version(sequence);
-      if (link === undefined || link.revision < revision) return written.reverse();
+    const { versions } = this.#versions.index;
+    let id = versions.asOf(this.#versions.index.head(key), this.#meta.sequence);
+    for (; id !== 0 && versions.revision(id) >= revision; id = versions.previous(id)) {
       if (written.length === countMax) return undefined;
-      if (sequence <= this.#meta.sequence) written.push({ sequence, revision: link.revision, key });
-      sequence = link.previous;
+      written.push({ sequence: versions.sequence(id), revision: versions.revision(id), key });
     }
+    return written.reverse();
   }
 }

@@ -5,57 +5,43 @@
  *
  * After compaction at revision C, reads need each key's latest version at or before C, and watches
  * starting at C need every write at C. So a row before C is deleted if it is a tombstone or is
- * superseded at or before C. Only rows written since the previous compaction are scanned, so the
- * work is proportional to the changes rather than to the database size.
+ * superseded at or before C. The index decides that without reading a row.
+ *
+ * Rows are deleted in write order. Each page is then rewritten once, and a tombstone outlives the
+ * versions that it hides, wherever a crash interrupts the pass.
  *
  * @module
  */
 
+import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
-import type { Database, Query, Statement } from "../sqlite/database.ts";
-import { KvCorruptError } from "../model/errors.ts";
-import { HISTORY_SUM_SQL, keyChecksum } from "../sqlite/row_checksum.ts";
+import type { VersionId } from "../index/version_slots.ts";
 import type { Meta } from "../sqlite/schema.ts";
+import type { VersionTable } from "./version_table.ts";
 
-/** Number of `history` rows scanned between deadline checks. */
-const ROWS_PER_STEP = 32;
+/** Number of versions examined between deadline checks. */
+const SCANNED_PER_STEP = 512;
 
-/** Column types: sequence, revision, version, previous, key, checksum validity. */
-const ROW_TYPES = ["integer", "integer", "integer", "integer", "bytes", "integer"] as const;
+/** Estimated size of the modified pages at which a step ends. */
+const STEP_BYTES = 256 * 1024;
+
+/** Pages that deleting an isolated row modifies: its own, and a sibling that SQLite rebalances. */
+const ISOLATED_ROW_BYTES = 2 * PAGE_BYTES;
 
 /** Deletes compacted rows within the caller's transaction. */
 export class Purge {
-  readonly #database: Database;
+  readonly #versions: VersionTable;
   readonly #meta: Meta;
-  readonly #rows: Query<typeof ROW_TYPES>;
-  readonly #links: Query<readonly ["integer", "integer"]>;
-  readonly #removeVersion: Statement;
-  readonly #removeKey: Statement;
-  readonly #isNewest: Query<readonly ["integer"]>;
-  /** Compacted revision being purged. `#doneRevision` is the last fully purged revision. */
+  /** Compacted revision of the current pass. A later compaction waits for the next pass. */
   #targetRevision = 0;
+  /** Compacted revision of the last complete pass. */
   #doneRevision = 0;
-  /** Last row scanned. Rows at the target revision are rescanned by the next compaction. */
+  /** Next row of the current pass, or 0 between passes. */
   #position = 0;
 
-  /** @param meta Store counters, updated in place as rows are deleted. */
-  constructor(database: Database, meta: Meta) {
-    this.#database = database;
+  constructor(versions: VersionTable, meta: Meta) {
+    this.#versions = versions;
     this.#meta = meta;
-    this.#rows = database.query(
-      `SELECT h.sequence, h.revision, h.version, h.previous, h.key, h.sum = ${HISTORY_SUM_SQL}
-       FROM history h WHERE h.sequence > ? ORDER BY h.sequence LIMIT ${ROWS_PER_STEP}`,
-      ROW_TYPES,
-    );
-    this.#links = database.query(
-      "SELECT revision, previous FROM history WHERE sequence = ?",
-      ["integer", "integer"],
-    );
-    this.#removeVersion = database.prepare("DELETE FROM history WHERE sequence = ?");
-    this.#isNewest = database.query("SELECT 1 FROM current WHERE key = ? AND sequence = ?", [
-      "integer",
-    ]);
-    this.#removeKey = database.prepare("DELETE FROM current WHERE key = ?");
   }
 
   /** Whether all compacted rows have been deleted. */
@@ -64,84 +50,44 @@ export class Purge {
   }
 
   /**
-   * Purges for about `ms` milliseconds, or until done. Returns the number of rows deleted.
-   *
-   * @throws KvCorruptError if a row is corrupt.
+   * Purges for about `ms` milliseconds, or until done or `bytesMax` is reached. Returns the
+   * estimated size of the modified pages.
    */
-  run(clock: Clock, ms: number): number {
+  run(clock: Clock, ms: number, bytesMax: number): number {
     const end = clock.now() + ms;
-    let removed = 0;
-    while (!this.isDone) {
-      removed += this.#step();
+    let bytes = 0;
+    while (!this.isDone && bytes < bytesMax) {
+      bytes += this.#step();
       if (clock.now() >= end) break;
     }
-    return removed;
+    return bytes;
   }
 
   #step(): number {
-    const compacted = this.#meta.compactedRevision;
-    if (compacted !== this.#targetRevision) this.#position = this.#meta.purgedSequence;
-    this.#targetRevision = compacted;
-    const rows = this.#rows.all(this.#position);
-    let removed = 0;
-    for (const [sequence, revision, version, previous, key, valid] of rows) {
-      if (valid !== 1) {
-        throw new KvCorruptError(
-          this.#database.path,
-          `row ${sequence} of history fails its checksum`,
-        );
-      }
-      if (revision > compacted) {
-        this.#doneRevision = compacted;
-        return removed;
-      }
-      const keyCrc = keyChecksum(key);
-      if (previous > 0) removed += this.#removeSuperseded(previous, keyCrc);
-      if (revision < compacted) {
-        if (version === 0) removed += this.#removeTombstone(sequence, previous, key, keyCrc);
-        this.#meta.purgedSequence = sequence;
-      }
-      this.#position = sequence;
+    if (this.#position === 0) this.#targetRevision = this.#meta.compactedRevision;
+    const { index } = this.#versions;
+    const { versions } = index;
+    const ids = index.rowsFrom(this.#position, SCANNED_PER_STEP);
+    const removed: VersionId[] = [];
+    let [bytes, keptBytes, isOver] = [0, ISOLATED_ROW_BYTES, ids.length === 0];
+    for (const id of ids) {
+      isOver = versions.revision(id) >= this.#targetRevision;
+      if (isOver || bytes >= STEP_BYTES) break;
+      this.#position = versions.sequence(id) + 1;
+      if (this.#isUnreachable(id)) {
+        removed.push(id);
+        bytes += Math.min(keptBytes, ISOLATED_ROW_BYTES) + versions.recordBytes(id);
+        keptBytes = 0;
+      } else keptBytes += versions.recordBytes(id);
     }
-    if (rows.length < ROWS_PER_STEP) this.#doneRevision = compacted;
-    return removed;
+    if (removed.length > 0) this.#versions.remove(removed);
+    if (isOver) [this.#doneRevision, this.#position] = [this.#targetRevision, 0];
+    return bytes;
   }
 
-  /** Deletes a superseded row if it is older than the compacted revision. */
-  #removeSuperseded(sequence: number, keyCrc: number): number {
-    const row = this.#links.first(sequence);
-    if (row === undefined) return 0;
-    const [revision, previous] = row;
-    if (revision >= this.#meta.compactedRevision) return 0;
-    this.#remove(sequence, previous, keyCrc);
-    return 1;
+  #isUnreachable(id: VersionId): boolean {
+    const { versions } = this.#versions.index;
+    const next = versions.next(id);
+    return !versions.isLive(id) || next !== 0 && versions.revision(next) <= this.#targetRevision;
   }
-
-  #removeTombstone(sequence: number, previous: number, key: Uint8Array, keyCrc: number): number {
-    this.#remove(sequence, previous, keyCrc);
-    if (this.#isNewest.first(key, sequence) === undefined) return 1;
-    this.#removeKey.run(key);
-    this.#meta.purgedLinks = (this.#meta.purgedLinks - linkHash(sequence, keyCrc)) | 0;
-    return 2;
-  }
-
-  #remove(sequence: number, previous: number, keyCrc: number): void {
-    this.#removeVersion.run(sequence);
-    this.#meta.purgedLinks = (this.#meta.purgedLinks + linksOf(sequence, previous, keyCrc)) | 0;
-  }
-}
-
-/** Returns a row's contribution to the version chain checksum: its hash minus its predecessor's. */
-export function linksOf(sequence: number, previous: number, keyCrc: number): number {
-  return (linkHash(sequence, keyCrc) - (previous > 0 ? linkHash(previous, keyCrc) : 0)) | 0;
-}
-
-/**
- * Hashes a row's sequence number and key checksum, so that errors are unlikely to cancel in a sum.
- */
-export function linkHash(sequence: number, keyCrc: number): number {
-  let mixed = Math.imul((sequence | 0) ^ keyCrc, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
-  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca77);
-  mixed = Math.imul(mixed ^ (mixed >>> 13) ^ keyCrc, 0xc2b2ae3d);
-  return mixed ^ (mixed >>> 16);
 }

@@ -7,8 +7,8 @@
 import { KvReadError } from "../model/errors.ts";
 import { compareBytes, type KeyRange, keyRangeOf } from "../model/key_range.ts";
 import {
-  countKeys,
   type IncrementalRead,
+  PAGE_ROWS,
   RangeCursor,
   responseBytes,
   type ResponseSize,
@@ -21,7 +21,7 @@ import {
   SortOrder,
   SortTarget,
 } from "../model/types.ts";
-import { keyOnlyOf, pairOf, type Version } from "./version_rows.ts";
+import { keyOnlyOf, pairOf, type Version } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** The point-in-time store state that a read observes. */
@@ -65,7 +65,7 @@ export function* readRange(
   const last = isPast ? versions.rowAt(request.revision, state.sequence) : state.sequence;
   const range = keyRangeOf(request.key, request.rangeEnd);
   if (request.countOnly && range !== undefined) {
-    const count = yield* countKeys(versions, range, last);
+    const count = yield* new RangeCursor(versions, range, last, false).countRest();
     return { kind: "range", revision, pairs: [], more: false, count };
   }
   const found = range === undefined
@@ -87,9 +87,7 @@ function findOne(
   size: ResponseSize,
 ): Found {
   const { key, keysOnly, countOnly } = request;
-  // Sorting by value returns the lease even with `keysOnly`.
-  const withValue = !countOnly && (!keysOnly || request.sortTarget === SortTarget.value);
-  const version = versions.find(key, last, withValue);
+  const version = versions.find(key, last, !countOnly && !keysOnly);
   if (version === undefined) return { pairs: [], more: false, count: 0 };
   size.add(responseBytes(version));
   const pairs = !countOnly && matchesFilters(version, request)
@@ -109,19 +107,17 @@ function* findPlain(
   const { limit, keysOnly } = request;
   const pairs: KeyValue[] = [];
   const wanted = limit > 0 ? limit : Infinity;
-  const cursor = new RangeCursor(versions, range, last, !keysOnly, wanted + 1);
+  const cursor = new RangeCursor(versions, range, last, !keysOnly);
   for (;;) {
-    for (const version of cursor.read()) {
-      if (pairs.length === wanted) {
-        const rest = { key: version.key, end: range.end };
-        return { pairs, more: true, count: wanted + (yield* countKeys(versions, rest, last)) };
-      }
+    for (const version of cursor.read(wanted - pairs.length)) {
       size.add(responseBytes(version));
       pairs.push(toResponsePair(version, request));
     }
-    if (cursor.isDone) return { pairs, more: false, count: pairs.length };
+    if (cursor.isDone || pairs.length === wanted) break;
     yield;
   }
+  const rest = yield* cursor.countRest();
+  return { pairs, more: rest > 0, count: pairs.length + rest };
 }
 
 /** Reads a range that needs filtering or sorting, up to the limit. */
@@ -134,38 +130,44 @@ function* findSorted(
 ): IncrementalRead<Found> {
   const limit = request.limit > 0 ? request.limit : Infinity;
   const byValue = request.sortTarget === SortTarget.value;
-  // With a limit, load values after sorting, and only for the keys that are returned.
-  const valuesLater = !request.keysOnly && !byValue && limit < Infinity;
-  const cursor = new RangeCursor(
-    versions,
-    range,
-    last,
-    byValue || !request.keysOnly && !valuesLater,
-  );
+  const cursor = new RangeCursor(versions, range, last, byValue);
   const sorted = new SortedVersions(orderOf(request), limit, size);
   const sortedMax = limitsFirst(request) ? limit + 1 : Infinity;
   let [count, passed] = [0, 0];
-  while (!cursor.isDone) {
+  while (!cursor.isDone && passed < sortedMax) {
     const read = cursor.read();
     const passing = read.filter((version) => matchesFilters(version, request)).slice(
       0,
       sortedMax - passed,
     );
+    // Copy, so that a retained value does not retain the buffer of its whole chunk.
+    if (byValue) { for (const version of passing) version.value = version.value!.slice(); }
     count += read.length;
     passed += passing.length;
     yield* sorted.add(passing);
     if (!cursor.isDone) yield;
   }
+  count += yield* cursor.countRest();
   const pairs: KeyValue[] = [];
-  for (const version of yield* sorted.finish()) {
-    if (valuesLater) {
-      versions.loadValue(version);
-      size.add(version.value!.length);
-    }
-    pairs.push(toResponsePair(version, request));
-    if (versions.meter.isSpent || pairs.length % CONVERTED_PAIRS === 0) yield;
+  const withValues = !request.keysOnly && !byValue;
+  for (const chunk of chunksOf(yield* sorted.finish(), versions.pageBytes)) {
+    if (withValues) {
+      for (const { valueBytes } of chunk) size.add(valueBytes);
+      versions.loadValues(chunk);
+    } else versions.meter.add(chunk.length);
+    for (const version of chunk) pairs.push(toResponsePair(version, request));
+    if (versions.meter.isSpent) yield;
   }
   return { pairs, more: passed > limit, count };
+}
+
+/** Splits versions into chunks that one query can load. */
+function* chunksOf(versions: readonly Version[], bytesMax: number): Generator<Version[]> {
+  for (let start = 0, end = 0; start < versions.length; start = end) {
+    const endMax = Math.min(versions.length, start + PAGE_ROWS);
+    for (let bytes = 0; end < endMax && bytes < bytesMax;) bytes += versions[end++].recordBytes;
+    yield versions.slice(start, end);
+  }
 }
 
 /**
@@ -174,11 +176,8 @@ function* findSorted(
 function toResponsePair(version: Version, { keysOnly, sortTarget }: RangeRequest): KeyValue {
   if (!keysOnly) return pairOf(version);
   const pair = keyOnlyOf(version);
-  return sortTarget === SortTarget.value ? { ...pair, lease: pairOf(version).lease } : pair;
+  return sortTarget === SortTarget.value ? { ...pair, lease: version.lease } : pair;
 }
-
-/** Pairs converted between yields when no values need loading. */
-const CONVERTED_PAIRS = 4 * 1024;
 
 /** Whether a range request is in ascending key order and has no revision filters. */
 export function isPlainRange(request: RangeRequest): boolean {

@@ -5,7 +5,7 @@
  */
 
 import { type IncrementalRead, responseBytes, type ResponseSize } from "./range_cursor.ts";
-import type { Version } from "./version_rows.ts";
+import type { Version } from "./version.ts";
 
 /** Version comparator. Returns a negative number if `a` sorts first. */
 export type VersionOrder = (a: Version, b: Version) => number;

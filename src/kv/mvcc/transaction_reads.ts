@@ -23,7 +23,7 @@ import type {
   TxnRequest,
   TxnResult,
 } from "../model/types.ts";
-import { pairOf } from "./version_rows.ts";
+import { pairOf } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** Whether no branch of a transaction writes, including nested transactions. */
@@ -51,6 +51,16 @@ export function oldestRevision({ success, failure }: TxnRequest): number {
   });
   const past = revisions.filter((revision) => revision > 0);
   return past.length === 0 ? 0 : Math.min(...past);
+}
+
+/** Returns the lowest revision that loading the pairs of an outcome reads. */
+export function oldestRevisionOf(outcome: KvOutcome): number {
+  if (outcome.kind === "none") return Infinity;
+  if (outcome.kind === "range" && outcome.request.revision > 0) {
+    return Math.min(outcome.request.revision, outcome.base);
+  }
+  const nested = outcome.kind === "txn" ? outcome.outcomes.map(oldestRevisionOf) : [];
+  return nested.reduce((a, b) => Math.min(a, b), Math.max(1, outcome.revision - 1));
 }
 
 /**
@@ -142,7 +152,7 @@ class OutcomeReader {
     if (previous === 0) return { kind: "put", revision, previous: undefined };
     this.#checkBase(revision - 1);
     const version = this.#versions.existing(previous);
-    this.#versions.loadValue(version);
+    this.#versions.loadValues([version]);
     this.#size.add(responseBytes(version));
     return { kind: "put", revision, previous: pairOf(version) };
   }

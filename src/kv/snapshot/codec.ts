@@ -30,13 +30,16 @@ const LENGTH_BYTES = 4;
 /** A snapshot record. Exactly one field is set. */
 export type SnapshotRecord = Omit<pb.SnapshotRecord, "end" | "record">;
 
+/** A snapshot record that is already encoded, in parts. */
+export type EncodedRecord = Uint8Array[];
+
 /**
  * Encodes records into 64 KiB chunks; the last chunk may differ in size. A record may span chunks.
  *
  * @param spare Pool of chunk buffers to reuse before allocating.
  */
 export function* encodeSnapshot(
-  records: Iterable<SnapshotRecord>,
+  records: Iterable<SnapshotRecord | EncodedRecord>,
   spare: Uint8Array[] = [],
 ): Generator<Uint8Array> {
   let scratch = new Uint8Array(SNAPSHOT_CHUNK_BYTES);
@@ -48,8 +51,8 @@ export function* encodeSnapshot(
   output.fill(MAGIC, 0);
   let count = 0;
   for (const record of records) {
-    const encoded = pb.SnapshotRecord.encode(record, allocate);
-    for (const part of [lengthOf(encoded), encoded]) {
+    const parts = Array.isArray(record) ? record : [pb.SnapshotRecord.encode(record, allocate)];
+    for (const part of [lengthOf(parts), ...parts]) {
       for (let at = 0; at < part.length;) {
         at += output.fill(part, at);
         if (output.isFull) yield output.take();
@@ -58,7 +61,7 @@ export function* encodeSnapshot(
     count++;
   }
   const end = pb.SnapshotRecord.encode({ end: { records: count, sha256: output.digest() } });
-  yield joinBytes([output.take(), lengthOf(end), end]);
+  yield joinBytes([output.take(), lengthOf([end]), end]);
 }
 
 /** Collects bytes into chunks, and hashes them. */
@@ -104,9 +107,9 @@ class SnapshotOutput {
   }
 }
 
-function lengthOf(record: Uint8Array): Uint8Array {
+function lengthOf(record: EncodedRecord): Uint8Array {
   const bytes = new Uint8Array(LENGTH_BYTES);
-  new DataView(bytes.buffer).setUint32(0, record.length);
+  new DataView(bytes.buffer).setUint32(0, record.reduce((sum, part) => sum + part.length, 0));
   return bytes;
 }
 

@@ -15,12 +15,22 @@ import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import { syncDirectory } from "../../base/files.ts";
-import { Database } from "../sqlite/database.ts";
+import { Database, type Statement } from "../sqlite/database.ts";
 import { KvSnapshotError, KvStorageError } from "../model/errors.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
-import { metaRow, prepareSchema, recordRow, WRITE_META, WRITE_RECORD } from "../sqlite/schema.ts";
+import {
+  type Meta,
+  metaRow,
+  prepareSchema,
+  recordRow,
+  WRITE_META,
+  WRITE_RECORD,
+} from "../sqlite/schema.ts";
 import { decodeSnapshot, type SnapshotRecord } from "./codec.ts";
-import { VersionTable } from "../mvcc/version_table.ts";
+import { HistoryIndex } from "../index/history_index.ts";
+import { type KeyValue, NO_LEASE } from "../model/types.ts";
+import { HistoryTable } from "../sqlite/history_table.ts";
+import type { StoreLimits } from "../store/options.ts";
 
 /** Suffix appended to the database path to name the temporary restore file. */
 export const RESTORING_SUFFIX = "-restoring";
@@ -29,7 +39,7 @@ export const RESTORING_SUFFIX = "-restoring";
 const CACHE_BYTES = 4 * 1024 * 1024;
 
 /**
- * Value bytes written between syncs. Frequent small syncs avoid delaying Raft log syncs on the same
+ * Record bytes written between syncs. Frequent small syncs avoid delaying Raft log syncs on the same
  * disk, and keep the final sync short.
  */
 const SYNC_BYTES = 1024 * 1024;
@@ -49,17 +59,18 @@ export function removeRestoreFile(path: string): void {
 
 /**
  * Writes a snapshot to a temporary file next to `path` and syncs it. Removes the file on any error.
+ * Returns the file's index, which is built along the way so that no second scan is needed.
  *
  * @param lastApplied Expected applied index of the snapshot.
- * @param bytesMax Maximum file size.
  * @throws KvSnapshotError if the snapshot is corrupt. Disk errors propagate unchanged.
  */
 export async function writeRestoreFile(
   path: string,
   chunks: SnapshotChunks,
   lastApplied: number,
-  bytesMax: number,
-): Promise<void> {
+  { databaseBytesMax: bytesMax, indexBytesMax }: StoreLimits,
+): Promise<HistoryIndex> {
+  const index = new HistoryIndex(indexBytesMax);
   removeRestoreFile(path);
   const restoring = path + RESTORING_SUFFIX;
   const writer = new Database(restoring, {
@@ -73,12 +84,13 @@ export async function writeRestoreFile(
     prepareSchema(writer);
     file = await open(restoring, "r+");
     writer.begin("immediate");
-    await insertRecords(writer, file, chunks, lastApplied);
+    await insertRecords(new RecordWriter(writer, index, lastApplied), file, chunks);
     writer.commit();
     writer.useWriteAheadLog();
     writer.close();
     await file.sync();
     await file.close();
+    return index;
   } catch (error) {
     await discard(path, writer, file);
     throw error;
@@ -118,17 +130,14 @@ export function installRestoreFile(path: string): void {
 }
 
 async function insertRecords(
-  writer: Database,
+  writer: RecordWriter,
   file: FileHandle,
   chunks: SnapshotChunks,
-  lastApplied: number,
 ): Promise<void> {
-  const insert = recordInserter(writer, lastApplied);
   let bytes = 0;
   let turnEndMs = performance.now() + SLICE_MS;
   for await (const record of decodeSnapshot(chunks)) {
-    bytes += record.version?.value.length ?? 0;
-    insert(record);
+    bytes += writer.insert(record);
     if (bytes >= SYNC_BYTES) {
       bytes = 0;
       await file.datasync();
@@ -138,27 +147,93 @@ async function insertRecords(
     await setTimeout(PAUSE_MS);
     turnEndMs = performance.now() + SLICE_MS;
   }
+  writer.finish();
 }
 
-function recordInserter(writer: Database, lastApplied: number): (record: SnapshotRecord) => void {
-  const versions = new VersionTable(writer);
-  const leases = new LeaseTable(writer);
-  const alarms = new AlarmTable(writer);
-  const writeMeta = writer.prepare(WRITE_META);
-  const writeAuth = writer.prepare(WRITE_RECORD.auth);
-  const writeNodeState = writer.prepare(WRITE_RECORD.node_state);
-  return ({ version, lease, alarm, auth, nodeState, header }) => {
-    if (version !== undefined) return versions.insert(version);
-    if (lease !== undefined) return leases.write(lease.id, lease);
-    if (alarm !== undefined) return alarms.insert(alarm);
-    if (auth !== undefined) return writeAuth.run(...recordRow(auth.key, auth.value));
-    if (nodeState !== undefined) {
-      return writeNodeState.run(...recordRow(nodeState.key, nodeState.value));
+/** Inserts the records of a snapshot, header first, into an empty database and its index. */
+class RecordWriter {
+  readonly #database: Database;
+  readonly #index: HistoryIndex;
+  readonly #lastApplied: number;
+  readonly #history: HistoryTable;
+  readonly #leases: LeaseTable;
+  readonly #alarms: AlarmTable;
+  readonly #writeAuth: Statement;
+  readonly #writeNodeState: Statement;
+  #meta: Meta | undefined;
+  /** Sequence number and revision of the last version. */
+  #sequence = 0;
+  #revision = 1;
+
+  constructor(database: Database, index: HistoryIndex, lastApplied: number) {
+    this.#database = database;
+    this.#index = index;
+    this.#lastApplied = lastApplied;
+    this.#history = new HistoryTable(database);
+    this.#leases = new LeaseTable(database);
+    this.#alarms = new AlarmTable(database);
+    this.#writeAuth = database.prepare(WRITE_RECORD.auth);
+    this.#writeNodeState = database.prepare(WRITE_RECORD.node_state);
+  }
+
+  /** Inserts a record and returns the bytes that it adds to `history`. */
+  insert({ versions, lease, alarm, auth, nodeState, header }: SnapshotRecord): number {
+    if (versions !== undefined) return this.#insertVersions(versions);
+    if (lease !== undefined) this.#leases.write(lease.id, lease);
+    else if (alarm !== undefined) this.#alarms.insert(alarm);
+    else if (auth !== undefined) this.#writeAuth.run(...recordRow(auth.key, auth.value));
+    else if (nodeState !== undefined) {
+      this.#writeNodeState.run(...recordRow(nodeState.key, nodeState.value));
+    } else if (header === undefined) throw invalid("a record of unknown kind");
+    else if (header.lastApplied === this.#lastApplied) this.#meta = header;
+    else {
+      throw invalid(
+        `expected a snapshot as of index ${this.#lastApplied}, found ${header.lastApplied}`,
+      );
     }
-    if (header === undefined) throw new KvSnapshotError("Cannot restore: a record of unknown kind");
-    if (header.lastApplied === lastApplied) return writeMeta.run(...metaRow(header));
-    throw new KvSnapshotError(
-      `Cannot restore: expected a snapshot as of index ${lastApplied}, found ${header.lastApplied}`,
-    );
-  };
+    return 0;
+  }
+
+  /** Writes the store counters. */
+  finish(): void {
+    const meta = this.#meta;
+    if (meta === undefined) throw invalid("the snapshot has no header");
+    if (meta.sequence !== this.#sequence && meta.compactedRevision < 1) {
+      throw invalid(`expected ${meta.sequence} key versions, found ${this.#sequence}`);
+    }
+    this.#database.prepare(WRITE_META).run(...metaRow(meta, this.#index.sum));
+  }
+
+  #insertVersions({ sequences, pairs }: NonNullable<SnapshotRecord["versions"]>): number {
+    if (sequences.length !== pairs.length) {
+      throw invalid(`${pairs.length} key versions have ${sequences.length} sequence numbers`);
+    }
+    let bytes = 0;
+    for (const [at, pair] of pairs.entries()) {
+      this.#advance(sequences[at], pair);
+      const row = this.#history.append(sequences[at], pair);
+      this.#index.add(row, pair);
+      bytes += row.recordBytes;
+    }
+    return bytes;
+  }
+
+  /** Checks what the index and the next startup rely on. */
+  #advance(sequence: number, { key, modRevision, version, lease }: KeyValue): void {
+    const meta = this.#meta!;
+    const sequenceMax = meta.compactedRevision < 1 ? this.#sequence + 1 : Infinity;
+    if (
+      sequence <= this.#sequence || sequence > Math.min(sequenceMax, meta.sequence) ||
+      modRevision < this.#revision || modRevision > meta.revision
+    ) throw invalid(`key version ${sequence} of revision ${modRevision} is out of order`);
+    if (key.length === 0 || version <= 0 && lease !== NO_LEASE) {
+      throw invalid(`key version ${sequence} has no key, or is a tombstone with a lease`);
+    }
+    this.#sequence = sequence;
+    this.#revision = modRevision;
+  }
+}
+
+function invalid(problem: string): KvSnapshotError {
+  return new KvSnapshotError(`Cannot restore: ${problem}`);
 }

@@ -6,40 +6,34 @@
 
 import { freeBytes } from "../../base/free_bytes.ts";
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
+import * as pb from "../../proto/generated/etcd.ts";
 import { type Database, reasonOf } from "../sqlite/database.ts";
 import { KvCorruptError, KvSnapshotError } from "../model/errors.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { readMeta, readRecords } from "../sqlite/schema.ts";
 import {
+  type EncodedRecord,
   encodeSnapshot,
   SNAPSHOT_CHUNK_BYTES,
   SNAPSHOT_VERSION,
   type SnapshotRecord,
 } from "./codec.ts";
-import { VersionTable } from "../mvcc/version_table.ts";
+import { HistoryTable } from "../sqlite/history_table.ts";
 
 /**
- * Yields all records visible to `reader`'s transaction. A version's value is freed when the next
- * record is requested.
+ * Yields all records visible to `reader`'s transaction. Key versions are passed on as they are
+ * stored, and freed when the next record is requested.
  */
-function* recordsOf(reader: Database): Generator<SnapshotRecord> {
-  yield { header: { version: SNAPSHOT_VERSION, ...readMeta(reader) } };
+function* recordsOf(reader: Database): Generator<SnapshotRecord | EncodedRecord> {
+  yield { header: { version: SNAPSHOT_VERSION, ...readMeta(reader).meta } };
   for (const [key, value] of readRecords(reader, "node_state")) yield { nodeState: { key, value } };
   for (const [key, value] of readRecords(reader, "auth")) yield { auth: { key, value } };
   for (const [id, lease] of readLeases(reader)) yield { lease: { id, ...lease } };
   for (const alarm of readAlarms(reader)) yield { alarm };
-  const [newest] = reader.query("SELECT max(sequence) FROM history", ["integer?"]).first()!;
-  let last: number | null = null;
-  for (const version of new VersionTable(reader).history()) {
-    yield { version };
-    last = version.sequence;
-    freeBytes(version.value);
-  }
-  // Some runtimes end an iteration without an error when its connection is closed.
-  if (last !== newest) {
-    throw new KvSnapshotError(
-      `Cannot stream the snapshot: reading ended at row ${last} of ${newest}`,
-    );
+  for (const { rows, records } of new HistoryTable(reader).pages()) {
+    const sequences = pb.Versions.encode({ sequences: rows.map(({ sequence }) => sequence) });
+    yield pb.SnapshotRecord.embed("versions", [sequences, records]);
+    freeBytes(records);
   }
 }
 

@@ -2,10 +2,7 @@
  * Schema of the key-value database.
  *
  * - `history`: all key versions in write order, because appending is SQLite's fastest write.
- *   `previous` and `jump` link to older versions (see `../mvcc/version_chain.ts`). Version 0 is a
- *   tombstone.
- * - `current`: one small row per key that references its latest version or tombstone, so reads at
- *   the latest revision skip old versions. Also indexed by lease.
+ *   See `history_table.ts`. Its only index is in memory (see `../index/history_index.ts`).
  * - `lease`: active leases.
  * - `alarm`: active alarms.
  * - `auth`: users and roles.
@@ -23,31 +20,14 @@ import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 import { integersChecksum, recordChecksum } from "./row_checksum.ts";
 
 /**
- * Schema statements. `history.value` is last so that reading other columns skips overflow pages.
+ * Schema statements. `history.record` is last so that reading other columns skips overflow pages.
  */
 export const TABLES: readonly string[] = [
   `CREATE TABLE history (
     sequence INTEGER PRIMARY KEY,
-    key BLOB NOT NULL,
-    revision INTEGER NOT NULL,
-    create_revision INTEGER NOT NULL,
-    version INTEGER NOT NULL,
-    lease BLOB,
-    previous INTEGER NOT NULL,
-    jump INTEGER NOT NULL,
-    ordinal INTEGER NOT NULL,
-    sum INTEGER NOT NULL,
     checksum INTEGER NOT NULL,
-    value BLOB NOT NULL
+    record BLOB NOT NULL
   ) STRICT`,
-  `CREATE TABLE current (
-    key BLOB PRIMARY KEY,
-    sequence INTEGER NOT NULL,
-    version INTEGER NOT NULL,
-    lease INTEGER,
-    sum INTEGER NOT NULL
-  ) STRICT, WITHOUT ROWID`,
-  `CREATE INDEX current_lease ON current (lease) WHERE lease IS NOT NULL`,
   `CREATE TABLE lease (
     id INTEGER PRIMARY KEY,
     ttl INTEGER NOT NULL,
@@ -76,8 +56,7 @@ export const TABLES: readonly string[] = [
     revision INTEGER NOT NULL,
     compacted_revision INTEGER NOT NULL,
     sequence INTEGER NOT NULL,
-    purged_sequence INTEGER NOT NULL,
-    purged_links INTEGER NOT NULL,
+    history_sum INTEGER NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT`,
 ];
@@ -95,7 +74,7 @@ export function prepareSchema(database: Database): void {
   database.begin("immediate");
   try {
     for (const sql of TABLES) database.execute(sql);
-    database.prepare("INSERT INTO meta VALUES (1, ?, ?, ?, ?, ?, ?, ?)").run(...metaRow(NEW_META));
+    database.prepare("INSERT INTO meta VALUES (1, ?, ?, ?, ?, ?, ?)").run(...metaRow(NEW_META, 0));
     database.execute(`PRAGMA user_version=${SCHEMA_VERSION}`);
     database.commit();
   } catch (cause) {
@@ -130,10 +109,6 @@ export interface Meta {
   compactedRevision: number;
   /** Sequence number of the last `history` row. */
   sequence: number;
-  /** Last `history` row that physical compaction has processed; see `../mvcc/purge.ts`. */
-  purgedSequence: number;
-  /** Contribution of deleted rows to the version chain checksum; see `../verify/consistency.ts`. */
-  purgedLinks: number;
 }
 
 const NEW_META: Meta = {
@@ -141,24 +116,20 @@ const NEW_META: Meta = {
   revision: 1,
   compactedRevision: -1,
   sequence: 0,
-  purgedSequence: 0,
-  purgedLinks: 0,
 };
 
 /**
- * Reads the store counters.
+ * Reads the store counters, and the `HistoryIndex.sum` of the rows that were committed with them.
  *
  * @throws KvCorruptError if the row is missing or corrupt.
  */
-export function readMeta(database: Database): Meta {
+export function readMeta(database: Database): { meta: Meta; historySum: number } {
   const integers = ["integer", "integer", "integer", "integer", "integer", "integer"] as const;
-  const row = database.query("SELECT * FROM meta", [...integers, "integer", "integer"]).first();
+  const row = database.query("SELECT * FROM meta", [...integers, "integer"]).first();
   if (row !== undefined) {
-    const [, lastApplied, revision, compactedRevision, sequence, ...rest] = row;
-    const [purgedSequence, purgedLinks, checksum] = rest;
-    const counters = { lastApplied, revision, compactedRevision, sequence };
-    const meta = { ...counters, purgedSequence, purgedLinks };
-    if (checksum === metaRow(meta).at(-1)) return meta;
+    const [, lastApplied, revision, compactedRevision, sequence, historySum, checksum] = row;
+    const meta = { lastApplied, revision, compactedRevision, sequence };
+    if (checksum === metaRow(meta, historySum).at(-1)) return { meta, historySum };
   }
   throw new KvCorruptError(database.path, "the row of meta is missing or fails its checksum");
 }
@@ -166,17 +137,16 @@ export function readMeta(database: Database): Meta {
 /** SQL that updates the `meta` row. {@linkcode metaRow} supplies its parameters. */
 export const WRITE_META =
   "UPDATE meta SET last_applied = ?, revision = ?, compacted_revision = ?, " +
-  "sequence = ?, purged_sequence = ?, purged_links = ?, checksum = ?";
+  "sequence = ?, history_sum = ?, checksum = ?";
 
 /** Encodes the store counters as a row, with the checksum last. */
-export function metaRow(meta: Meta): number[] {
+export function metaRow(meta: Meta, historySum: number): number[] {
   const counters = [
     meta.lastApplied,
     meta.revision,
     meta.compactedRevision,
     meta.sequence,
-    meta.purgedSequence,
-    meta.purgedLinks,
+    historySum,
   ];
   return [...counters, integersChecksum(...counters)];
 }

@@ -2,10 +2,14 @@
  * Decides when the store commits and checkpoints. A transaction spans several apply batches, so
  * pages that they share are written only once.
  *
+ * Both block the event loop for a time proportional to the modified pages. Writes only append, so
+ * their size predicts those pages, and frequent small checkpoints write no more than rare large ones.
+ *
  * @module
  */
 
 import type { Histogram } from "../../base/histogram.ts";
+import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { type Meta, metaRow, WRITE_META } from "../sqlite/schema.ts";
 import type { StoreLimits } from "./options.ts";
@@ -23,6 +27,7 @@ interface WriteTotals {
 export class CommitPolicy {
   readonly #database: Database;
   readonly #meta: Meta;
+  readonly #index: HistoryIndex;
   readonly #limits: StoreLimits;
   readonly #writeMeta: Statement;
   readonly #commits: Histogram;
@@ -37,10 +42,17 @@ export class CommitPolicy {
    * @param meta Store counters, persisted with every commit.
    * @param commits Histogram that records commit latency.
    */
-  constructor(database: Database, meta: Meta, limits: StoreLimits, commits: Histogram) {
+  constructor(
+    database: Database,
+    meta: Meta,
+    index: HistoryIndex,
+    limits: StoreLimits,
+    commits: Histogram,
+  ) {
     this.#commits = commits;
     this.#database = database;
     this.#meta = meta;
+    this.#index = index;
     this.#limits = limits;
     this.#writeMeta = database.prepare(WRITE_META);
     this.#committed = this.#checkpointed = this.#written();
@@ -59,11 +71,10 @@ export class CommitPolicy {
   /**
    * Records a write, then commits and checkpoints if their thresholds are reached.
    *
-   * @param changes Number of modified rows, excluding appends to `history`.
+   * @param bytes Size of the appended rows, or of the pages that maintenance has modified.
    */
-  add(bytes: number, changes = 0): void {
+  add(bytes: number): void {
     this.#bytes += bytes;
-    this.#changes += changes;
     const { commitRows, commitBytes } = this.#limits;
     if (!this.#reachedThreshold(this.#committed, commitRows, commitBytes)) return;
     this.#commitAndCheckpointIfDue();
@@ -87,7 +98,7 @@ export class CommitPolicy {
   commit(): void {
     if (!this.#database.inTransaction) return;
     const startedAt = performance.now();
-    this.#writeMeta.run(...metaRow(this.#meta));
+    this.#writeMeta.run(...metaRow(this.#meta, this.#index.sum));
     this.#database.commit();
     this.#commits.observe((performance.now() - startedAt) / 1000);
     this.#committed = this.#written();

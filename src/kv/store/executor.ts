@@ -36,8 +36,7 @@ import {
   type TxnRequest,
 } from "../model/types.ts";
 import { rangeRequest } from "../model/requests.ts";
-import { leaseFromColumn } from "../mvcc/version_rows.ts";
-import type { VersionTable } from "../mvcc/version_table.ts";
+import { tombstone, type VersionTable } from "../mvcc/version_table.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
 
 /**
@@ -217,8 +216,7 @@ export class Executor {
       return this.#noLease(request.lease);
     }
     if (!request.ignoreValue && !request.ignoreLease) return undefined;
-    const head = this.#versions.head(request.key);
-    if (head !== undefined && head.version > 0) return undefined;
+    if (this.#versions.find(request.key, Infinity, false) !== undefined) return undefined;
     return this.#failure(
       "key-not-found",
       "Cannot use ignoreValue or ignoreLease: the key does not exist",
@@ -229,21 +227,17 @@ export class Executor {
     const { key } = request;
     const revision = this.#meta.revision + 1;
     // The key may be missing if an earlier operation in this transaction deleted it.
-    const kept = request.ignoreValue || request.ignoreLease
-      ? this.#versions.find(key, this.#meta.sequence, true)
-      : undefined;
-    const head = this.#versions.head(key);
-    const exists = head !== undefined && head.version > 0;
+    const head = this.#versions.find(key, Infinity, request.ignoreValue);
     this.#versions.append(++this.#meta.sequence, {
       key,
-      revision,
-      createRevision: exists ? head.createRevision : revision,
-      version: exists ? head.version + 1 : 1,
-      lease: request.ignoreLease ? leaseFromColumn(kept?.lease ?? null) : request.lease,
-      value: request.ignoreValue ? kept?.value ?? NO_BYTES : request.value,
-    }, head);
+      createRevision: head?.createRevision ?? revision,
+      modRevision: revision,
+      version: (head?.version ?? 0) + 1,
+      value: request.ignoreValue ? head?.value ?? NO_BYTES : request.value,
+      lease: request.ignoreLease ? head?.lease ?? NO_LEASE : request.lease,
+    });
     this.#changed = true;
-    return { kind: "put", revision, previous: request.prevKv && exists ? head.sequence : 0 };
+    return { kind: "put", revision, previous: request.prevKv ? head?.sequence ?? 0 : 0 };
   }
 
   *#deleteRange(
@@ -251,9 +245,7 @@ export class Executor {
   ): Execution<DeleteRangeOutcome> {
     const before = this.#readPoint();
     const range = keyRangeOf(key, rangeEnd);
-    const deleted = range === undefined
-      ? Number(this.#delete(key))
-      : yield* this.#deleteWithin(range);
+    const deleted = range === undefined ? this.#deleteOne(key) : yield* this.#deleteWithin(range);
     const previous = prevKv && deleted > 0
       ? { ...before, request: rangeRequest({ key, rangeEnd }) }
       : undefined;
@@ -262,11 +254,13 @@ export class Executor {
 
   /** Deletes the keys of a range one page at a time, and returns the number deleted. */
   *#deleteWithin(range: KeyRange | undefined): Execution<number> {
+    const { keys, versions } = this.#versions.index;
     let deleted = 0;
     while (range !== undefined) {
       if (this.#meter.isSpent) yield;
-      const { items, rest } = this.#versions.liveKeys(range, PAGE_ROWS);
-      deleted += yield* this.#deleteAll(items);
+      const { found, rest } = this.#versions.scan(range, Infinity, PAGE_ROWS, false);
+      yield* this.#deleteAll(found.map((id) => keys.copy(versions.key(id))));
+      deleted += found.length;
       range = rest;
     }
     return deleted;
@@ -275,36 +269,30 @@ export class Executor {
   /** Deletes the keys attached to a lease one page at a time. */
   *#deleteAttached(id: bigint): Execution<void> {
     for (let first: Uint8Array = NO_BYTES;;) {
-      const keys = this.#versions.attached.ofLease(id, PAGE_ROWS, first);
+      const keys = this.#versions.index.leases.latest.ofLease(id, PAGE_ROWS, first);
       if (keys.length === 0) return;
       yield* this.#deleteAll(keys);
       first = successor(keys[keys.length - 1]);
     }
   }
 
-  *#deleteAll(keys: readonly Uint8Array[]): Execution<number> {
-    let deleted = 0;
+  *#deleteAll(keys: readonly Uint8Array[]): Execution<void> {
     for (const key of keys) {
       if (this.#meter.isSpent) yield;
-      if (this.#delete(key)) deleted++;
+      this.#delete(key);
     }
-    return deleted;
   }
 
-  #delete(key: Uint8Array): boolean {
-    this.#meter.add(1, key.length);
-    const head = this.#versions.head(key);
-    if (head === undefined || head.version === 0) return false;
-    this.#versions.append(++this.#meta.sequence, {
-      key,
-      revision: this.#meta.revision + 1,
-      createRevision: 0,
-      version: 0,
-      lease: NO_LEASE,
-      value: NO_BYTES,
-    }, head);
+  /** Deletes a key if it exists, and returns the number deleted. */
+  #deleteOne(key: Uint8Array): number {
+    if (this.#versions.find(key, Infinity, false) === undefined) return 0;
+    this.#delete(key);
+    return 1;
+  }
+
+  #delete(key: Uint8Array): void {
+    this.#versions.append(++this.#meta.sequence, tombstone(key, this.#meta.revision + 1));
     this.#changed = true;
-    return true;
   }
 
   /** Returns the store revision, including the current command's changes. */
@@ -369,8 +357,7 @@ export class Executor {
 
   #checkKept(operation: TxnOperation, kept: { bytes: number }): KvFailure | undefined {
     if (operation.kind !== "put" || !operation.request.ignoreValue) return undefined;
-    const { value } = this.#versions.find(operation.request.key, this.#meta.sequence, true)!;
-    kept.bytes += value!.length;
+    kept.bytes += this.#versions.valueBytes(operation.request.key);
     if (kept.bytes <= KEPT_BYTES_MAX) return undefined;
     return this.#failure(
       "too-much-kept",

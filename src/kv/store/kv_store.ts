@@ -27,7 +27,8 @@ import type {
 import type { RaftError } from "../../raft/mod.ts";
 import type { AuthState, Login } from "../model/auth_messages.ts";
 import type { Caller } from "../model/caller.ts";
-import { checkStored } from "../verify/consistency.ts";
+import type { HistoryIndex } from "../index/history_index.ts";
+import { checkStored, loadIndex } from "../verify/consistency.ts";
 import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
 import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
@@ -97,10 +98,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       watchLimits,
     );
     this.#maintenance = new Maintenance(this.#database, clock);
-    withKvErrors("open the store", this.path, () => {
+    const index = withKvErrors("open the store", this.path, () => {
       makePrivateDirectory(options.directory);
-      checkStored(this.path);
+      const index = checkStored(this.path, this.#limits.indexBytesMax);
       removeRestoreFile(this.path);
+      return index;
     });
     const log = `${this.path}-wal`;
     withKvErrors("rewrite the recovered WAL frames", log, () => {
@@ -110,7 +112,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       rewriteFile(log);
       syncDirectory(options.directory);
     });
-    this.#attach();
+    this.#attach(index);
     // SQLite also syncs the directory, but ignores failures.
     withKvErrors("open the store", this.path, () => syncDirectory(options.directory));
     this.#maintenance.wake();
@@ -120,8 +122,12 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#database.tables;
   }
 
-  /** Opens the database, loads the cached tables and attaches the watchers. */
-  #attach(): void {
+  /**
+   * Opens the database, loads the cached tables and attaches the watchers.
+   *
+   * @param index Index of the database, or undefined if it has no tables yet.
+   */
+  #attach(index: HistoryIndex | undefined): void {
     const { cacheBytes, databaseBytesMax: bytesMax } = this.#limits;
     const pages = { cacheBytes: cacheBytes / 2, synchronous: "normal", bytesMax } as const;
     const database = new Database(this.path, pages);
@@ -133,10 +139,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     };
     try {
       prepareSchema(database);
-      const tables = new StoreTables(database, this.#limits, this.commitDurations, listener);
+      index ??= loadIndex(database, this.#limits.indexBytesMax);
+      const tables = new StoreTables(database, index, this.#limits, this.commitDurations, listener);
       this.#database.tables = tables;
       const { versions, meta } = tables;
-      this.#watchers.attach(new EventReader(database, versions, meta), meta);
+      this.#watchers.attach(new EventReader(versions, meta), meta);
       this.#watchers.recheck(tables.access);
       versions.onAppend = (row) => this.#watchers.record(row);
       tables.commitPolicy.checkpoint();
@@ -147,12 +154,13 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   }
 
   /**
-   * Opens or creates the store in a directory and verifies every row. A store that fails
+   * Opens or creates the store in a directory, and verifies and indexes every row. A store that fails
    * verification is left unchanged. Opening rewrites the WAL, so the caller needs exclusive access,
    * normally by opening the node's Raft storage in the same directory first.
    *
    * @throws ConfigError if a limit is not a positive integer.
-   * @throws KvStorageError if the file cannot be opened or has an unsupported version.
+   * @throws KvStorageError if the file cannot be opened, has an unsupported version, or its index
+   * does not fit in memory.
    * @throws KvCorruptError if stored data is corrupt.
    */
   static open(options: KvStoreOptions): KvStore {
@@ -234,6 +242,14 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#tables.database.size();
   }
 
+  /**
+   * Whether the key index uses half of {@linkcode KvStoreOptions.indexBytesMax}. The other half is
+   * reserved for writes in flight and for the tombstones of deletions.
+   */
+  get isIndexFull(): boolean {
+    return 2 * this.#tables.versions.index.bytes >= this.#limits.indexBytesMax;
+  }
+
   /** Returns the size of a key's latest value in bytes, or 0 if the key does not exist. */
   valueBytes(key: Uint8Array): number {
     return this.#database.read(({ versions }) => versions.valueBytes(key));
@@ -272,6 +288,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.#tables.commitPolicy.commitEarly();
     this.#tables.commitPolicy.begin();
     this.#watchers.hold();
+    this.#tables.versions.index.leases.hold(this.#tables.meta.sequence);
     const results = this.#step(execution);
     if (results !== undefined) return results;
     const applying = this.#remainingSteps(execution);
@@ -300,6 +317,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     let step = execution.next();
     while (step.done !== true && !this.#tables.versions.meter.isSpent) step = execution.next();
     if (step.done !== true) return undefined;
+    this.#tables.versions.index.leases.release();
     this.#watchers.release();
     this.#maintenance.wake();
     return step.value;
@@ -351,8 +369,9 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.#expectIdle("restore");
     this.flush();
     this.#database.status = "restoring";
+    let index: HistoryIndex;
     try {
-      await writeRestoreFile(this.path, chunks, lastApplied, this.#limits.databaseBytesMax);
+      index = await writeRestoreFile(this.path, chunks, lastApplied, this.#limits);
     } catch (cause) {
       if (this.#database.status === "restoring") this.#database.status = "open";
       throw databaseError("restore a snapshot", this.path, cause);
@@ -361,17 +380,17 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       withKvErrors("restore a snapshot", this.path, () => removeRestoreFile(this.path));
       throw this.#database.unusable("restore");
     }
-    this.#moveToRestored();
+    this.#moveToRestored(index);
     this.#database.status = "open";
     this.onLeaseChange?.(undefined);
     this.#maintenance.wake();
   }
 
-  #moveToRestored(): void {
+  #moveToRestored(index: HistoryIndex): void {
     try {
       this.#database.disconnect();
       installRestoreFile(this.path);
-      this.#attach();
+      this.#attach(index);
     } catch (cause) {
       const error = databaseError("restore a snapshot", this.path, cause);
       this.#database.fail(error);

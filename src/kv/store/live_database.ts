@@ -55,12 +55,14 @@ export class LiveDatabase {
 
   /**
    * Runs a maintenance write in the open transaction. Skipped while a large batch is in progress.
+   *
+   * @param change Returns the estimated size of the pages that it has modified.
    */
   change(operation: string, change: (tables: StoreTables) => number): void {
     if (this.isApplying) return;
     this.guard(operation, () => {
       this.tables.commitPolicy.begin();
-      this.tables.commitPolicy.add(0, change(this.tables));
+      this.tables.commitPolicy.add(change(this.tables));
     });
   }
 

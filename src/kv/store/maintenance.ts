@@ -5,6 +5,7 @@
  * @module
  */
 
+import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { checkRevision } from "../mvcc/range.ts";
@@ -16,6 +17,9 @@ const SLICE_MS = 2;
 
 /** Pause between maintenance slices, in milliseconds. */
 const PAUSE_MS = 2;
+
+/** Estimated size of the modified pages at which a slice of compaction ends. */
+const SLICE_BYTES = 1024 * 1024;
 
 /** Pages released per defragmentation step. */
 const RELEASED_PAGES = 128;
@@ -58,7 +62,9 @@ export class Maintenance {
       while (left > 0 && this.#database.writable !== undefined) {
         let released = 0;
         this.#database.change("defragment", ({ database }) => {
-          return released = database.releasePages(RELEASED_PAGES);
+          released = database.releasePages(RELEASED_PAGES);
+          // Moving a page also modifies the page that points to it.
+          return 2 * released * PAGE_BYTES;
         });
         if (released === 0 && !this.#database.isApplying) break;
         left -= released;
@@ -77,12 +83,12 @@ export class Maintenance {
     this.#database.expectOpen("hash");
     return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
-        const meta = this.#database.writable!.meta;
+        const { meta, versions } = this.#database.writable!;
         checkRevision(revision, meta);
         const { compactedRevision } = meta;
         const last = revision === 0 ? meta.revision : revision;
         return {
-          hash: await hashVersions(reader, last, this.#clock),
+          hash: await hashVersions(reader, versions.rowAt(last, meta.sequence), this.#clock),
           revision: last,
           compactedRevision,
         };
@@ -95,7 +101,7 @@ export class Maintenance {
     this.#database.expectOpen("hash");
     return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
-        return hashRecords(reader, await hashVersions(reader, Infinity, this.#clock));
+        return hashRecords(reader, await hashVersions(reader, undefined, this.#clock));
       })
     );
   }
@@ -127,7 +133,10 @@ export class Maintenance {
       const tables = this.#database.writable;
       if (tables === undefined || tables.purge.isDone) return;
       try {
-        this.#database.change("compact", ({ purge }) => purge.run(this.#clock, SLICE_MS));
+        this.#database.change(
+          "compact",
+          ({ purge }) => purge.run(this.#clock, SLICE_MS, SLICE_BYTES),
+        );
       } catch {
         // The store has failed and has already reported the error.
         return;

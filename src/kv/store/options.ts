@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memoryBudget } from "../../base/memory.ts";
+import { memoryBudget, processMemory } from "../../base/memory.ts";
 import type { Clock } from "../../node/contract/clock.ts";
 import { checkInteger } from "../../raft/mod.ts";
 import type { WatchLimits } from "../watch/dispatcher.ts";
@@ -22,9 +22,9 @@ export interface KvStoreOptions {
    */
   readonly commitRows?: number;
   /**
-   * Applied bytes that trigger a commit.
+   * Written bytes that trigger a commit.
    *
-   * @default 4 MiB
+   * @default 1 MiB
    */
   readonly commitBytes?: number;
   /**
@@ -34,13 +34,13 @@ export interface KvStoreOptions {
    */
   readonly checkpointRows?: number;
   /**
-   * Applied bytes that trigger a checkpoint.
+   * Written bytes that trigger a checkpoint.
    *
-   * @default 16 MiB
+   * @default 4 MiB
    */
   readonly checkpointBytes?: number;
   /**
-   * Cache size in bytes, split evenly between SQLite pages and the latest versions of keys.
+   * Cache size in bytes, split evenly between SQLite pages and recently read values.
    *
    * @default 64 MiB, or less if the process has less than 2 GiB
    */
@@ -60,6 +60,14 @@ export interface KvStoreOptions {
    */
   readonly databaseBytesMax?: number;
   /**
+   * Maximum memory of the key index in bytes: 80 per key version, and 24 plus its length per key.
+   * The index is outside the JavaScript heap. Exceeding the limit permanently fails the store with
+   * `KV_STORAGE`, so stop proposing puts once `KvStore.isIndexFull` is true.
+   *
+   * @default half of the machine's memory or of the cgroup limit
+   */
+  readonly indexBytesMax?: number;
+  /**
    * Clock that schedules maintenance and watch delivery.
    *
    * @default the system clock
@@ -78,12 +86,13 @@ export type StoreLimits = Required<Omit<KvStoreOptions, "directory" | "clock" | 
 
 const DEFAULTS: StoreLimits = {
   commitRows: 4_096,
-  commitBytes: 4 * 1024 * 1024,
+  commitBytes: 1024 * 1024,
   checkpointRows: 16_384,
-  checkpointBytes: 16 * 1024 * 1024,
+  checkpointBytes: 4 * 1024 * 1024,
   stepBytes: 1024 * 1024,
   cacheBytes: memoryBudget(64) * 1024 * 1024,
   databaseBytesMax: 0xfffffffe * 4096,
+  indexBytesMax: Math.min(Math.floor(processMemory() / 2), Number.MAX_SAFE_INTEGER),
 };
 
 /**

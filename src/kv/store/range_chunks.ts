@@ -5,20 +5,41 @@
  * @module
  */
 
+import type { VersionId } from "../index/version_slots.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
-import type { LiveDatabase } from "./live_database.ts";
-import { checkRevision } from "../mvcc/range.ts";
-import type { StoreTables } from "./tables.ts";
 import type { KeyValue, RangeRequest } from "../model/types.ts";
-import { keyOnlyOf, pairOf } from "../mvcc/version_rows.ts";
+import { checkRevision } from "../mvcc/range.ts";
+import { type IncrementalRead, PAIR_BYTES } from "../mvcc/range_cursor.ts";
+import { keyOnlyOf } from "../mvcc/version.ts";
+import type { VersionTable } from "../mvcc/version_table.ts";
+import { decodeRecords, encodeRecords } from "../sqlite/history_table.ts";
+import type { LiveDatabase } from "./live_database.ts";
 
 /** Maximum number of keys per chunk. */
 const CHUNK_KEYS_MAX = 1_000;
 
-/** Total key and value size at which a chunk ends. */
-const CHUNK_BYTES = 512 * 1024;
+/** Size of the pairs that a cursor has yet to return. */
+export interface RangeSize {
+  /** Number of pairs. */
+  readonly pairs: number;
+  /** Memory of the decoded pairs, as counted towards a response limit. */
+  readonly decodedBytes: number;
+  /** Total length of their chunks from `nextEncoded`. Undefined for a `keysOnly` request. */
+  readonly encodedBytes: number | undefined;
+}
 
-/** A cursor that reads a key range in chunks. */
+/** Pairs encoded as field 2 of a protobuf message, which is `kvs` in a `RangeResponse`. */
+export interface EncodedPairs {
+  /** Number of pairs. */
+  readonly pairs: number;
+  /** The repeated field, including tags and lengths. Must not be modified. */
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * A cursor that reads a key range in chunks. Its methods throw `KvReadError` if the revision has
+ * since been compacted.
+ */
 export class RangeChunks {
   /** Revision at which all chunks are read. */
   readonly revision: number;
@@ -26,8 +47,6 @@ export class RangeChunks {
   readonly #keysOnly: boolean;
   /** Unread remainder of the range, or undefined at the end. */
   #rest: KeyRange | undefined;
-  /** Number of keys to fetch next. Adapts to value sizes so that few fetched rows go unused. */
-  #keys = 100;
 
   /**
    * Positions the cursor at the start of the range.
@@ -53,49 +72,83 @@ export class RangeChunks {
   /**
    * Returns the next chunk of at most `count` pairs, in key order. Deleted keys are skipped, so a
    * chunk can be empty before the end; check `isDone`.
-   *
-   * @throws KvReadError if the revision has since been compacted.
    */
-  next(count: number): KeyValue[] {
-    return this.#read(count, !this.#keysOnly);
+  next(count: number): readonly KeyValue[] {
+    return this.#advance(
+      count,
+      (versions, ids) =>
+        this.#keysOnly ? keysOf(versions, ids) : decodeRecords(versions.records(ids)),
+    );
   }
 
-  /**
-   * Skips the next chunk and returns its number of keys.
-   *
-   * @throws KvReadError if the revision has since been compacted.
-   */
-  skipChunk(): number {
-    return this.#read(CHUNK_KEYS_MAX, false).length;
+  /** Like {@linkcode next}, but returns the pairs as they are stored, without decoding them. */
+  nextEncoded(count: number): EncodedPairs {
+    return this.#advance(count, (versions, ids) => ({
+      pairs: ids.length,
+      bytes: this.#keysOnly ? encodeRecords(keysOf(versions, ids)) : versions.records(ids),
+    }));
   }
 
-  #read(count: number, withValues: boolean): KeyValue[] {
-    return this.#database.read((tables) => this.#readFrom(tables, count, withValues));
+  /** Counts the unread keys from the index, without moving the cursor. */
+  *count(): IncrementalRead<number> {
+    let count = 0;
+    yield* this.#lookAhead(({ index, meter }, range, last) => {
+      const { found, rest } = index.count(range, last, meter);
+      count += found;
+      return rest;
+    });
+    return count;
   }
 
-  #readFrom({ versions, meta }: StoreTables, count: number, withValues: boolean): KeyValue[] {
-    checkRevision(this.revision, meta);
-    if (this.#rest === undefined) return [];
-    const last = versions.rowAt(this.revision, meta.sequence);
-    const keys = Math.min(count, this.#keys);
-    const { items: newest, rest } = versions.newestOf(this.#rest, last, keys, withValues);
-    const found: KeyValue[] = [];
-    let [read, bytes] = [0, 0];
-    // The page is already loaded, so only further lookups count against the step.
-    versions.meter.startStep();
-    for (; read < newest.length && bytes < CHUNK_BYTES && !versions.meter.isSpent; read++) {
-      const version = versions.versionAt(newest[read], last);
-      if (version === undefined || version.version === 0) continue;
-      bytes += version.key.length;
-      if (withValues) {
-        versions.loadValue(version);
-        bytes += version.value!.length;
+  /** Measures the next `limit` pairs from the index, without moving the cursor. */
+  *measure(limit: number): IncrementalRead<RangeSize> {
+    let [pairs, decodedBytes, encodedBytes] = [0, 0, 0];
+    yield* this.#lookAhead(({ index, meter }, range, last) => {
+      const { keys, versions } = index;
+      const limits = { versions: limit - pairs, bytes: Infinity, withValues: false };
+      const { found, rest } = index.scan(range, last, limits, meter);
+      for (const id of found) {
+        decodedBytes += PAIR_BYTES + keys.length(versions.key(id));
+        if (!this.#keysOnly) decodedBytes += versions.valueBytes(id);
+        encodedBytes += versions.recordBytes(id);
       }
-      found.push(withValues ? pairOf(version) : keyOnlyOf(version));
-    }
-    const next = newest[read]?.key;
-    this.#rest = next ? { key: next, end: this.#rest.end } : rest;
-    this.#keys = Math.min(2 * (next ? read : keys), CHUNK_KEYS_MAX);
-    return found;
+      pairs += found.length;
+      return pairs < limit ? rest : undefined;
+    });
+    return { pairs, decodedBytes, encodedBytes: this.#keysOnly ? undefined : encodedBytes };
   }
+
+  /** Runs `step` on the unread range, and then on each remainder that it returns. */
+  *#lookAhead(
+    step: (versions: VersionTable, range: KeyRange, last: number) => KeyRange | undefined,
+  ): IncrementalRead<void> {
+    for (let range = this.#rest; range !== undefined;) {
+      range = this.#read((versions, last) => step(versions, range!, last));
+      if (range !== undefined) yield;
+    }
+  }
+
+  #advance<Chunk>(
+    count: number,
+    load: (versions: VersionTable, ids: VersionId[]) => Chunk,
+  ): Chunk {
+    return this.#read((versions, last) => {
+      if (this.#rest === undefined) return load(versions, []);
+      const keys = Math.min(count, CHUNK_KEYS_MAX);
+      const { found, rest } = versions.scan(this.#rest, last, keys, !this.#keysOnly);
+      this.#rest = rest;
+      return load(versions, found);
+    });
+  }
+
+  #read<T>(read: (versions: VersionTable, last: number) => T): T {
+    return this.#database.read(({ versions, meta }) => {
+      checkRevision(this.revision, meta);
+      return read(versions, versions.rowAt(this.revision, meta.sequence));
+    });
+  }
+}
+
+function keysOf(versions: VersionTable, ids: readonly VersionId[]): KeyValue[] {
+  return ids.map((id) => keyOnlyOf(versions.version(id)));
 }

@@ -13,6 +13,7 @@ import {
   type CommandWithCaller,
   decodeCommand,
 } from "../model/command_codec.ts";
+import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { type Execution, Executor } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
@@ -52,17 +53,22 @@ export class StoreTables {
   readonly #nextMeta: Meta;
   readonly #executor: Executor;
 
-  /** @throws KvCorruptError if a row is corrupt. */
+  /**
+   * @param index Index of the database's `history` table.
+   * @throws KvCorruptError if a row is corrupt.
+   */
   constructor(
     database: Database,
+    index: HistoryIndex,
     limits: StoreLimits,
     commits: Histogram,
     listener: StoreListener,
   ) {
     this.database = database;
-    this.meta = readMeta(database);
+    this.meta = readMeta(database).meta;
     this.versions = new VersionTable(
       database,
+      index,
       limits.cacheBytes / 2,
       new WorkMeter(limits.stepBytes),
     );
@@ -70,8 +76,8 @@ export class StoreTables {
     this.alarms = new AlarmTable(database);
     this.auth = new AuthTable(database);
     this.access = new Access(this.auth, this.versions, listener);
-    this.purge = new Purge(database, this.meta);
-    this.commitPolicy = new CommitPolicy(database, this.meta, limits, commits);
+    this.purge = new Purge(this.versions, this.meta);
+    this.commitPolicy = new CommitPolicy(database, this.meta, index, limits, commits);
     this.nodeState = readRecords(database, "node_state");
     this.#setNodeState = database.prepare(WRITE_RECORD.node_state);
     this.#deleteNodeState = database.prepare("DELETE FROM node_state WHERE key = ?");

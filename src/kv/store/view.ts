@@ -7,7 +7,7 @@
 
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import type { Access } from "../auth/access.ts";
-import { type AttachedKey, AttachedKeys } from "../mvcc/lease_keys.ts";
+import type { AttachedKey, AttachedKeys } from "../index/attached_keys.ts";
 import { ROOT } from "../auth/changes.ts";
 import { type Permission, PermissionType, type User } from "../model/auth_messages.ts";
 import { type AuthTable, sortNames } from "../auth/table.ts";
@@ -19,7 +19,12 @@ import type { LiveDatabase } from "./live_database.ts";
 import { readRange, type ReadState } from "../mvcc/range.ts";
 import { RangeChunks } from "./range_chunks.ts";
 import { type IncrementalRead, readAll, ResponseSize } from "../mvcc/range_cursor.ts";
-import { oldestRevision, readOutcome, readTransaction } from "../mvcc/transaction_reads.ts";
+import {
+  oldestRevision,
+  oldestRevisionOf,
+  readOutcome,
+  readTransaction,
+} from "../mvcc/transaction_reads.ts";
 import {
   type KvHash,
   type KvOutcome,
@@ -144,9 +149,8 @@ export class StoreView {
   *readResult(outcome: KvOutcome, bytesMax?: number): IncrementalRead<KvResult> {
     const { compactedRevision } = this.#database.tables.meta;
     this.#access.requireOutcome(this.#caller, outcome, compactedRevision);
-    const oldest = "revision" in outcome ? outcome.revision - 1 : 0;
     return yield* this.#read(
-      oldest,
+      oldestRevisionOf(outcome),
       (versions, { compactedRevision }) =>
         readOutcome(versions, outcome, compactedRevision, new ResponseSize(bytesMax)),
     );
@@ -231,16 +235,7 @@ export class StoreView {
   }
 
   #readAttached<T>(read: (keys: AttachedKeys) => T): T {
-    return this.#database.read(({ versions }) => {
-      if (!this.#database.isApplying) return read(versions.attached);
-      // A batch is in progress, so read the last committed state over a separate connection.
-      const reader = this.#database.openReader();
-      try {
-        return read(new AttachedKeys(reader));
-      } finally {
-        this.#database.closeReader(reader);
-      }
-    });
+    return this.#database.read(({ versions }) => read(versions.index.leases.applied));
   }
 
   /** Throws `KvAccessError` unless the caller may read every key that is attached to any lease. */

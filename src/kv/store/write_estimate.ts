@@ -52,8 +52,8 @@ export class BatchEstimate {
     this.#bytesLeft -= ROW_BYTES;
     switch (command.kind) {
       case "put": {
-        const { key, ignoreValue, ignoreLease } = command.request;
-        if (ignoreValue || ignoreLease) this.#addValue(key);
+        const { key, ignoreValue } = command.request;
+        if (ignoreValue) this.#addValue(key);
         return;
       }
       case "delete-range":

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { HistoryIndex } from "../index/history_index.ts";
 import { checkTables, type ReportCorruption } from "./consistency.ts";
 import { Database, isCorruption, reasonOf } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
@@ -51,8 +52,9 @@ export function verifyStore(location: string | URL, report: ReportCorruption): S
       report(`SQLite's integrity check reports: ${problem}`);
     }
     if (empty) return { ...emptyReport, appliedIndex: 0 };
-    const { meta, keys, versions } = checkTables(database, report);
-    const { lastApplied: appliedIndex, revision } = meta ?? {};
+    const index = new HistoryIndex();
+    const { lastApplied: appliedIndex, revision } = checkTables(database, index, report) ?? {};
+    const [keys, versions] = [index.keys.count, index.versions.count];
     return { layout: SCHEMA_VERSION, appliedIndex, revision, keys, versions };
   } catch (error) {
     if (error instanceof KvCorruptError) report(error.found);

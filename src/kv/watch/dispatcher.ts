@@ -23,7 +23,7 @@ import {
   type KvEvent,
 } from "../mvcc/event_reader.ts";
 import type { Meta } from "../sqlite/schema.ts";
-import type { HistoryRow } from "../mvcc/version_rows.ts";
+import type { HistoryRow } from "../mvcc/version.ts";
 import { largeRevision } from "./large_revision.ts";
 import { type RowSpan, Watcher, type WatchRequest, type WatchSink } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
@@ -175,7 +175,7 @@ export class WatchDispatcher {
   record(row: HistoryRow): void {
     if (this.#synced.size === 0) return;
     let event: KvEvent | undefined;
-    this.#synced.forEach(row.key, (watcher) => {
+    this.#synced.forEach(row.pair.key, (watcher) => {
       event ??= this.#reader.eventOf(row);
       if (!watcher.wants(event)) return this.#skip(watcher, event);
       if (watcher.request.prevKv) this.#reader.addPrevious(event);

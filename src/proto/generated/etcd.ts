@@ -38,15 +38,15 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.NoOutcome": {"fields":{}},
   "flaredb.kv.FailureOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"reason":{"id":2,"type":"string"},"message":{"id":3,"type":"string"}}},
   "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
-  "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"version":{"id":3,"type":".flaredb.kv.Version"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","version","end","lease","alarm","auth"]}}},
-  "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"},"purgedSequence":{"id":6,"type":"uint64","options":{"protoName":"purged_sequence"}},"purgedLinks":{"id":7,"type":"int64","options":{"protoName":"purged_links","overflow":"reject"}}}},
+  "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"versions":{"id":3,"type":".flaredb.kv.Versions"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","versions","end","lease","alarm","auth"]}}},
+  "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"}}},
   "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}}}},
   "flaredb.kv.Alarm": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"type":{"id":2,"type":"int64"}}},
   "flaredb.kv.AuthState": {"fields":{"isEnabled":{"id":1,"type":"bool","options":{"protoName":"is_enabled"}},"revision":{"id":2,"type":"int64"},"since":{"id":3,"type":"int64"}}},
   "flaredb.kv.User": {"fields":{"password":{"id":1,"type":"string"},"roles":{"id":2,"type":"string","rule":"repeated"},"since":{"id":3,"type":"int64"}}},
   "flaredb.kv.Role": {"fields":{"permissions":{"id":1,"type":".authpb.Permission","rule":"repeated"}}},
   "flaredb.kv.NodeState": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
-  "flaredb.kv.Version": {"fields":{"sequence":{"id":1,"type":"uint64"},"key":{"id":2,"type":"bytes"},"revision":{"id":3,"type":"int64"},"createRevision":{"id":4,"type":"int64","options":{"protoName":"create_revision"}},"version":{"id":5,"type":"int64"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":7,"type":"bytes"},"previous":{"id":8,"type":"uint64"},"jump":{"id":9,"type":"uint64"},"ordinal":{"id":10,"type":"uint64"}}},
+  "flaredb.kv.Versions": {"fields":{"sequences":{"id":1,"type":"uint64","rule":"repeated"},"pairs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"}}},
   "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"sha256":{"id":2,"type":"bytes"}}},
   "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
   "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
@@ -531,8 +531,8 @@ export interface SnapshotRecord {
   readonly header?: SnapshotHeader;
   /** `flaredb.kv.SnapshotRecord.node_state`. */
   readonly nodeState?: NodeState;
-  /** `flaredb.kv.SnapshotRecord.version`. */
-  readonly version?: Version;
+  /** `flaredb.kv.SnapshotRecord.versions`. */
+  readonly versions?: Versions;
   /** `flaredb.kv.SnapshotRecord.end`. */
   readonly end?: SnapshotEnd;
   /** `flaredb.kv.SnapshotRecord.lease`. */
@@ -542,7 +542,7 @@ export interface SnapshotRecord {
   /** Maps "state" to AuthState, "user/NAME" to User, "role/NAME" to Role. */
   readonly auth?: NodeState;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly record?: "header" | "nodeState" | "version" | "end" | "lease" | "alarm" | "auth";
+  readonly record?: "header" | "nodeState" | "versions" | "end" | "lease" | "alarm" | "auth";
 }
 /** @ignore */
 export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotRecord");
@@ -559,10 +559,6 @@ export interface SnapshotHeader {
   readonly compactedRevision: number;
   /** Sequence number of the most recently written key version. */
   readonly sequence: number;
-  /** Compacted key versions are deleted up to this sequence number. */
-  readonly purgedSequence: number;
-  /** Contribution of the deleted versions to the checksum of history links. */
-  readonly purgedLinks: number;
 }
 /** @ignore */
 export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotHeader");
@@ -631,31 +627,15 @@ export interface NodeState {
 /** @ignore */
 export const NodeState: Codec<NodeState> = /* @__PURE__ */ codec(".flaredb.kv.NodeState");
 
-/** One version of a key; version 0 is a tombstone. `previous` and `jump` link to older versions of the key by sequence number. */
-export interface Version {
-  /** `flaredb.kv.Version.sequence`. */
-  readonly sequence: number;
-  /** `flaredb.kv.Version.key`. */
-  readonly key: Uint8Array;
-  /** `flaredb.kv.Version.revision`. */
-  readonly revision: number;
-  /** `flaredb.kv.Version.create_revision`. */
-  readonly createRevision: number;
-  /** `flaredb.kv.Version.version`. */
-  readonly version: number;
-  /** `flaredb.kv.Version.lease`. */
-  readonly lease: bigint;
-  /** `flaredb.kv.Version.value`. */
-  readonly value: Uint8Array;
-  /** `flaredb.kv.Version.previous`. */
-  readonly previous: number;
-  /** `flaredb.kv.Version.jump`. */
-  readonly jump: number;
-  /** `flaredb.kv.Version.ordinal`. */
-  readonly ordinal: number;
+/** Key versions in write order. A pair with version 0 is a tombstone. */
+export interface Versions {
+  /** Sequence number of each pair. Ascending, possibly with gaps. */
+  readonly sequences: readonly number[];
+  /** Must have the field number of RangeResponse.kvs. */
+  readonly pairs: readonly KeyValue[];
 }
 /** @ignore */
-export const Version: Codec<Version> = /* @__PURE__ */ codec(".flaredb.kv.Version");
+export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".flaredb.kv.Versions");
 
 /** `flaredb.kv.SnapshotEnd`. */
 export interface SnapshotEnd {

@@ -64,7 +64,7 @@ export interface SqliteStorageOptions {
    * Approximate WAL size, in bytes, that triggers a checkpoint. Checkpoints block writes. A larger
    * value means fewer pauses and less write amplification, but slower recovery.
    *
-   * @default 16 MiB
+   * @default 4 MiB
    */
   readonly checkpointBytes?: number;
   /**
@@ -138,7 +138,7 @@ export class SqliteNodeStorage implements NodeStorage {
     const path = join(directory, DATABASE_FILE);
     this.#committer = new GroupCommitter(resources.writer, {
       transactionBytesMax: options.transactionBytesMax ?? 8 * 1024 * 1024,
-      checkpointBytes: options.checkpointBytes ?? 16 * 1024 * 1024,
+      checkpointBytes: options.checkpointBytes ?? 4 * 1024 * 1024,
     }, path);
     const reader = new LogReader(database, path);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };

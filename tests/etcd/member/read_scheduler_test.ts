@@ -16,7 +16,7 @@ function* chunkedRead(count: number, read: { chunks: number }): IncrementalRead<
 }
 
 test("a short read completes immediately while a long read is in progress", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const long = { chunks: 0 };
   let isSettled = false;
   scheduler.read(chunkedRead(100_000_000, long), CALL, LATER, false, () => {});
@@ -34,7 +34,7 @@ test("a short read completes immediately while a long read is in progress", asyn
 });
 
 test("at most LONG_READS_MAX long reads run concurrently, and all complete", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const reads = Array.from({ length: 3 * LONG_READS_MAX }, () => ({ chunks: 0 }));
   let settled = 0;
   let concurrency = 0;
@@ -53,7 +53,7 @@ test("at most LONG_READS_MAX long reads run concurrently, and all complete", asy
 });
 
 test("a read fails once its deadline has passed", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const read = { chunks: 0 };
   const error = await new Promise((resolve) => {
     scheduler.read(chunkedRead(100_000_000, read), CALL, Date.now() - 1, false, resolve);
@@ -63,7 +63,7 @@ test("a read fails once its deadline has passed", async () => {
 });
 
 test("a read error reaches its caller and does not affect other reads", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const failure = new Error("corrupt");
   function* failing(): IncrementalRead<void> {
     yield;
@@ -85,7 +85,7 @@ test("a read error reaches its caller and does not affect other reads", async ()
 });
 
 test("a long read waits under backpressure and stops when its call ends", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const [held, over] = [{ chunks: 0 }, { chunks: 0 }];
   let drain = (): void => {};
   const call = {
@@ -115,7 +115,7 @@ test("a long read waits under backpressure and stops when its call ends", async 
 });
 
 test("a single-key read bypasses queued long reads", () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   const long = { chunks: 0 };
   for (let count = 0; count < 10; count++) {
     scheduler.read(chunkedRead(1_000, long), CALL, LATER, false, () => {});
@@ -127,7 +127,7 @@ test("a single-key read bypasses queued long reads", () => {
 });
 
 test("queued reads do not keep their first chunk", async () => {
-  const scheduler = new ReadScheduler();
+  const scheduler = new ReadScheduler(() => true);
   let [holding, peak] = [0, 0];
   function* reading(): IncrementalRead<number> {
     peak = Math.max(peak, ++holding);

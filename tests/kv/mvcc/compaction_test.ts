@@ -15,6 +15,7 @@ import {
   rangeRequest,
   verifyStore,
 } from "../../../src/kv/mod.ts";
+import { decodeRecords } from "../../../src/kv/sqlite/history_table.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import {
   applyAll,
@@ -43,8 +44,9 @@ function reasonOf(result: KvResult): string {
 function rows(directory: string): string[] {
   const database = new DatabaseSync(join(directory, "kv.db"), { readOnly: true });
   try {
-    return database.prepare("SELECT key, revision FROM history ORDER BY sequence").all()
-      .map(({ key, revision }) => `${text(key as Uint8Array)}${revision}`);
+    return database.prepare("SELECT record FROM history ORDER BY sequence").all()
+      .flatMap(({ record }) => decodeRecords(record as Uint8Array))
+      .map(({ key, modRevision }) => `${text(key)}${modRevision}`);
   } finally {
     database.close();
   }

@@ -85,7 +85,7 @@ for (const [name, request] of Object.entries(REQUESTS)) {
         { ...store.as(MEMBER).range({ ...complete, revision }), revision },
         expected,
       );
-    }));
+    }, { stepBytes: 64 * 1024 }));
 }
 
 fullTest(
@@ -189,6 +189,24 @@ test("compaction interrupts affected reads without reporting corruption", () =>
     assert.equal(store.as(MEMBER).range(rangeRequest(everything)).count, 900);
   }));
 
+test("a compaction interrupts the deferred read of an older revision in a transaction", () =>
+  withStore(async (store) => {
+    fill(store, 900);
+    const request = rangeRequest({ ...everything, revision: store.revision });
+    remove(store, nameOf(899));
+    put(store, "later", "1");
+    const success = [{ kind: "range", request } as const];
+    const index = store.lastApplied() + 1;
+    const command = encodeCommand("txn", { compare: [], success, failure: [] });
+    const commands = [{ index, term: 1, timeMs: 0, bytes: command }];
+    const [outcome] = await store.apply({ commands, lastApplied: index });
+    const reading = store.as(MEMBER).readResult(outcome);
+    reading.next();
+    applyAll(store, encodeCommand("compact", { revision: request.revision + 1 }));
+    await store.compacted();
+    assert.throws(() => reading.next(), { code: "KV_READ_INTERRUPTED" });
+  }));
+
 test("a sorted or unsorted response one byte over the limit is rejected", () =>
   withStore((store) => {
     fill(store, 10, 1_000);
@@ -239,7 +257,7 @@ test("a comparison loads values only when its target is the value", () =>
     const store = KvStore.open({ directory, commitRows: 1 });
     put(store, "a", "1");
     const database = new DatabaseSync(join(directory, "kv.db"));
-    database.exec("UPDATE history SET value = x'00'");
+    database.exec("UPDATE history SET record = x'00'");
     database.close();
     const run = (request: TxnRequest) => applyAll(store, encodeCommand("txn", request));
     run(compareAll("version", 0));

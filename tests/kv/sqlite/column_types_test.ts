@@ -65,7 +65,7 @@ fullTest(
       const path = join(directory, "kv.db");
       const whole = readFileSync(path);
       const columns = columnTypes(whole);
-      assert.ok(columns.length > 60, `${columns.length} columns`);
+      assert.ok(columns.length >= 26, `${columns.length} columns`);
       for (const at of columns) {
         for (const type of SERIAL_TYPES.filter((type) => type !== whole[at])) {
           const corrupted = Uint8Array.from(whole);

@@ -18,7 +18,7 @@ import {
   rangeRequest,
   verifyStore,
 } from "../../../src/kv/mod.ts";
-import { applyAll, bytes, put, text, withDirectory } from "../support.ts";
+import { applyAll, bytes, put, text, withDirectory, withStore } from "../support.ts";
 
 const everything = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
@@ -63,33 +63,38 @@ function problemsOf(directory: string): string[] {
 
 const corrupt = { code: "KV_CORRUPT" };
 
-/** SQL that corrupts each column of a stored key, and the reads that must detect it. */
+/** SQL that alters a stored record. */
+const EDITED = "record = CAST(replace(record, 'round', 'ROUND') AS BLOB)";
+
+/**
+ * SQL that corrupts a stored version, and the reads that must detect it. The other reads do not
+ * depend on that row, or are served from the index, and must return what they did before.
+ */
 const CORRUPTIONS: readonly (readonly [sql: string, reads: readonly string[]])[] = [
-  ["UPDATE history SET value = x'00' WHERE sequence = 10", ["newest", "range"]],
-  ["UPDATE history SET value = zeroblob(0) WHERE sequence = 10", ["newest", "range"]],
-  ["UPDATE history SET key = x'62ff' WHERE sequence = 10", ["newest", "range", "keys", "past"]],
-  ["UPDATE history SET revision = revision + 1 WHERE sequence = 10", ["newest", "keys", "past"]],
-  ["UPDATE history SET create_revision = 1 WHERE sequence = 10", ["newest", "keys", "put"]],
-  ["UPDATE history SET version = version + 1 WHERE sequence = 10", ["newest", "keys", "put"]],
-  ["UPDATE history SET version = 0 WHERE sequence = 10", ["newest", "range", "keys", "past"]],
-  ["UPDATE history SET lease = x'0000000000000001' WHERE sequence = 10", ["newest", "keys"]],
-  ["UPDATE history SET previous = 1 WHERE sequence = 10", ["newest", "past"]],
-  ["UPDATE history SET previous = 5 WHERE sequence = 10", ["newest", "past"]],
-  ["UPDATE history SET jump = 3 WHERE sequence = 10", ["newest", "put"]],
-  ["UPDATE history SET ordinal = 9 WHERE sequence = 10", ["newest", "put"]],
-  ["UPDATE history SET checksum = checksum + 1 WHERE sequence = 10", ["newest", "range"]],
-  ["DELETE FROM history WHERE sequence = 10", ["newest", "range", "keys", "past", "put"]],
-  ["DELETE FROM history WHERE sequence = 6", ["past"]],
-  ["UPDATE current SET sequence = 6 WHERE key = x'62'", ["newest", "range", "count", "put"]],
-  ["UPDATE current SET version = 0 WHERE key = x'62'", ["newest", "range", "keys", "count"]],
-  ["UPDATE current SET version = 9 WHERE key = x'62'", ["newest", "count", "put"]],
-  ["UPDATE current SET key = x'6263' WHERE key = x'62'", ["range", "keys", "past"]],
-  ["UPDATE current SET version = 1 WHERE key = x'64'", ["range", "count"]],
+  [`UPDATE history SET ${EDITED} WHERE sequence = 10`, ["newest", "range", "encoded"]],
+  ["UPDATE history SET record = x'00' WHERE sequence = 10", ["newest", "range", "encoded"]],
+  ["UPDATE history SET record = zeroblob(0) WHERE sequence = 10", ["newest", "range", "encoded"]],
+  [
+    "UPDATE history SET record = CAST(record || 'x' AS BLOB) WHERE sequence = 11",
+    ["range", "encoded"],
+  ],
+  // A stale row with its own valid checksum, as left by a misdirected write.
+  [
+    "UPDATE history SET (checksum, record) = " +
+    "(SELECT checksum, record FROM history WHERE sequence = 6) WHERE sequence = 10",
+    ["newest", "range", "encoded"],
+  ],
+  ["UPDATE history SET checksum = checksum + 1 WHERE sequence = 10", []],
+  ["UPDATE history SET sequence = 20 WHERE sequence = 10", ["newest", "range", "encoded"]],
+  ["DELETE FROM history WHERE sequence = 10", ["newest", "range", "encoded"]],
+  ["DELETE FROM history WHERE sequence = 2", ["past"]],
+  ["DELETE FROM history WHERE sequence = 13", []],
 ];
 
 const READS: Readonly<Record<string, (store: KvStore) => unknown>> = {
   newest: (store) => store.as(MEMBER).range(rangeRequest({ key: bytes("b") })),
   range: (store) => store.as(MEMBER).range(rangeRequest(everything)),
+  encoded: (store) => store.as(MEMBER).rangeChunks(rangeRequest(everything)).nextEncoded(9),
   keys: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, keysOnly: true })),
   count: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, countOnly: true })),
   past: (store) => store.as(MEMBER).range(rangeRequest({ ...everything, revision: 4 })),
@@ -97,20 +102,26 @@ const READS: Readonly<Record<string, (store: KvStore) => unknown>> = {
 };
 
 for (const [sql, reads] of CORRUPTIONS) {
-  test(`a read detects ${sql.replaceAll(/x'(\w*)'/g, "$1")}`, () =>
+  test(`no read is misled by ${sql.replaceAll(/x'(\w*)'/g, "$1")}`, () =>
     withDirectory(async (directory) => {
-      for (const read of reads) {
+      for (const read of Object.keys(READS)) {
         const data = join(directory, read);
         // A 1-byte cache forces every read to go to the database.
         const store = KvStore.open({ directory: data, cacheBytes: 1 });
         fill(store);
         change(data, sql);
-        assert.throws(() => READS[read](store), corrupt, `${read} after ${sql}`);
-        // The store fails permanently and reports the cause through `failed`.
-        assert.throws(() => store.as(MEMBER).range(rangeRequest(everything)), {
-          code: "KV_CLOSED",
-        });
-        assert.equal((await store.failed).code, "KV_CORRUPT");
+        if (reads.includes(read)) {
+          assert.throws(() => READS[read](store), corrupt, `${read} after ${sql}`);
+          // The store fails permanently and reports the cause through `failed`.
+          assert.throws(() => READS.range(store), { code: "KV_CLOSED" });
+          assert.equal((await store.failed).code, "KV_CORRUPT");
+        } else {
+          const expected = await withStore((intact) => {
+            fill(intact);
+            return READS[read](intact);
+          });
+          assert.deepEqual(READS[read](store), expected, `${read} after ${sql}`);
+        }
         store.close();
         const before = readFileSync(join(data, "kv.db"));
         assert.notEqual(problemsOf(data).length, 0, `verify finds ${sql}`);
@@ -128,16 +139,8 @@ test("open and verify detect corruption that reads would not encounter", () =>
       ["UPDATE node_state SET value = x'01'", /row "session" of node_state fails its checksum/],
       ["UPDATE lease SET ttl = 61", /row of lease 1152921504606846976 fails its checksum/],
       ["UPDATE alarm SET type = 1", /row of an alarm of 7 fails its checksum/],
-      ["UPDATE current SET lease = 1152921504606846976 WHERE key = x'62'", /fails its checksum/],
-      ["DELETE FROM current WHERE key = x'61'", /does not reference the latest rows/],
-      ["DELETE FROM history WHERE sequence = 13", /ends at row 12 .* written up to row 13/],
+      ["DELETE FROM history WHERE sequence = 13", /ends at row 12, .* written up to row 13/],
       ["DELETE FROM history WHERE sequence = 3", /row 4 of history follows row 2/],
-      // A stale row with a valid checksum, as left by a lost page write.
-      [
-        "UPDATE current SET (sequence, version, sum) = (6, 2, 1 + 6 * 31 + 2 * 37) " +
-        "WHERE key = x'62'",
-        /does not reference the latest rows/,
-      ],
     ];
     for (const [number, [sql, problem]] of corruptions.entries()) {
       const data = join(directory, String(number));
@@ -151,12 +154,40 @@ test("open and verify detect corruption that reads would not encounter", () =>
     }
   }));
 
+test("open and verify detect a lost row and a resurrected row after a compaction", () =>
+  withDirectory(async (directory) => {
+    const store = KvStore.open({ directory });
+    fill(store);
+    const path = join(directory, "kv.db");
+    const reader = new DatabaseSync(path, { readOnly: true });
+    const stale = reader.prepare(
+      "SELECT checksum, hex(record) AS hex FROM history WHERE sequence = 6",
+    )
+      .get()!;
+    reader.close();
+    applyAll(store, encodeCommand("compact", { revision: store.revision }));
+    await store.compacted();
+    store.close();
+    assert.deepEqual(problemsOf(directory), []);
+    // Each change adds to the previous one. Both together leave the number of rows unchanged.
+    for (
+      const sql of [
+        `INSERT INTO history VALUES (6, ${stale.checksum}, x'${stale.hex}')`,
+        "DELETE FROM history WHERE sequence = 10",
+      ]
+    ) {
+      change(directory, sql);
+      assert.match(problemsOf(directory).join(), /lacks rows that were written, or has rows/);
+      assert.throws(() => KvStore.open({ directory }), corrupt);
+    }
+  }));
+
 test("open detects a modified schema", () =>
   withDirectory((directory) => {
     const store = KvStore.open({ directory });
     store.close();
     const database = new DatabaseSync(join(directory, "kv.db"));
-    database.exec("CREATE INDEX more ON history (revision)");
+    database.exec("CREATE INDEX more ON history (checksum)");
     database.close();
     assert.deepEqual(problemsOf(directory), ["the definition of more is corrupt"]);
     assert.throws(() => KvStore.open({ directory }), corrupt);
@@ -169,7 +200,7 @@ test("open and verify detect a corrupt column name", () =>
     store.close();
     const path = join(directory, "kv.db");
     const whole = readFileSync(path);
-    for (const column of ["revision", "create_revision", "checksum", "sequence"]) {
+    for (const column of ["revision", "record", "checksum", "sequence"]) {
       const at = whole.indexOf(`${column} `);
       assert.ok(at > 0 && at < 4096, `${column} is in the definitions`);
       const corrupted = Buffer.from(whole);
@@ -203,7 +234,7 @@ test("comparisons, prevKv and ignoreValue never use a corrupt row", () =>
       const data = join(directory, String(number));
       const store = KvStore.open({ directory: data, cacheBytes: 1 });
       fill(store);
-      change(data, "UPDATE history SET value = x'00' WHERE sequence = 10");
+      change(data, `UPDATE history SET ${EDITED} WHERE sequence = 10`);
       assert.throws(() => applyAll(store, command), corrupt);
       store.close();
     }
@@ -213,7 +244,7 @@ test("a corrupt row fails both the snapshot stream and the store", () =>
   withDirectory(async (directory) => {
     const store = KvStore.open({ directory });
     fill(store);
-    change(directory, "UPDATE history SET value = x'00' WHERE sequence = 7");
+    change(directory, `UPDATE history SET ${EDITED} WHERE sequence = 7`);
     await assert.rejects(async () => {
       for await (const _ of store.snapshot()) { /* Drain the stream. */ }
     }, { code: "KV_SNAPSHOT", message: /row 7 of history fails its checksum/ });

@@ -68,18 +68,26 @@ async function apply(store: KvStore, encoded: Uint8Array[]): Promise<KvOutcome[]
   return await store.apply({ commands, lastApplied: first + commands.length - 1 });
 }
 
-const APPLIES: Record<string, [setup: Uint8Array[], batch: Uint8Array[]]> = {
+type Applies = Record<string, [setup: Uint8Array[], batch: Uint8Array[]]>;
+
+/** Batches that the index answers without visiting tombstones or values. */
+const CHEAP_APPLIES: Applies = {
   "a comparison over tombstones": [TOMBSTONES, [encode(comparison)]],
   "a nested comparison over tombstones": [TOMBSTONES, [encode(txn([txn([comparison])]))]],
   "a deletion over tombstones": [TOMBSTONES, [encode(deletion)]],
   "a deletion over long deleted keys": [[...LONG_KEYS, encode(deletion)], [encode(deletion)]],
-  "a revocation of long keys": [LONG_KEYS, [encodeCommand("lease-revoke", { id: LEASE })]],
   "a range comparison of large leased values": [LARGE_VALUES, [encode(comparison)]],
-  "a list of value comparisons": [LARGE_VALUES, [
-    encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
-  ]],
   "a list of lease comparisons": [LARGE_VALUES, [
     encode(txn([], KEYS.map(differs(CompareTarget.lease, 1n)))),
+  ]],
+};
+
+const APPLIES: Applies = {
+  "a deletion of long keys": [LONG_KEYS, [encode(deletion)]],
+  "a range comparison of long keys": [LONG_KEYS, [encode(comparison)]],
+  "a revocation of long keys": [LONG_KEYS, [encodeCommand("lease-revoke", { id: LEASE })]],
+  "a list of value comparisons": [LARGE_VALUES, [
+    encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
   ]],
   "a transaction of ignoreValue puts": [LARGE_VALUES, [encode(txn([txn(keeping)]))]],
   "a batch of ignoreValue puts": [LARGE_VALUES, keeping.map(encode)],
@@ -90,8 +98,9 @@ const APPLIES: Record<string, [setup: Uint8Array[], batch: Uint8Array[]]> = {
   "a batch of medium transactions": [[grant], KEYS.map(() => encode(txn(putsOf(keysOf(32)))))],
 };
 
-for (const [name, [setup, batch]] of Object.entries(APPLIES)) {
-  test(`${name} yields, and matches the result of a purged, non-yielding store`, async () => {
+for (const [name, [setup, batch]] of Object.entries({ ...APPLIES, ...CHEAP_APPLIES })) {
+  const isCheap = name in CHEAP_APPLIES;
+  test(`${name} ${isCheap ? "is cheap" : "yields"}, and matches the result of a purged store`, async () => {
     let steps = 0;
     const clock: Clock = {
       ...SYSTEM_CLOCK,
@@ -111,7 +120,7 @@ for (const [name, [setup, batch]] of Object.entries(APPLIES)) {
       steps = 1;
       return [await apply(store, batch), store.as(MEMBER).range(rangeRequest(ALL))];
     }, { clock, stepBytes: STEP_BYTES });
-    assert.ok(steps >= STEPS, `${steps} steps`);
+    assert.ok(isCheap ? steps === 1 : steps >= STEPS, `${steps} steps`);
     await withStore(async (store) => {
       await prepare(store);
       await store.compacted();
@@ -130,10 +139,8 @@ function assertYields(reading: IncrementalRead<unknown>): void {
 
 for (
   const [name, setup, request] of [
-    ["the first key after tombstones", TOMBSTONES, { limit: 1 }],
-    ["the count of long keys", LONG_KEYS, { countOnly: true }],
     ["long keys", LONG_KEYS, {}],
-    ["the keys of large leased values", LARGE_VALUES, { keysOnly: true }],
+    ["large values", LARGE_VALUES, {}],
     ["sorted large values", putsOf(KEYS, { value: LARGE }).map(encode), {
       limit: STEPS,
       sortTarget: SortTarget.mod,
@@ -144,6 +151,21 @@ for (
     withStore(async (store) => {
       await apply(store, setup);
       assertYields(store.as(MEMBER).readRange(rangeRequest({ ...ALL, ...request })));
+    }, { stepBytes: STEP_BYTES }));
+}
+
+for (
+  const [name, setup, request] of [
+    ["the first key after tombstones", TOMBSTONES, { limit: 1 }],
+    ["the count of long keys", LONG_KEYS, { countOnly: true }],
+    ["the keys of large leased values", LARGE_VALUES, { keysOnly: true }],
+  ] as const
+) {
+  test(`reading ${name} takes one step`, () =>
+    withStore(async (store) => {
+      await apply(store, setup);
+      const reading = store.as(MEMBER).readRange(rangeRequest({ ...ALL, ...request }));
+      assert.equal(reading.next().done, true);
     }, { stepBytes: STEP_BYTES }));
 }
 

@@ -1,0 +1,267 @@
+/**
+ * The in-memory index of the `history` table: every key in key order, and every version in write
+ * order. It answers everything except values, at any point in history, and is rebuilt by the scan
+ * that verifies the table at startup.
+ *
+ * A point in history is the sequence number of its last row. Each block of keys knows its number of
+ * live keys and since when that number holds, so a count visits only the keys of blocks in which a
+ * key has been created or deleted since, and a scan skips blocks of tombstones.
+ *
+ * @module
+ */
+
+import type { KeyRange } from "../model/key_range.ts";
+import type { KeyValue } from "../model/types.ts";
+import type { WorkMeter } from "../mvcc/work_meter.ts";
+import { LeaseIndex } from "./attached_keys.ts";
+import { type KeyId, KeySlots } from "./key_slots.ts";
+import { type Block, offsetOf, OrderedIds, type Position } from "./ordered_ids.ts";
+import { type RowRef, VERSION_BYTES, type VersionId, VersionSlots } from "./version_slots.ts";
+
+/** Cost of visiting a key or a block in memory, in the bytes of a `WorkMeter`. */
+const VISIT_BYTES = 32;
+
+/** Key counts of a block. */
+interface Counts {
+  /** Number of live keys at every row from `since` on. */
+  live: number;
+  since: number;
+  /** The most recent count at an older row. The pages of a list all ask for the same row. */
+  past: { readonly last: number; readonly removals: number; readonly live: number } | undefined;
+}
+
+/** Bounds of one page of a scan. A page ends once it has reached either. */
+export interface PageLimits {
+  readonly versions: number;
+  /** Total size of the keys, and of the values if `withValues` is set. */
+  readonly bytes: number;
+  readonly withValues: boolean;
+}
+
+/** The result of one step through a key range. */
+export interface Page<Found> {
+  readonly found: Found;
+  /** Unvisited remainder of the range, or undefined after the last page. */
+  readonly rest: KeyRange | undefined;
+}
+
+/** The keys and versions of one store. */
+export class HistoryIndex {
+  readonly keys: KeySlots = new KeySlots();
+  readonly versions: VersionSlots = new VersionSlots();
+  readonly leases: LeaseIndex = new LeaseIndex(this.keys, this.versions);
+  /** Order-independent checksum of the sequence numbers, which reveals missing and stale rows. */
+  sum = 0;
+  readonly #bytesMax: number;
+  readonly #byKey = new OrderedIds<Counts>();
+  readonly #bySequence = new OrderedIds();
+  /** Where the last lookup ended. Writes often repeat a key or continue with the next one. */
+  #hint: Position = 0;
+  #removals = 0;
+
+  /** @param bytesMax Limit on {@linkcode bytes}. */
+  constructor(bytesMax: number = Infinity) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Approximate memory in use, in bytes. */
+  get bytes(): number {
+    return this.keys.bytes + this.versions.count * VERSION_BYTES;
+  }
+
+  /** Returns the latest version of a key, which may be a tombstone. */
+  head(key: Uint8Array): VersionId {
+    const id = this.#find(key);
+    return id === 0 ? 0 : this.keys.head(id);
+  }
+
+  /**
+   * Adds the latest version of a key. Rows must be added in write order.
+   *
+   * @throws RangeError if the index has reached its memory limit.
+   */
+  add(row: RowRef, pair: KeyValue): VersionId {
+    if (this.bytes > this.#bytesMax) {
+      throw new RangeError(
+        `the index of ${this.keys.count} keys and ${this.versions.count} versions exceeds its ` +
+          `memory limit of ${this.#bytesMax} bytes: give the process more memory`,
+      );
+    }
+    let key = this.#find(pair.key);
+    if (key === 0) this.#hint = this.#byKey.insert(this.#hint, key = this.keys.add(pair.key));
+    const head = this.keys.head(key);
+    const id = this.versions.add(row, pair, key, head);
+    this.keys.setHead(key, id);
+    this.#bySequence.insert(this.#bySequence.end, id);
+    this.leases.replace(pair.key, head, id);
+    this.sum = (this.sum + sequenceHash(row.sequence)) | 0;
+    const change = Number(pair.version > 0) - Number(this.versions.isLive(head));
+    const counts = this.#byKey.blockAt(this.#hint).summary;
+    if (change !== 0 && counts !== undefined) {
+      counts.live += change;
+      counts.since = row.sequence;
+    }
+    return id;
+  }
+
+  /** Removes the oldest version of a key, which must be superseded or a tombstone. */
+  remove(id: VersionId): void {
+    const sequence = this.versions.sequence(id);
+    const key = this.versions.key(id);
+    if (this.keys.head(key) === id) {
+      this.#byKey.remove(this.#seekKey(this.keys.view(key)));
+      this.keys.remove(key);
+    }
+    this.#bySequence.remove(this.#seekRow(sequence));
+    this.versions.remove(id);
+    this.sum = (this.sum - sequenceHash(sequence)) | 0;
+    this.#removals++;
+  }
+
+  /** Returns the version in row `sequence`, if that row exists. */
+  row(sequence: number): VersionId {
+    const id = this.#bySequence.at(this.#seekRow(sequence));
+    return id !== 0 && this.versions.sequence(id) === sequence ? id : 0;
+  }
+
+  /** Returns up to `count` versions in write order, starting at row `sequence`. */
+  rowsFrom(sequence: number, count: number): VersionId[] {
+    const rows = this.#bySequence;
+    const found: VersionId[] = [];
+    const { end } = rows;
+    for (let at = this.#seekRow(sequence); at < end && found.length < count; at = rows.next(at)) {
+      found.push(rows.at(at));
+    }
+    return found;
+  }
+
+  /** Returns the sequence number of the last row at or before `revision`, or 0. */
+  rowAt(revision: number): number {
+    const rows = this.#bySequence;
+    const id = rows.before(rows.seek((id) => this.versions.revision(id) <= revision));
+    return id === 0 ? 0 : this.versions.sequence(id);
+  }
+
+  /**
+   * Returns the first live versions of a range as of row `last`, in key order. The page also ends
+   * when the meter is spent, so it may be empty before the end of the range.
+   */
+  scan(range: KeyRange, last: number, limits: PageLimits, meter: WorkMeter): Page<VersionId[]> {
+    const { keys, versions } = this;
+    const found: VersionId[] = [];
+    const end = this.#endOf(range);
+    let at = this.#seekKey(range.key);
+    let bytes = 0;
+    const hasRoom = () => found.length < limits.versions && bytes < limits.bytes;
+    while (at < end && hasRoom()) {
+      const block = this.#byKey.blockAt(at);
+      const first = offsetOf(at);
+      const stop = Math.min(block.size, first + end - at);
+      const counts = block.summary ?? this.#summarize(block, meter);
+      let offset = counts.live === 0 && counts.since <= last ? stop : first;
+      const skipped = offset - first;
+      for (; offset < stop && hasRoom(); offset++) {
+        const key = block.ids[offset];
+        const id = versions.asOf(keys.head(key), last);
+        if (!versions.isLive(id)) continue;
+        found.push(id);
+        bytes += keys.length(key) + (limits.withValues ? versions.valueBytes(id) : 0);
+      }
+      meter.add(0, (1 + offset - first - skipped) * VISIT_BYTES);
+      at = offset === block.size ? this.#byKey.nextBlock(at) : at + offset - first;
+      if (meter.isSpent) break;
+    }
+    return { found, rest: this.#restOf(range, at, end) };
+  }
+
+  /** Counts the live keys of a range as of row `last`, until the meter is spent. */
+  count(range: KeyRange, last: number, meter: WorkMeter): Page<number> {
+    const end = this.#endOf(range);
+    let at = this.#seekKey(range.key);
+    let found = 0;
+    while (at < end) {
+      const block = this.#byKey.blockAt(at);
+      const first = offsetOf(at);
+      const stop = Math.min(block.size, first + end - at);
+      found += stop - first === block.size
+        ? this.#countBlock(block, last, meter)
+        : this.#countKeys(block, first, stop, last, meter);
+      at = this.#byKey.nextBlock(at);
+      if (meter.isSpent) break;
+    }
+    return { found, rest: this.#restOf(range, at, end) };
+  }
+
+  #countBlock(block: Block<Counts>, last: number, meter: WorkMeter): number {
+    meter.add(0, VISIT_BYTES);
+    const counts = block.summary ?? this.#summarize(block, meter);
+    if (counts.since <= last) return counts.live;
+    // After a removal, the same row may stand for a later revision.
+    const removals = this.#removals;
+    if (counts.past?.last !== last || counts.past.removals !== removals) {
+      counts.past = { last, removals, live: this.#countKeys(block, 0, block.size, last, meter) };
+    }
+    return counts.past.live;
+  }
+
+  #countKeys(
+    { ids }: Block<Counts>,
+    first: number,
+    stop: number,
+    last: number,
+    meter: WorkMeter,
+  ): number {
+    const { keys, versions } = this;
+    let live = 0;
+    for (let offset = first; offset < stop; offset++) {
+      if (versions.isLive(versions.asOf(keys.head(ids[offset]), last))) live++;
+    }
+    meter.add(0, (stop - first) * VISIT_BYTES);
+    return live;
+  }
+
+  #summarize(block: Block<Counts>, meter: WorkMeter): Counts {
+    const counts: Counts = { live: 0, since: 0, past: undefined };
+    for (let offset = 0; offset < block.size; offset++) {
+      const head = this.keys.head(block.ids[offset]);
+      if (this.versions.isLive(head)) counts.live++;
+      counts.since = Math.max(counts.since, this.versions.sequence(head));
+    }
+    meter.add(0, block.size * VISIT_BYTES);
+    return block.summary = counts;
+  }
+
+  /** Returns a key's ID, or 0. Leaves the hint at the key, or where it would be inserted. */
+  #find(key: Uint8Array): KeyId {
+    let id = this.#byKey.at(this.#hint);
+    if (id !== 0 && this.keys.compare(id, key) === 0) return id;
+    id = this.#byKey.at(++this.#hint);
+    if (id !== 0 && this.keys.compare(id, key) === 0) return id;
+    id = this.#byKey.at(this.#hint = this.#seekKey(key));
+    return id !== 0 && this.keys.compare(id, key) === 0 ? id : 0;
+  }
+
+  #seekKey(key: Uint8Array): Position {
+    return this.#byKey.seek((id) => this.keys.compare(id, key) < 0);
+  }
+
+  #seekRow(sequence: number): Position {
+    return this.#bySequence.seek((id) => this.versions.sequence(id) < sequence);
+  }
+
+  #endOf({ end }: KeyRange): Position {
+    return end === undefined ? this.#byKey.end : this.#seekKey(end);
+  }
+
+  #restOf(range: KeyRange, at: Position, end: Position): KeyRange | undefined {
+    return at < end ? { key: this.keys.copy(this.#byKey.at(at)), end: range.end } : undefined;
+  }
+}
+
+/** Hashes a sequence number, so that errors are unlikely to cancel in a sum. */
+function sequenceHash(sequence: number): number {
+  let mixed = Math.imul(sequence | 0, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
+  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca77);
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae3d);
+  return mixed ^ (mixed >>> 16);
+}
