@@ -17,6 +17,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { crc32 } from "node:zlib";
 import { encodeCommand, KvStore, putRequest, verifyStore } from "../../../src/kv/mod.ts";
+import { decodeRecords } from "../../../src/kv/sqlite/history_table.ts";
 import { checkStoredSnapshot, Node } from "../../../src/node/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
 import {
@@ -163,16 +164,16 @@ function examine(directory: string, leader: Leader, before?: DiskState): DiskSta
 type Pair = readonly [key: string, create: number, mod: number, version: number, checksum: number];
 
 function pairsOf(path: string): Pair[] {
-  const sql = "SELECT CAST(c.key AS TEXT), h.create_revision, h.revision, h.version, h.value " +
-    "FROM current c JOIN history h ON h.sequence = c.sequence ORDER BY c.key";
-  return withReadOnlyConnection(path, (database) =>
-    database.prepare(sql).all().map((row) => [
-      row[0] as string,
-      row[1] as number,
-      row[2] as number,
-      row[3] as number,
-      crc32(row[4] as Uint8Array),
-    ]));
+  const rows = withReadOnlyConnection(
+    path,
+    (database) => database.prepare("SELECT record FROM history ORDER BY sequence").all(),
+  );
+  const latest = new Map<string, Pair>();
+  for (const pair of rows.flatMap(([record]) => decodeRecords(record as Uint8Array))) {
+    const key = new TextDecoder().decode(pair.key);
+    latest.set(key, [key, pair.createRevision, pair.modRevision, pair.version, crc32(pair.value)]);
+  }
+  return [...latest.values()].sort(([a], [b]) => a < b ? -1 : 1);
 }
 
 /** The only voter, run in this process. Its puts are numbered, so every state is predictable. */

@@ -20,7 +20,9 @@ import { AuthTable } from "../../../src/kv/auth/table.ts";
 import { CERTIFICATE_REVISION } from "../../../src/kv/model/caller.ts";
 import { Database } from "../../../src/kv/sqlite/database.ts";
 import { prepareSchema } from "../../../src/kv/sqlite/schema.ts";
+import { HistoryIndex } from "../../../src/kv/index/history_index.ts";
 import { VersionTable } from "../../../src/kv/mvcc/version_table.ts";
+import { WorkMeter } from "../../../src/kv/mvcc/work_meter.ts";
 import { withDirectory, withStore } from "../support.ts";
 
 const key = (text: string) => new TextEncoder().encode(text);
@@ -162,7 +164,8 @@ test("the lease permission check does not scan all attached keys", () => {
   const database = new Database(":memory:", { cacheBytes: 1024 * 1024, synchronous: "normal" });
   prepareSchema(database);
   const listener = { changed() {}, loggedIn() {} };
-  const access = new Access(new AuthTable(database), new VersionTable(database), listener);
+  const versions = new VersionTable(database, new HistoryIndex(), 0, new WorkMeter());
+  const access = new Access(new AuthTable(database), versions, listener);
   const type = PermissionType.readWrite;
   const add = (name: string) => ({
     method: "UserAdd" as const,

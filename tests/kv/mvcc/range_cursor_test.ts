@@ -62,7 +62,7 @@ const REQUESTS: Readonly<Record<string, Partial<RangeRequest>>> = {
 for (const [name, request] of Object.entries(REQUESTS)) {
   test(`a range with ${name} stays consistent when the store changes between chunks`, () =>
     withStore((store) => {
-      // Counting uses larger pages, so it needs more keys to span several chunks.
+      // Counting visits whole blocks, so it needs more keys and shorter steps to span several chunks.
       const keys = request.countOnly ? 9_000 : 900;
       fill(store, keys);
       for (let number = 0; number < keys; number += 100) remove(store, nameOf(number));
@@ -85,7 +85,7 @@ for (const [name, request] of Object.entries(REQUESTS)) {
         { ...store.as(MEMBER).range({ ...complete, revision }), revision },
         expected,
       );
-    }, { stepBytes: 64 * 1024 }));
+    }, { stepBytes: request.countOnly ? 256 : undefined }));
 }
 
 fullTest(
