@@ -1,5 +1,5 @@
 /**
- * Builds the program in `go/`: an etcd-io/raft benchmark and a clientv3 load generator.
+ * Builds the program in `go/`: an etcd-io/raft benchmark and two clientv3 load generators.
  *
  * @module
  */

@@ -19,5 +19,5 @@ export type { KvEvent } from "./mvcc/event_reader.ts";
 export { isPlainRange } from "./mvcc/range.ts";
 export type { EncodedPairs, RangeChunks, RangeSize } from "./store/range_chunks.ts";
 export { type Privilege, StoreView } from "./store/view.ts";
-export type { IncrementalRead } from "./mvcc/range_cursor.ts";
+export { type IncrementalRead, PAIR_BYTES } from "./mvcc/range_cursor.ts";
 export { type StoreReport, verifyStore } from "./verify/verify.ts";

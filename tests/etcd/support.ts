@@ -95,9 +95,10 @@ export interface Served {
 export async function withServer<T>(
   action: (served: Served) => Promise<T>,
   options: Partial<EtcdServerOptions> = {},
+  storeOptions: Partial<KvStoreOptions> = {},
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-etcd-"));
-  const store = KvStore.open({ directory });
+  const store = KvStore.open({ directory, ...storeOptions });
   const node = new SingleNode(store);
   let address = "";
   const server = new EtcdServer({

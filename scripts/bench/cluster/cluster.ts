@@ -90,14 +90,15 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
-/** Starts three members with data under `parent`, and waits until they agree on a leader. */
+/** Starts `size` members with data under `parent`, and waits until they agree on a leader. */
 export async function startCluster(
   system: System,
   parent: string,
   extraArguments: readonly string[] = [],
+  size = 3,
 ): Promise<Cluster> {
   const directory = mkdtempSync(join(parent, "flaredb-bench-"));
-  const configs = await allocateMembers(directory, 3);
+  const configs = await allocateMembers(directory, size);
   const members = new ProcessCluster(configs, (member) => {
     const { program, args } = system.command(member, configs);
     return new TestProcess(program, [...args, ...extraArguments]);

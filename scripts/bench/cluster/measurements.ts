@@ -55,6 +55,15 @@ export function peakResidentMib(pid: number): number {
   return statusMib(pid, /VmHWM:\s+(\d+)/);
 }
 
+/** Returns the bytes that a process has caused to be written to storage, or NaN without /proc. */
+export function writtenBytes(pid: number): number {
+  try {
+    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+  } catch {
+    return NaN;
+  }
+}
+
 function statusMib(pid: number, field: RegExp): number {
   try {
     const kibibytes = field.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];

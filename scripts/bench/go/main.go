@@ -1,4 +1,4 @@
-// Command bench provides the Go baselines: `bench core` and `bench load`.
+// Command bench provides the Go baselines: `bench core`, `bench load` and `bench store`.
 package main
 
 import (
@@ -20,6 +20,8 @@ func main() {
 		fmt.Println(benchCore(numbers[0], numbers[1], numbers[2]))
 	case "load":
 		benchLoad(os.Args[2:])
+	case "store":
+		benchStore(os.Args[2], os.Args[3])
 	}
 }
 

@@ -8,6 +8,7 @@ import { benchmark, type BenchmarkOptions } from "../cluster/benchmark.ts";
 import type { System } from "../cluster/cluster.ts";
 import { count } from "../../markdown_table.ts";
 import { million } from "./million.ts";
+import { store } from "./store.ts";
 import { watchers } from "./watchers.ts";
 import type { LoadOptions, Rows } from "./types.ts";
 
@@ -20,6 +21,7 @@ export const LOADS: Readonly<
   mixed: (system, options) => rate(system, options, "90% gets, 10% puts", { operations: ["mix"] }),
   watchers,
   million,
+  store,
 };
 
 async function rate(

@@ -1,6 +1,6 @@
 /**
  * `deno task bench loads`: compares FlareDB, on each runtime, with etcd under typical workloads.
- * Each cluster is three processes on loopback. Run it on an idle machine.
+ * Clusters are processes on loopback. Run it on an idle machine.
  *
  * @module
  */
@@ -12,9 +12,10 @@ import { RUNTIME_NAMES } from "../../npm/runtimes.ts";
 import { findSystems } from "../cluster/systems.ts";
 import { LOADS } from "./loads.ts";
 import { markdownTable } from "../../markdown_table.ts";
+import { OPTIONAL_STEPS } from "./store.ts";
 import type { Rows } from "./types.ts";
 
-const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } = task(
+const { only: names, runtime: runtimes, etcd, rounds, ...settings } = task(
   "bench loads",
 )
   .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
@@ -22,11 +23,14 @@ const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers } 
   .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
   .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
   .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
+  .option("--store-keys <n>", "keys of the `store` load", integer(300, 1_500_000), 300_000)
+  .option("--skip <list>", "steps of the `store` load to leave out", subset(OPTIONAL_STEPS), [])
   .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
   .option("--no-etcd", "do not measure etcd")
   .parse().opts();
 const systems = findSystems({ runtimes, runtimeFlags: [], etcd: etcd ? "found" : "never" });
-const options = { seconds, keys, watchers, directory: tmpdir() };
+const hasEtcd = systems.at(-1)?.name.startsWith("etcd") === true;
+const options = { ...settings, directory: tmpdir() };
 
 // Run the exit handlers, which kill the members.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
@@ -40,14 +44,26 @@ for (const name of names) {
     }
   }
   for (const row of Object.keys(columns[0]?.[0] ?? {})) {
-    rows.push([row, ...columns.map((column) => medianCell(column.map((result) => result[row])))]);
+    const cells = columns.map((column) => medianCell(column.map((result) => result[row])));
+    rows.push([row, ...(hasEtcd ? withRatios(cells) : cells)]);
   }
 }
 console.log(markdownTable(rows));
 process.exit();
 
+/** Appends to each cell its ratio to the last, which is etcd's. */
+function withRatios(cells: string[]): string[] {
+  return cells.map((cell, at) => {
+    const ratio = numberOf(cell) / numberOf(cells.at(-1)!);
+    return at < cells.length - 1 && isFinite(ratio) ? `${cell} (${ratio.toFixed(2)})` : cell;
+  });
+}
+
+function numberOf(cell: string): number {
+  return parseFloat(cell.replaceAll(",", ""));
+}
+
 /** Returns the median cell, ordered by leading number. */
 function medianCell(cells: string[]): string {
-  const numberOf = (cell: string): number => parseFloat(cell.replaceAll(",", ""));
   return cells.sort((a, b) => numberOf(a) - numberOf(b))[Math.floor(cells.length / 2)];
 }

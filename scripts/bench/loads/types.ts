@@ -10,6 +10,10 @@ export interface LoadOptions {
   readonly seconds: number;
   /** Number of keys that the `million` workload writes. */
   readonly keys: number;
+  /** Number of keys that the `store` workload writes. */
+  readonly storeKeys: number;
+  /** Steps of the `store` workload to leave out. */
+  readonly skip: readonly string[];
   readonly watchers: readonly number[];
   /** Parent of the members' data directories. */
   readonly directory: string;

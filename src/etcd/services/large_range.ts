@@ -6,9 +6,11 @@
  * @module
  */
 
+import { joinBytes } from "../../base/join_bytes.ts";
 import {
   type IncrementalRead,
   KvReadError,
+  PAIR_BYTES,
   type RangeChunks,
   type RangeRequest,
   type StoreView,
@@ -16,6 +18,9 @@ import {
 import * as pb from "../../proto/generated/etcd.ts";
 import type { Encoded } from "../api/codec.ts";
 import type { ResponseHeader } from "../api/messages.ts";
+
+/** Size up to which copying a response into one chunk is cheaper than writing several. */
+const JOINED_BYTES_MAX = 64 * 1024;
 
 /** A response that is generated while it is sent. */
 export interface LargeResponse {
@@ -41,16 +46,20 @@ export function* readOrderedRange(
   const chunks = store.rangeChunks(request);
   try {
     const limit = request.limit > 0 ? request.limit : Infinity;
-    const { pairs, decodedBytes, encodedBytes } = yield* chunks.measure(limit);
-    const count = pairs < limit ? pairs : yield* chunks.count();
-    const summary = pb.RangeResponse.encode({ header, count, more: count > pairs });
-    if (decodedBytes <= bytesMax) return [summary, ...yield* readPairs(chunks, pairs)];
-    const parts = (from: RangeChunks) => concat(encodedPairs(from, pairs), summary);
-    // Keys alone are measured by encoding them, which reads nothing but the index.
-    const bytes = encodedBytes === undefined
-      ? yield* totalBytes(parts(store.rangeChunks({ ...request, revision: chunks.revision })))
-      : encodedBytes + summary.length;
-    return { bytes, parts: parts(chunks) };
+    const count = limit < Infinity ? yield* chunks.count() : undefined;
+    const read = yield* (request.keysOnly ? readKeys : readPairs)(chunks, limit, bytesMax);
+    const more = count !== undefined && count > limit;
+    const summary = pb.RangeResponse.encode({ count: count ?? read.pairs, more });
+    const head = pb.RangeResponse.encode({ header });
+    if (read.parts !== undefined) {
+      const parts = [head, ...read.parts, summary];
+      return read.bytes <= JOINED_BYTES_MAX ? [joinBytes(parts)] : parts;
+    }
+    const again = store.rangeChunks({ ...request, revision: chunks.revision });
+    return {
+      bytes: head.length + read.bytes + summary.length,
+      parts: concat([head], encodedPairs(again, read.pairs), [summary]),
+    };
   } catch (error) {
     const isCompacted = error instanceof KvReadError && error.code === "KV_COMPACTED";
     // If a compaction interrupts a read of the latest revision, the client can retry.
@@ -75,19 +84,42 @@ export function* measureDeletion(
   const summary = pb.DeleteRangeResponse.encode(fields);
   // A pair has the same length in `prev_kvs` as in `kvs`.
   const { encodedBytes } = yield* chunks.measure(Infinity);
-  return { bytes: encodedBytes! + summary.length, parts: concat(pairs(), summary) };
+  return { bytes: encodedBytes + summary.length, parts: concat([summary], pairs()) };
 }
 
-/** Reads `count` pairs, yielding between chunks but not after the last. */
-function* readPairs(chunks: RangeChunks, count: number): IncrementalRead<Encoded> {
+/** The number and encoded length of a range's pairs, and their chunks unless they are too large. */
+interface Pairs {
+  pairs: number;
+  bytes: number;
+  parts: Uint8Array[] | undefined;
+}
+
+/** Measures up to `limit` pairs, and reads them if they fit. Does not yield after the last chunk. */
+function* readPairs(chunks: RangeChunks, limit: number, bytesMax: number): IncrementalRead<Pairs> {
+  const { pairs, decodedBytes, encodedBytes: bytes } = yield* chunks.measure(limit);
+  if (decodedBytes > bytesMax) return { pairs, bytes, parts: undefined };
   const parts: Uint8Array[] = [];
-  while (count > 0) {
-    const { pairs, bytes } = chunks.nextEncoded(count);
-    if (pairs > 0) parts.push(bytes);
-    count -= pairs;
-    if (count > 0) yield;
+  let left = bytes;
+  for (const part of encodedPairs(chunks, pairs)) {
+    parts.push(part);
+    left -= part.length;
+    if (left > 0) yield;
   }
-  return parts;
+  return { pairs, bytes, parts };
+}
+
+/** Like {@linkcode readPairs} for `keysOnly`. Keys come from the index, so reading measures them. */
+function* readKeys(chunks: RangeChunks, limit: number, bytesMax: number): IncrementalRead<Pairs> {
+  const read: Pairs = { pairs: 0, bytes: 0, parts: [] };
+  for (;;) {
+    const { pairs, bytes } = chunks.nextEncoded(limit - read.pairs);
+    read.pairs += pairs;
+    read.bytes += bytes.length;
+    if (read.bytes + read.pairs * PAIR_BYTES > bytesMax) read.parts = undefined;
+    read.parts?.push(bytes);
+    if (chunks.isDone || read.pairs === limit) return read;
+    yield;
+  }
 }
 
 function* encodedPairs(chunks: RangeChunks, count: number): Generator<Uint8Array> {
@@ -98,16 +130,6 @@ function* encodedPairs(chunks: RangeChunks, count: number): Generator<Uint8Array
   }
 }
 
-function* concat(parts: Iterable<Uint8Array>, last: Uint8Array): Generator<Uint8Array> {
-  yield* parts;
-  yield last;
-}
-
-function* totalBytes(parts: Iterable<Uint8Array>): IncrementalRead<number> {
-  let bytes = 0;
-  for (const part of parts) {
-    bytes += part.length;
-    yield;
-  }
-  return bytes;
+function* concat(...lists: Iterable<Uint8Array>[]): Generator<Uint8Array> {
+  for (const list of lists) yield* list;
 }

@@ -11,6 +11,7 @@ import * as pb from "../../proto/generated/etcd.ts";
 import {
   type IncrementalRead,
   type KeyValue,
+  PAIR_BYTES,
   type RangeRequest,
   SortOrder,
   SortTarget,
@@ -32,9 +33,6 @@ const SHRINK_BYTES = 2 * 1024 * 1024;
 
 /** Size at which a chunk ends early, in case large values follow many small ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
-
-/** Memory of a pair in addition to its key and value, as counted towards `BYTES_MAX`. */
-const PAIR_BYTES = 128;
 
 /** Creates the `KV.RangeStream` method. */
 export function rangeStreamMethod(

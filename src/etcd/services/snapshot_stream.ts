@@ -7,6 +7,7 @@
 
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { freeBytes } from "../../base/free_bytes.ts";
 import {
   type Call,
   CallRejection,
@@ -31,6 +32,8 @@ export interface BackupSource {
   readonly estimatedBytes: number;
   /** Returns the size of the write-ahead log that grows while the backup is open. */
   readonly logBytes: () => number;
+  /** Takes back the bytes of a chunk that has been sent, for reuse. */
+  readonly recycle?: (bytes: Uint8Array) => void;
 }
 
 /** Opens a backup of the key-value store through a caller's view. */
@@ -45,8 +48,10 @@ export function storeBackup(
     format: "kv",
     hasSessions: true,
   };
+  const snapshot = view.snapshot();
   return {
-    chunks: backupChunks(description, view.snapshot()),
+    chunks: backupChunks(description, snapshot),
+    recycle: (bytes) => snapshot.recycle?.(bytes),
     estimatedBytes: store.size().inUseBytes,
     logBytes: () => store.logBytes(),
   };
@@ -80,7 +85,7 @@ export function snapshotMethod(
 async function serveSnapshot(
   call: StreamCall<undefined, Uint8Array>,
   { snapshotStallMs, logger }: MemberOptions,
-  { chunks, estimatedBytes, logBytes }: BackupSource,
+  { chunks, estimatedBytes, logBytes, recycle }: BackupSource,
 ): Promise<void> {
   const monitor = new SnapshotMonitor(logBytes, performance.now());
   const abort = (reason: string): never => {
@@ -98,7 +103,11 @@ async function serveSnapshot(
     const remainingBytes = isEnd ? 0 : Math.max(1, estimatedBytes - sentBytes);
     // The response has no header, because its revision would be meaningless.
     const response = { remainingBytes, blob: bytes, version: STORAGE_VERSION };
-    const drained = call.send(METHODS.snapshot.response.encode(response));
+    const encoded = METHODS.snapshot.response.encode(response);
+    const drained = call.send(encoded);
+    // `send` has copied the message. Garbage of this size would cause frequent full collections.
+    freeBytes(encoded);
+    recycle?.(bytes);
     if (drained !== undefined && await isStalled(drained, snapshotStallMs)) {
       abort(`the client read nothing for ${snapshotStallMs} ms`);
     }

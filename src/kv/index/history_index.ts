@@ -23,9 +23,8 @@ const VISIT_BYTES = 32;
 
 /** Key counts of a block. */
 interface Counts {
-  /** Number of live keys at every row from `since` on. */
+  /** Number of live keys at every row from the block's `changedAt` on. */
   live: number;
-  since: number;
   /** The most recent count at an older row. The pages of a list all ask for the same row. */
   past: { readonly last: number; readonly removals: number; readonly live: number } | undefined;
 }
@@ -96,10 +95,10 @@ export class HistoryIndex {
     this.leases.replace(pair.key, head, id);
     this.sum = (this.sum + sequenceHash(row.sequence)) | 0;
     const change = Number(pair.version > 0) - Number(this.versions.isLive(head));
-    const counts = this.#byKey.blockAt(this.#hint).summary;
-    if (change !== 0 && counts !== undefined) {
-      counts.live += change;
-      counts.since = row.sequence;
+    if (change !== 0) {
+      const block = this.#byKey.blockAt(this.#hint);
+      block.changedAt = row.sequence;
+      if (block.summary !== undefined) block.summary.live += change;
     }
     return id;
   }
@@ -157,8 +156,9 @@ export class HistoryIndex {
       const block = this.#byKey.blockAt(at);
       const first = offsetOf(at);
       const stop = Math.min(block.size, first + end - at);
-      const counts = block.summary ?? this.#summarize(block, meter);
-      let offset = counts.live === 0 && counts.since <= last ? stop : first;
+      const isEmpty = block.changedAt <= last &&
+        (block.summary ?? this.#summarize(block, meter)).live === 0;
+      let offset = isEmpty ? stop : first;
       const skipped = offset - first;
       for (; offset < stop && hasRoom(); offset++) {
         const key = block.ids[offset];
@@ -195,7 +195,7 @@ export class HistoryIndex {
   #countBlock(block: Block<Counts>, last: number, meter: WorkMeter): number {
     meter.add(0, VISIT_BYTES);
     const counts = block.summary ?? this.#summarize(block, meter);
-    if (counts.since <= last) return counts.live;
+    if (block.changedAt <= last) return counts.live;
     // After a removal, the same row may stand for a later revision.
     const removals = this.#removals;
     if (counts.past?.last !== last || counts.past.removals !== removals) {
@@ -221,11 +221,9 @@ export class HistoryIndex {
   }
 
   #summarize(block: Block<Counts>, meter: WorkMeter): Counts {
-    const counts: Counts = { live: 0, since: 0, past: undefined };
+    const counts: Counts = { live: 0, past: undefined };
     for (let offset = 0; offset < block.size; offset++) {
-      const head = this.keys.head(block.ids[offset]);
-      if (this.versions.isLive(head)) counts.live++;
-      counts.since = Math.max(counts.since, this.versions.sequence(head));
+      if (this.versions.isLive(this.keys.head(block.ids[offset]))) counts.live++;
     }
     meter.add(0, block.size * VISIT_BYTES);
     return block.summary = counts;

@@ -19,6 +19,8 @@ export interface Block<Summary> {
   size: number;
   /** Data that the owner derives from the IDs. Cleared when the block is split or merged. */
   summary: Summary | undefined;
+  /** A time stamp of the owner. A split copies it, and a merge keeps the later one. */
+  changedAt: number;
 }
 
 /** A place in the list. Positions compare like the IDs at them, and are valid until a change. */
@@ -120,6 +122,7 @@ export class OrderedIds<Summary = never> {
     const kept = offset === BLOCK_IDS ? BLOCK_IDS : BLOCK_IDS / 2;
     right.ids.set(left.ids.subarray(kept));
     right.size = BLOCK_IDS - kept;
+    right.changedAt = left.changedAt;
     left.size = kept;
     left.summary = undefined;
     this.#blocks.splice(number + 1, 0, right);
@@ -134,6 +137,7 @@ export class OrderedIds<Summary = never> {
     if (left.size + right.size > BLOCK_IDS / 2) return false;
     left.ids.set(right.ids.subarray(0, right.size), left.size);
     left.size += right.size;
+    left.changedAt = Math.max(left.changedAt, right.changedAt);
     left.summary = undefined;
     this.#blocks.splice(number + 1, 1);
     return true;
@@ -141,5 +145,5 @@ export class OrderedIds<Summary = never> {
 }
 
 function emptyBlock<Summary>(): Block<Summary> {
-  return { ids: new Uint32Array(BLOCK_IDS), size: 0, summary: undefined };
+  return { ids: new Uint32Array(BLOCK_IDS), size: 0, summary: undefined, changedAt: 0 };
 }

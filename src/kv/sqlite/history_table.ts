@@ -122,7 +122,8 @@ export class HistoryTable {
       const rows = this.#refsAfter(after, last, count);
       if (rows.length === 0) return;
       after = rows[rows.length - 1].sequence;
-      count = Math.min(2 * rows.length, PAGE_ROWS);
+      // Ask for about as many rows as fit, since the excess is visited again for the next page.
+      count = Math.min(rows.length === count ? count + 1 + (count >> 3) : rows.length, PAGE_ROWS);
       const page = { rows, records: this.#between.first(rows[0].sequence, after)![0] ?? NO_BYTES };
       if (report === undefined) this.#verify(page);
       if (report === undefined || firstCorrupt(page) === undefined) yield page;

@@ -5,12 +5,12 @@
  * @module
  */
 
+import type { HistoryIndex } from "../index/history_index.ts";
 import type { VersionId } from "../index/version_slots.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
-import type { KeyValue, RangeRequest } from "../model/types.ts";
+import { type KeyValue, NO_BYTES, NO_LEASE, type RangeRequest } from "../model/types.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { type IncrementalRead, PAIR_BYTES } from "../mvcc/range_cursor.ts";
-import { keyOnlyOf } from "../mvcc/version.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 import { decodeRecords, encodeRecords } from "../sqlite/history_table.ts";
 import type { LiveDatabase } from "./live_database.ts";
@@ -18,14 +18,14 @@ import type { LiveDatabase } from "./live_database.ts";
 /** Maximum number of keys per chunk. */
 const CHUNK_KEYS_MAX = 1_000;
 
-/** Size of the pairs that a cursor has yet to return. */
+/** Size of the pairs that a cursor has yet to return, including their values. */
 export interface RangeSize {
   /** Number of pairs. */
   readonly pairs: number;
   /** Memory of the decoded pairs, as counted towards a response limit. */
   readonly decodedBytes: number;
-  /** Total length of their chunks from `nextEncoded`. Undefined for a `keysOnly` request. */
-  readonly encodedBytes: number | undefined;
+  /** Total length of their chunks from `nextEncoded`. */
+  readonly encodedBytes: number;
 }
 
 /** Pairs encoded as field 2 of a protobuf message, which is `kvs` in a `RangeResponse`. */
@@ -74,19 +74,19 @@ export class RangeChunks {
    * chunk can be empty before the end; check `isDone`.
    */
   next(count: number): readonly KeyValue[] {
-    return this.#advance(
-      count,
-      (versions, ids) =>
-        this.#keysOnly ? keysOf(versions, ids) : decodeRecords(versions.records(ids)),
-    );
+    return decodeRecords(this.nextEncoded(count).bytes);
   }
 
   /** Like {@linkcode next}, but returns the pairs as they are stored, without decoding them. */
   nextEncoded(count: number): EncodedPairs {
-    return this.#advance(count, (versions, ids) => ({
-      pairs: ids.length,
-      bytes: this.#keysOnly ? encodeRecords(keysOf(versions, ids)) : versions.records(ids),
-    }));
+    return this.#read((versions, last) => {
+      if (this.#rest === undefined) return { pairs: 0, bytes: NO_BYTES };
+      const keys = Math.min(count, CHUNK_KEYS_MAX);
+      const { found, rest } = versions.scan(this.#rest, last, keys, !this.#keysOnly);
+      this.#rest = rest;
+      const bytes = this.#keysOnly ? encodeKeys(versions.index, found) : versions.records(found);
+      return { pairs: found.length, bytes };
+    });
   }
 
   /** Counts the unread keys from the index, without moving the cursor. */
@@ -108,14 +108,13 @@ export class RangeChunks {
       const limits = { versions: limit - pairs, bytes: Infinity, withValues: false };
       const { found, rest } = index.scan(range, last, limits, meter);
       for (const id of found) {
-        decodedBytes += PAIR_BYTES + keys.length(versions.key(id));
-        if (!this.#keysOnly) decodedBytes += versions.valueBytes(id);
+        decodedBytes += PAIR_BYTES + keys.length(versions.key(id)) + versions.valueBytes(id);
         encodedBytes += versions.recordBytes(id);
       }
       pairs += found.length;
       return pairs < limit ? rest : undefined;
     });
-    return { pairs, decodedBytes, encodedBytes: this.#keysOnly ? undefined : encodedBytes };
+    return { pairs, decodedBytes, encodedBytes };
   }
 
   /** Runs `step` on the unread range, and then on each remainder that it returns. */
@@ -128,19 +127,6 @@ export class RangeChunks {
     }
   }
 
-  #advance<Chunk>(
-    count: number,
-    load: (versions: VersionTable, ids: VersionId[]) => Chunk,
-  ): Chunk {
-    return this.#read((versions, last) => {
-      if (this.#rest === undefined) return load(versions, []);
-      const keys = Math.min(count, CHUNK_KEYS_MAX);
-      const { found, rest } = versions.scan(this.#rest, last, keys, !this.#keysOnly);
-      this.#rest = rest;
-      return load(versions, found);
-    });
-  }
-
   #read<T>(read: (versions: VersionTable, last: number) => T): T {
     return this.#database.read(({ versions, meta }) => {
       checkRevision(this.revision, meta);
@@ -149,6 +135,14 @@ export class RangeChunks {
   }
 }
 
-function keysOf(versions: VersionTable, ids: readonly VersionId[]): KeyValue[] {
-  return ids.map((id) => keyOnlyOf(versions.version(id)));
+/** Encodes versions for a `keysOnly` response, omitting the value and, as in etcd, the lease. */
+function encodeKeys({ keys, versions }: HistoryIndex, ids: readonly VersionId[]): Uint8Array {
+  return encodeRecords(ids.map((id) => ({
+    key: keys.view(versions.key(id)),
+    createRevision: versions.createRevision(id),
+    modRevision: versions.revision(id),
+    version: versions.version(id),
+    value: NO_BYTES,
+    lease: NO_LEASE,
+  })));
 }

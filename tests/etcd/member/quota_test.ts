@@ -46,6 +46,18 @@ test("writes beyond the quota raise NOSPACE, and operations that free space stil
 const QUOTA = { quotaBackendBytes: 1024 * 1024 };
 const LARGE_PUT = { key: "a", value: "x".repeat(600_000) };
 
+test("a full key index raises NOSPACE even without a quota, and deletions still succeed", () =>
+  withServer(
+    async ({ client, store }) => {
+      for (let keys = 0; !store.isIndexFull; keys++) await client.put(`key-${keys}`, "");
+      await assert.rejects(client.put("one more", ""), { code: "RESOURCE_EXHAUSTED" });
+      await until("the alarm", () => store.alarms.length > 0);
+      assert.ok((await client.delete("key-", { prefix: true })).deleted > 0);
+    },
+    { quotaBackendBytes: -1 },
+    { indexBytesMax: 2_000 },
+  ));
+
 test("puts that keep their value are charged its size", () =>
   withReference(async (client, { store }) => {
     await client.call("KV/Put", { key: "a", value: "x".repeat(300_000) });

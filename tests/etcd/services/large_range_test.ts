@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { measureRange } from "../../../src/etcd/services/large_range.ts";
+import { readOrderedRange } from "../../../src/etcd/services/large_range.ts";
 import {
   encodeCommand,
   MEMBER,
@@ -72,12 +72,23 @@ test("a large range honors its limit and counts the remaining keys", () =>
     );
   }));
 
+test("a large keys_only range is streamed completely, with and without a limit", () =>
+  withServer(async ({ client, store }) => {
+    for (let i = 0; i < 1_500; i++) put(store, nameOf(i), "value");
+    for (const limit of [0, 1_200]) {
+      const request = keys({ keysOnly: true, limit });
+      const { kvs, count, more } = await client.range(request);
+      const expected = store.as(MEMBER).range(request);
+      assert.deepEqual([kvs, count, more], [expected.pairs, 1_500, limit > 0]);
+    }
+  }, { responseBytesMax: 10_000 }));
+
 test("compaction during a large range is retryable unless the request named a revision", () =>
   withStore((store) => {
     for (const key of ["key-1", "key-2"]) put(store, key, "x".repeat(600_000));
     const header = { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: store.revision };
     const [newest, past] = [0, store.revision].map((revision) =>
-      measureRange(keys({ revision }), store.as(MEMBER), () => header)
+      readOrderedRange(keys({ revision }), store.as(MEMBER), () => header, Infinity)
     );
     for (const reading of [newest, past]) reading.next();
     put(store, "key-3", "");

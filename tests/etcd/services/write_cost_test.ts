@@ -66,8 +66,8 @@ test("range deletions and kept values are costly at any depth, and only puts use
   for (const all of [writes, writes.map(nested).map(nested)]) {
     assert.deepEqual(all.map(isCostly), [false, true, false, true]);
     assert.deepEqual(all.map((write) => storedBytes(write, { valueBytes: () => 1000 })), [
-      258,
-      1258,
+      257,
+      1257,
       0,
       0,
     ]);

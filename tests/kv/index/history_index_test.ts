@@ -183,8 +183,8 @@ test("a count at an old revision visits only the blocks with creations or deleti
   const pair = new Pair();
   for (let at = 0; at < 20_000; at++) pair.write(`${1e6 + at}`, true);
   const all = { key: bytes(""), end: undefined };
-  pair.index.count(all, pair.sequence, new WorkMeter());
   for (let at = 0; at < 20_000; at += 10) pair.write(`${1e6 + at}`, true);
+  pair.index.count(all, pair.sequence, new WorkMeter());
   pair.write(`${1e6 + 5}`, false);
   // The budget suffices for about a thousand keys.
   const page = pair.index.count(all, 20_000, new WorkMeter(32 * 1024));
