@@ -13,7 +13,7 @@ import {
   type ReplicatedNodeCall,
   type ReplicatedNodeStatus,
 } from "../../src/etcd/mod.ts";
-import { type KvOutcome, KvStore } from "../../src/kv/mod.ts";
+import { type KvOutcome, KvStore, type KvStoreOptions } from "../../src/kv/mod.ts";
 
 /** A fake node that applies proposals immediately, in call order. */
 export class SingleNode implements ReplicatedNode {

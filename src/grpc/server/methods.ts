@@ -83,7 +83,8 @@ export interface StreamCall<Request, Response> extends Call {
   readonly signal: AbortSignal;
   /**
    * Sends a response. Under backpressure, returns a promise that resolves when sending may continue
-   * or the call ends. Await it to keep memory bounded.
+   * or the call ends. Await it to keep memory bounded. The encoded message is copied before this
+   * returns.
    */
   send(response: Response): Promise<void> | undefined;
   /** Sends one message in chunks. Nothing else may be sent until the promise resolves. */
