@@ -4,6 +4,7 @@
  * @module
  */
 
+import { freeWritten } from "../../base/free_bytes.ts";
 import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { constants } from "node:http2";
@@ -135,13 +136,15 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     return new Promise((resolve) => {
       if (!this.#isWritable || chunk.length === 0) return resolve();
       this.#endWrite = resolve;
-      this.stream.write(chunk, () => {
+      const { length } = chunk;
+      this.stream.write(chunk, (error) => {
+        if (!error) freeWritten(chunk);
         resolve();
         this.waitedMs = 0;
         // If the stream has closed, its response bytes were already released.
         if (this.responseBytes === 0) return;
-        this.responseBytes -= chunk.length;
-        this.connection.responseWritten(chunk.length);
+        this.responseBytes -= length;
+        this.connection.responseWritten(length);
       });
     });
   }

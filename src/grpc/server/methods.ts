@@ -32,7 +32,7 @@ export interface Call {
    *
    * @param bytes Total message length, less than 4 GiB.
    * @param parts Chunks of the message, each consisting of whole fields, pulled as the client
-   * reads. A thrown error aborts the call.
+   * reads. Each may be detached once it is written. A thrown error aborts the call.
    */
   sendChunks?(bytes: number, parts: AsyncIterable<Uint8Array>): void;
 }
@@ -54,7 +54,10 @@ export interface Admission {
 export interface Codec<Request, Response, Bytes = Uint8Array> {
   /** Decodes a request. An error fails the call with `INTERNAL`, except a unary `CallRejection`. */
   readonly decode: (bytes: Uint8Array) => Request;
-  /** Encodes a response. May reuse its buffer: the result is copied before the next call. */
+  /**
+   * Encodes a response. May reuse its buffer: the result is copied before the next call. A
+   * list of chunks is not copied but handed over, and each may be detached once it is written.
+   */
   readonly encode: (response: Response) => Bytes;
 }
 
@@ -83,11 +86,13 @@ export interface StreamCall<Request, Response> extends Call {
   readonly signal: AbortSignal;
   /**
    * Sends a response. Under backpressure, returns a promise that resolves when sending may continue
-   * or the call ends. Await it to keep memory bounded. The encoded message is copied before this
-   * returns.
+   * or the call ends. Await it to keep memory bounded.
    */
   send(response: Response): Promise<void> | undefined;
-  /** Sends one message in chunks. Nothing else may be sent until the promise resolves. */
+  /**
+   * Sends one message in chunks, each of which may be detached once it is written. Nothing else may
+   * be sent until the promise resolves.
+   */
   sendChunks(bytes: number, parts: AsyncIterable<Uint8Array>): Promise<void>;
   /** Charges `bytes` of working memory to the response budget until the call ends. */
   hold(bytes: number): void;

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { freeWritten } from "../../base/free_bytes.ts";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
@@ -139,7 +140,11 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.connection.takeResponse(frame.length);
     this.connection.responses.take(WRITE_BYTES);
     this.responseBytes += frame.length + WRITE_BYTES;
-    this.stream.write(frame, () => this.#onWritten(frame.length));
+    const { length } = frame;
+    this.stream.write(frame, (error) => {
+      if (!error) freeWritten(frame);
+      this.#onWritten(length);
+    });
     if (this.responseBytes <= this.#highWaterMark()) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
   }

@@ -32,7 +32,7 @@ export interface RangeSize {
 export interface EncodedPairs {
   /** Number of pairs. */
   readonly pairs: number;
-  /** The repeated field, including tags and lengths. Must not be modified. */
+  /** The repeated field, including tags and lengths. The caller owns the buffer. */
   readonly bytes: Uint8Array;
 }
 

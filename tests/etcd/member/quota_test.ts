@@ -6,6 +6,7 @@ import { DiskSpaceMonitor } from "../../../src/monitor/disk_space.ts";
 import { TimedOutError } from "../../../src/node/mod.ts";
 import type { Logger } from "../../../src/raft/mod.ts";
 import { withReference } from "../oracle.ts";
+import { withServer } from "../support.ts";
 import { until } from "../../harness/wait.ts";
 
 /** Creates a logger that records warnings. */
