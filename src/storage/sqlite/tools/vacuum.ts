@@ -14,6 +14,12 @@ export const VACUUM_PAGES = 32;
 /** Delay between vacuum transactions, in milliseconds. Limits the rate to about 12 MiB/s. */
 export const VACUUM_INTERVAL_MS = 10;
 
+/**
+ * Appended bytes per interval at which a step is postponed: about 1.5 MiB/s. Such a log soon reuses
+ * its free pages, and moving its entries into them would add a third to the bytes written.
+ */
+export const BUSY_BYTES: number = 16 * 1024;
+
 /** Free pages that are always kept: 4 MiB. */
 const FREE_PAGES_MIN = 1024;
 

@@ -10,7 +10,7 @@ import { Histogram } from "../../../base/histogram.ts";
 import { closedError, type StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
 import { toStorageError } from "../disk_errors.ts";
-import { VACUUM_INTERVAL_MS, VACUUM_PAGES, VacuumPlan } from "../tools/vacuum.ts";
+import { BUSY_BYTES, VACUUM_INTERVAL_MS, VACUUM_PAGES, VacuumPlan } from "../tools/vacuum.ts";
 import type { LogWriter } from "./writer.ts";
 import type { SaveRegionOperation, WriteOperation } from "./operations.ts";
 
@@ -82,6 +82,8 @@ export class GroupCommitter {
   #spaceUnknown = false;
   readonly #vacuum = new VacuumPlan();
   #vacuumScheduled = false;
+  /** Size of the commands appended since the next vacuum step was scheduled. */
+  #appendedBytes = 0;
   #failure: StorageError | undefined = undefined;
   #closing = false;
   #idle: (() => void) | undefined = undefined;
@@ -175,7 +177,9 @@ export class GroupCommitter {
   #count(group: WriteGroup): void {
     this.#counters.transactions++;
     for (const operation of group.operations) {
-      if (operation.kind === "append") this.#counters.entries += operation.entries.length;
+      if (operation.kind !== "append") continue;
+      this.#counters.entries += operation.entries.length;
+      for (const { command } of operation.entries) this.#appendedBytes += command.length;
     }
   }
 
@@ -195,9 +199,12 @@ export class GroupCommitter {
   #scheduleVacuum(): void {
     if (this.#vacuumScheduled || !this.#vacuum.pending) return;
     this.#vacuumScheduled = true;
+    this.#appendedBytes = 0;
     setTimeout(() => {
       this.#vacuumScheduled = false;
-      if (this.failure === undefined && this.#vacuum.pending) this.#vacuumStep();
+      if (this.failure !== undefined || !this.#vacuum.pending) return;
+      if (this.#appendedBytes < BUSY_BYTES) this.#vacuumStep();
+      else this.reclaim();
     }, VACUUM_INTERVAL_MS).unref();
   }
 
