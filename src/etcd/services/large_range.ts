@@ -1,7 +1,7 @@
 /**
  * `KV.Range` responses in key order, which are assembled from stored records without decoding them,
  * and `KV.DeleteRange` responses that are too large for memory. gRPC sends a message's length first.
- * The store's index supplies it, so values are read only once.
+ * The store's index supplies it, so values are not read to measure them.
  *
  * @module
  */
@@ -13,6 +13,7 @@ import {
   PAIR_BYTES,
   type RangeChunks,
   type RangeRequest,
+  type RangeSize,
   type StoreView,
 } from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
@@ -21,6 +22,12 @@ import type { ResponseHeader } from "../api/messages.ts";
 
 /** Size up to which copying a response into one chunk is cheaper than writing several. */
 const JOINED_BYTES_MAX = 64 * 1024;
+
+/**
+ * Size from which the rest of a range is measured before it is read. Measuring visits each key once
+ * more, which ranges below this size are spared.
+ */
+const UNMEASURED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A response that is generated while it is sent. */
 export interface LargeResponse {
@@ -47,7 +54,7 @@ export function* readOrderedRange(
   try {
     const limit = request.limit > 0 ? request.limit : Infinity;
     const count = limit < Infinity ? yield* chunks.count() : undefined;
-    const read = yield* (request.keysOnly ? readKeys : readPairs)(chunks, limit, bytesMax);
+    const read = yield* readPairs(chunks, request.keysOnly, limit, bytesMax);
     const more = count !== undefined && count > limit;
     const summary = pb.RangeResponse.encode({ count: count ?? read.pairs, more });
     const head = pb.RangeResponse.encode({ header });
@@ -83,8 +90,8 @@ export function* measureDeletion(
   }
   const summary = pb.DeleteRangeResponse.encode(fields);
   // A pair has the same length in `prev_kvs` as in `kvs`.
-  const { encodedBytes } = yield* chunks.measure(Infinity);
-  return { bytes: encodedBytes + summary.length, parts: concat([summary], pairs()) };
+  const { bytes } = yield* chunks.measure(Infinity);
+  return { bytes: bytes + summary.length, parts: concat([summary], pairs()) };
 }
 
 /** The number and encoded length of a range's pairs, and their chunks unless they are too large. */
@@ -94,31 +101,29 @@ interface Pairs {
   parts: Uint8Array[] | undefined;
 }
 
-/** Measures up to `limit` pairs, and reads them if they fit. Does not yield after the last chunk. */
-function* readPairs(chunks: RangeChunks, limit: number, bytesMax: number): IncrementalRead<Pairs> {
-  const { pairs, decodedBytes, encodedBytes: bytes } = yield* chunks.measure(limit);
-  if (decodedBytes > bytesMax) return { pairs, bytes, parts: undefined };
-  const parts: Uint8Array[] = [];
-  let left = bytes;
-  for (const part of encodedPairs(chunks, pairs)) {
-    parts.push(part);
-    left -= part.length;
-    if (left > 0) yield;
-  }
-  return { pairs, bytes, parts };
-}
-
-/** Like {@linkcode readPairs} for `keysOnly`. Keys come from the index, so reading measures them. */
-function* readKeys(chunks: RangeChunks, limit: number, bytesMax: number): IncrementalRead<Pairs> {
+/** Reads up to `limit` pairs if they fit in `bytesMax`. Does not yield after the last chunk. */
+function* readPairs(
+  chunks: RangeChunks,
+  keysOnly: boolean,
+  limit: number,
+  bytesMax: number,
+): IncrementalRead<Pairs> {
+  const fits = ({ pairs, bytes }: RangeSize) => bytes + pairs * PAIR_BYTES <= bytesMax;
   const read: Pairs = { pairs: 0, bytes: 0, parts: [] };
-  for (;;) {
+  // Keys come from the index, so reading them costs no more than measuring.
+  for (let needsMeasuring = !keysOnly;;) {
     const { pairs, bytes } = chunks.nextEncoded(limit - read.pairs);
     read.pairs += pairs;
     read.bytes += bytes.length;
-    if (read.bytes + read.pairs * PAIR_BYTES > bytesMax) read.parts = undefined;
+    if (!fits(read)) read.parts = undefined;
     read.parts?.push(bytes);
     if (chunks.isDone || read.pairs === limit) return read;
     yield;
+    if (!needsMeasuring || fits(read) && read.bytes < UNMEASURED_BYTES_MAX) continue;
+    needsMeasuring = false;
+    const rest = yield* chunks.measure(limit - read.pairs);
+    const all = { pairs: read.pairs + rest.pairs, bytes: read.bytes + rest.bytes };
+    if (!fits(all)) return { ...all, parts: undefined };
   }
 }
 

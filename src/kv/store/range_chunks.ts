@@ -10,7 +10,7 @@ import type { VersionId } from "../index/version_slots.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { type KeyValue, NO_BYTES, NO_LEASE, type RangeRequest } from "../model/types.ts";
 import { checkRevision } from "../mvcc/range.ts";
-import { type IncrementalRead, PAIR_BYTES } from "../mvcc/range_cursor.ts";
+import type { IncrementalRead } from "../mvcc/range_cursor.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 import { decodeRecords, encodeRecords } from "../sqlite/history_table.ts";
 import type { LiveDatabase } from "./live_database.ts";
@@ -22,10 +22,8 @@ const CHUNK_KEYS_MAX = 1_000;
 export interface RangeSize {
   /** Number of pairs. */
   readonly pairs: number;
-  /** Memory of the decoded pairs, as counted towards a response limit. */
-  readonly decodedBytes: number;
   /** Total length of their chunks from `nextEncoded`. */
-  readonly encodedBytes: number;
+  readonly bytes: number;
 }
 
 /** Pairs encoded as field 2 of a protobuf message, which is `kvs` in a `RangeResponse`. */
@@ -102,19 +100,15 @@ export class RangeChunks {
 
   /** Measures the next `limit` pairs from the index, without moving the cursor. */
   *measure(limit: number): IncrementalRead<RangeSize> {
-    let [pairs, decodedBytes, encodedBytes] = [0, 0, 0];
+    let [pairs, bytes] = [0, 0];
     yield* this.#lookAhead(({ index, meter }, range, last) => {
-      const { keys, versions } = index;
       const limits = { versions: limit - pairs, bytes: Infinity, withValues: false };
       const { found, rest } = index.scan(range, last, limits, meter);
-      for (const id of found) {
-        decodedBytes += PAIR_BYTES + keys.length(versions.key(id)) + versions.valueBytes(id);
-        encodedBytes += versions.recordBytes(id);
-      }
+      for (const id of found) bytes += index.versions.recordBytes(id);
       pairs += found.length;
       return pairs < limit ? rest : undefined;
     });
-    return { pairs, decodedBytes, encodedBytes };
+    return { pairs, bytes };
   }
 
   /** Runs `step` on the unread range, and then on each remainder that it returns. */
