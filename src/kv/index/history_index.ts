@@ -256,8 +256,8 @@ export class HistoryIndex {
   }
 }
 
-/** Hashes a sequence number, so that errors are unlikely to cancel in a sum. */
-function sequenceHash(sequence: number): number {
+/** Returns the term of a row in `HistoryIndex.sum`, mixed so that errors are unlikely to cancel. */
+export function sequenceHash(sequence: number): number {
   let mixed = Math.imul(sequence | 0, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca77);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae3d);

@@ -9,6 +9,8 @@ import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { type Database, reasonOf } from "../sqlite/database.ts";
 import { KvCorruptError, KvSnapshotError } from "../model/errors.ts";
+import { sequenceHash } from "../index/history_index.ts";
+import { ROWS_DIFFER } from "../verify/consistency.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { readMeta, readRecords } from "../sqlite/schema.ts";
 import {
@@ -25,16 +27,21 @@ import { HistoryTable } from "../sqlite/history_table.ts";
  * stored, and freed when the next record is requested.
  */
 function* recordsOf(reader: Database): Generator<SnapshotRecord | EncodedRecord> {
-  yield { header: { version: SNAPSHOT_VERSION, ...readMeta(reader).meta } };
+  const { meta, historySum } = readMeta(reader);
+  yield { header: { version: SNAPSHOT_VERSION, ...meta } };
   for (const [key, value] of readRecords(reader, "node_state")) yield { nodeState: { key, value } };
   for (const [key, value] of readRecords(reader, "auth")) yield { auth: { key, value } };
   for (const [id, lease] of readLeases(reader)) yield { lease: { id, ...lease } };
   for (const alarm of readAlarms(reader)) yield { alarm };
+  let sum = 0;
   for (const { rows, records } of new HistoryTable(reader).pages()) {
     const sequences = pb.Versions.encode({ sequences: rows.map(({ sequence }) => sequence) });
     yield pb.SnapshotRecord.embed("versions", [sequences, records]);
     freeBytes(records);
+    for (const { sequence } of rows) sum = (sum + sequenceHash(sequence)) | 0;
   }
+  // The receiver cannot tell a lost row from a compacted one.
+  if (sum !== historySum) throw new KvCorruptError(reader.path, ROWS_DIFFER);
 }
 
 /**

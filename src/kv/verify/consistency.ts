@@ -18,6 +18,9 @@ import { isEmpty, type Meta, readMeta, readRecords, TABLES } from "../sqlite/sch
 /** Receives a description of each problem found. May throw to abort the check. */
 export type ReportCorruption = (found: string) => void;
 
+/** Description of a `history` table that does not match the checksum in `meta`. */
+export const ROWS_DIFFER = "history lacks rows that were written, or has rows that were deleted";
+
 /** Page cache size for the check. Pages are read once, so it can be small. */
 const CACHE_BYTES = 1024 * 1024;
 
@@ -83,7 +86,7 @@ export function checkTables(
     const { sequence } = stored.meta;
     report(
       last === sequence
-        ? "history lacks rows that were written, or has rows that were deleted"
+        ? ROWS_DIFFER
         : `history ends at row ${last}, but was written up to row ${sequence}`,
     );
   }

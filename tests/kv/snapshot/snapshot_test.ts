@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";
 import { KvStore, MEMBER, rangeRequest } from "../../../src/kv/mod.ts";
+import { encodeSnapshot, SNAPSHOT_VERSION } from "../../../src/kv/snapshot/codec.ts";
 import type { SnapshotChunks } from "../../../src/node/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import {
@@ -285,4 +286,53 @@ test("a snapshot reuses recycled chunks without changing its output", () =>
     }
     assert.ok(Buffer.concat(parts).equals(whole));
     assert.ok(parts.length > 6 && buffers.size < 4, `${buffers.size} of ${parts.length}`);
+  }));
+
+/** Encodes a store at revision 9 that was compacted at revision 5, from logical records. */
+function snapshotOf(sequences: number[], revisions: number[]): SnapshotChunks {
+  const counters = { lastApplied: 3, revision: 9, compactedRevision: 5, sequence: 4 };
+  const pairs = revisions.map((modRevision, at) => ({
+    key: bytes("a"),
+    createRevision: 2,
+    modRevision,
+    version: 2 + at,
+    value: bytes(`at ${modRevision}`),
+    lease: 0n,
+  }));
+  const header = { version: SNAPSHOT_VERSION, ...counters };
+  return streamOf(encodeSnapshot([{ header }, { versions: { sequences, pairs } }]));
+}
+
+test("a store can be built from key versions with gaps in their revisions", () =>
+  withDirectory(async (directory) => {
+    const built = KvStore.open({ directory });
+    await built.restore(snapshotOf([1, 3], [4, 7]), 3);
+    put(built, "a", "at 10");
+    built.close();
+    const store = KvStore.open({ directory });
+    await store.compacted();
+    const found = [5, 9, 10].map((revision) => {
+      const [{ version, value }] = store.as(MEMBER).range({ ...everything, revision }).pairs;
+      return [version, text(value)];
+    });
+    store.close();
+    assert.deepEqual(found, [[2, "at 4"], [3, "at 7"], [4, "at 10"]]);
+  }));
+
+test("key versions that are out of order or beyond the header are rejected", () =>
+  withStore(async (store) => {
+    for (
+      const [sequences, revisions] of [
+        [[2, 2], [4, 7]],
+        [[1, 5], [4, 7]],
+        [[1, 2], [7, 4]],
+        [[1, 2], [4, 10]],
+        [[1], [4, 7]],
+      ]
+    ) {
+      await assert.rejects(store.restore(snapshotOf(sequences, revisions), 3), {
+        code: "KV_SNAPSHOT",
+        message: /key version/,
+      });
+    }
   }));

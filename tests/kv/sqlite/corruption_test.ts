@@ -240,17 +240,24 @@ test("comparisons, prevKv and ignoreValue never use a corrupt row", () =>
     }
   }));
 
-test("a corrupt row fails both the snapshot stream and the store", () =>
-  withDirectory(async (directory) => {
-    const store = KvStore.open({ directory });
-    fill(store);
-    change(directory, `UPDATE history SET ${EDITED} WHERE sequence = 7`);
-    await assert.rejects(async () => {
-      for await (const _ of store.snapshot()) { /* Drain the stream. */ }
-    }, { code: "KV_SNAPSHOT", message: /row 7 of history fails its checksum/ });
-    assert.equal((await store.failed).code, "KV_CORRUPT");
-    store.close();
-  }));
+for (
+  const [problem, sql, message] of [
+    ["corrupt", `UPDATE history SET ${EDITED} WHERE sequence = 7`, /row 7 of history fails its/],
+    ["lost", "DELETE FROM history WHERE sequence = 7", /lacks rows that were written/],
+  ] as const
+) {
+  test(`a ${problem} row fails both the snapshot stream and the store`, () =>
+    withDirectory(async (directory) => {
+      const store = KvStore.open({ directory });
+      fill(store);
+      change(directory, sql);
+      await assert.rejects(async () => {
+        for await (const _ of store.snapshot()) { /* Drain the stream. */ }
+      }, { code: "KV_SNAPSHOT", message });
+      assert.equal((await store.failed).code, "KV_CORRUPT");
+      store.close();
+    }));
+}
 
 test("a store with a corrupt WAL recovers to the last commit before the corruption", () =>
   withDirectory((directory) => {
