@@ -38,12 +38,21 @@ function availableMemory(): number {
 
 /** Returns the smaller of the machine's memory and the cgroup limit, or `Infinity` if unknown. */
 export function processMemory(): number {
+  // Without this permission, Deno would prompt or throw.
+  const permission = { name: "sys", kind: "systemMemoryInfo" };
+  const state = (globalThis as unknown as DenoGlobals).Deno?.permissions.querySync(permission)
+    .state;
+  const machine = state === undefined || state === "granted" ? totalmem() : 0;
   try {
-    return Math.min(process.constrainedMemory() || Infinity, totalmem() || Infinity);
+    return Math.min(process.constrainedMemory() || Infinity, machine || Infinity);
   } catch {
-    // Deno may lack the permission to read them.
-    return Infinity;
+    // Deno may lack the permission to read the cgroup limit.
+    return machine || Infinity;
   }
+}
+
+interface DenoGlobals {
+  readonly Deno?: { readonly permissions: { querySync(permission: object): { state: string } } };
 }
 
 /** Returns `fullBytes`, reduced proportionally if less than 2 GiB of memory is available. */
