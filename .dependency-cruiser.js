@@ -25,7 +25,7 @@ const MODULES = {
   storage: { imports: ["raft", "proto", "base", "wire"] },
   tls: { imports: ["raft", "base/error_message.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
   grpc: {
-    imports: ["raft", "proto", "base/churn_map.ts", "base/memory.ts", "tls"],
+    imports: ["raft", "proto", "base/churn_map.ts", "base/free_bytes.ts", "base/memory.ts", "tls"],
     packages: ["@grpc/grpc-js"],
   },
   transport: {

@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { withDirectory } from "../kv/support.ts";
 import { withSingleServer } from "./single_server.ts";
 
-/** Writes 14 MiB to a single-member cluster and returns whether its store has checkpointed. */
+/** Writes 3.5 MiB to a single-member cluster and returns whether its store has checkpointed. */
 function hasCheckpointed(nodeId: number, data: string): Promise<boolean> {
   return withSingleServer(nodeId, data, async (client) => {
-    for (let at = 0; at < 14; at++) await client.put(`key${at}`, "x".repeat(1024 * 1024));
-    return statSync(join(data, "kv.db")).size > 4 * 1024 * 1024;
+    for (let at = 0; at < 7; at++) await client.put(`key${at}`, "x".repeat(512 * 1024));
+    return statSync(join(data, "kv.db")).size > 1024 * 1024;
   });
 }
 

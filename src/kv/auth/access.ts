@@ -125,7 +125,8 @@ export class Access {
     caller: Caller,
     use: KeyAccess,
     id: bigint,
-    keysOf: AttachedKeys["ofLease"] = this.#versions.index.leases.latest.ofLease,
+    keysOf: AttachedKeys["ofLease"] = (...args) =>
+      this.#versions.index.leases.latest.ofLease(...args),
   ): void {
     this.requireUser(caller);
     if (this.hasFullAccess(caller)) return;

@@ -17,21 +17,33 @@ export interface AttachedKey {
 }
 
 /** Queries for the keys attached to leases. Pages may be short; only an empty one marks the end. */
-export interface AttachedKeys {
+export class AttachedKeys {
+  readonly #page: (first: AttachedKey, count: number, only?: bigint) => AttachedKey[];
+
+  /** @param page Reads up to `count` attachments from `first` on, of lease `only` if it is set. */
+  constructor(page: (first: AttachedKey, count: number, only?: bigint) => AttachedKey[]) {
+    this.#page = page;
+  }
+
   /**
    * Returns the keys attached to a lease, in key order.
    *
    * @param count Maximum number of keys.
    * @param first Inclusive lower bound.
    */
-  ofLease(lease: bigint, count: number, first?: Uint8Array): Uint8Array[];
+  ofLease(lease: bigint, count: number, first: Uint8Array = NO_BYTES): Uint8Array[] {
+    return this.#page({ lease, key: first }, count, lease).map(({ key }) => key);
+  }
+
   /**
    * Returns the keys attached to any lease, ordered by lease ID and key.
    *
    * @param count Maximum number of keys.
    * @param after Last item of the previous page.
    */
-  all(count: number, after?: AttachedKey): AttachedKey[];
+  all(count: number, after: AttachedKey = BEFORE_ALL): AttachedKey[] {
+    return this.#page({ lease: after.lease, key: successor(after.key) }, count);
+  }
 }
 
 const BEFORE_ALL: AttachedKey = { lease: -(2n ** 63n), key: NO_BYTES };
@@ -48,9 +60,13 @@ interface Held {
 /** The latest versions that have a lease, ordered by lease ID and key. */
 export class LeaseIndex {
   /** The attachments, including the changes of a partly applied batch. */
-  readonly latest: AttachedKeys = this.#queries(() => undefined);
+  readonly latest: AttachedKeys = new AttachedKeys((first, count, only) =>
+    this.#page(first, count, only)
+  );
   /** The attachments without the changes since {@linkcode hold}. */
-  readonly applied: AttachedKeys = this.#queries(() => this.#held);
+  readonly applied: AttachedKeys = new AttachedKeys((first, count, only) =>
+    this.#page(first, count, only, this.#held)
+  );
   readonly #keys: KeySlots;
   readonly #versions: VersionSlots;
   readonly #attached = new OrderedIds();
@@ -85,17 +101,8 @@ export class LeaseIndex {
     this.#attached.insert(this.#seek(this.#attached, { lease: versions.lease(id), key }), id);
   }
 
-  #queries(held: () => Held | undefined): AttachedKeys {
-    return {
-      ofLease: (lease, count, key = NO_BYTES) =>
-        this.#page({ lease, key }, count, held(), lease).map(({ key }) => key),
-      all: (count, { lease, key } = BEFORE_ALL) =>
-        this.#page({ lease, key: successor(key) }, count, held()),
-    };
-  }
-
   /** Merges the unchanged attachments with the detached ones, starting at `first`. */
-  #page(first: AttachedKey, count: number, held?: Held, only?: bigint): AttachedKey[] {
+  #page(first: AttachedKey, count: number, only?: bigint, held?: Held): AttachedKey[] {
     const page: AttachedKey[] = [];
     const unchanged = this.#from(this.#attached, first, held?.last ?? Infinity, only);
     const detached = held && this.#from(held.detached, first, Infinity, only);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { API_METHODS } from "../../../src/etcd/api/services.ts";
 import { EtcdClient, type EtcdError, memberIdOf } from "../../../src/etcd/mod.ts";
 import { encodeCommand, MEMBER, putRequest, withCaller } from "../../../src/kv/mod.ts";
-import { AttachedKeys } from "../../../src/kv/mvcc/lease_keys.ts";
+import { AttachedKeys } from "../../../src/kv/index/attached_keys.ts";
 import { type Plain, ReferenceClient } from "../reference_client.ts";
 import { withServer } from "../support.ts";
 import { permit, withUsers } from "../users.ts";
