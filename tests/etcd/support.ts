@@ -13,7 +13,7 @@ import {
   type ReplicatedNodeCall,
   type ReplicatedNodeStatus,
 } from "../../src/etcd/mod.ts";
-import { type KvOutcome, KvStore } from "../../src/kv/mod.ts";
+import { type KvOutcome, KvStore, type KvStoreOptions } from "../../src/kv/mod.ts";
 
 /** A fake node that applies proposals immediately, in call order. */
 export class SingleNode implements ReplicatedNode {
@@ -95,9 +95,10 @@ export interface Served {
 export async function withServer<T>(
   action: (served: Served) => Promise<T>,
   options: Partial<EtcdServerOptions> = {},
+  storeOptions: Partial<KvStoreOptions> = {},
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-etcd-"));
-  const store = KvStore.open({ directory });
+  const store = KvStore.open({ directory, ...storeOptions });
   const node = new SingleNode(store);
   let address = "";
   const server = new EtcdServer({

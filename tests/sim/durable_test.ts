@@ -73,6 +73,33 @@ fullTest("an incomplete restore is detected", async () => {
   assert.match(found ?? "", /^equal-state.*restored/);
 });
 
+fullTest("a lastTimeMs that is not persisted is detected", async () => {
+  const found = await firstViolation((replica) => {
+    let timeMs = 0;
+    const machine = new FileNames(replica);
+    const apply = machine.apply.bind(machine);
+    machine.apply = (batch) => {
+      timeMs = batch.commands.at(-1)?.timeMs ?? timeMs;
+      return apply(batch);
+    };
+    return Object.assign(machine, { lastTimeMs: () => timeMs });
+  });
+  assert.match(found ?? "", /^equal-state/);
+});
+
 test("an in-memory state machine is rejected", () => {
   assert.throws(() => names(() => new MemoryNames() as never), /use simulated\(\)/);
+});
+
+test("a named generator type-checks, and must return bytes if there is no codec", async () => {
+  const next = (): string => "a";
+  const typed = simulatedDurable({ machine: (replica) => new FileNames(replica), next });
+  assert.equal(typed.durable, true);
+  const raw = simulatedDurable({
+    machine: (replica): DurableStateMachine =>
+      Object.assign(new FileNames(replica), { commandCodec: undefined }),
+    next,
+  });
+  const { violation } = await simulate({ seed: 0, ...raw });
+  assert.match(violation?.message ?? "", /next must return bytes/);
 });

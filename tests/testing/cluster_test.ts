@@ -4,7 +4,12 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { json, TimedOutError } from "../../mod.ts";
-import { TestCluster, type TestClusterOptions, type TestMachine } from "../../src/testing/mod.ts";
+import {
+  TestCluster,
+  type TestClusterOptions,
+  type TestMachine,
+  type TestMember,
+} from "../../src/testing/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { DEADLINE_MS, until } from "../harness/wait.ts";
 import { withResource } from "../node/support/cluster.ts";
@@ -83,6 +88,15 @@ test("production options are accepted, onStart runs at every start, and close cl
   await assert.rejects(cluster.restart(1), { code: "STOPPED" });
 });
 
+test("the machine's type is inferred when onStart is a named function", async () => {
+  const ids: number[] = [];
+  const onStart = ({ id }: TestMember<FileNames>) => ids.push(id);
+  const opened = await TestCluster.open({ size: 1, machine: (at) => new FileNames(at), onStart });
+  await withResource(opened, async (cluster) => {
+    assert.deepEqual([ids, (await cluster.leader()).machine.names], [[1], []]);
+  });
+});
+
 test("leader times out without a quorum, and invalid members are rejected", async () => {
   await withResource(await TestCluster.open(MEMORY), async (cluster) => {
     cluster.partition([1], [2]);
@@ -112,4 +126,56 @@ test("open reports why the cluster does not start, and cleans up", async () => {
   });
   await assert.rejects(failing, { name: "StateMachineError", message: /full/ });
   await assert.rejects(TestCluster.open({ machine: new MemoryNames() as never }), /a function/);
+});
+
+fullTest("a member added during a partition cannot reach the isolated member", async () => {
+  await withResource(await TestCluster.open(MEMORY), async (cluster) => {
+    cluster.partition([1], [2, 3]);
+    const { node } = await cluster.add();
+    await assert.rejects(node.request(1, Uint8Array.of(1), DEADLINE_MS), /partitioned/);
+  });
+});
+
+fullTest("a member can be added after all initial members are gone", async () => {
+  await withResource(await TestCluster.open({ ...MEMORY, size: 1 }), async (cluster) => {
+    const second = await cluster.add();
+    await second.node.remove(1);
+    await cluster.stop(1);
+    assert.deepEqual((await cluster.add()).node.status().voters, [2, 3]);
+  });
+});
+
+test("close stops a member that is still starting, and rejects pending calls", async () => {
+  let closing: Promise<void> | undefined;
+  let starts = 0;
+  let stops = 0;
+  const cluster: TestCluster<MemoryNames> = await TestCluster.open({
+    ...MEMORY,
+    size: 1,
+    onStop: () => void stops++,
+    machine() {
+      if (++starts === 2) queueMicrotask(() => closing = cluster.close());
+      return new MemoryNames();
+    },
+  });
+  await cluster.stop(1);
+  await Promise.all([
+    assert.rejects(cluster.leader(), { code: "STOPPED" }),
+    assert.rejects(cluster.restart(1), { code: "STOPPED" }),
+  ]);
+  await closing;
+  assert.equal(stops, 2);
+});
+
+test("member and leader report the error that stopped a member", async () => {
+  const options = { ...OPTIONS, size: 1 };
+  const opened = await TestCluster.open({ ...options, machine: (at) => new FileNames(at) });
+  await withResource(opened, async (cluster) => {
+    const { node, machine } = cluster.member(1);
+    machine.apply = () => assert.fail("disk full");
+    await assert.rejects(node.propose("a"));
+    await node.stopped;
+    assert.throws(() => cluster.member(1), /disk full/);
+    await assert.rejects(cluster.leader(1), /member 1 failed: .*disk full/);
+  });
 });

@@ -94,6 +94,7 @@ export type ReadableStore = Pick<
   | "revision"
   | "size"
   | "valueBytes"
+  | "isIndexFull"
   | "logBytes"
   | "lastApplied"
   | "compactedRevision"

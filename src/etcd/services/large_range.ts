@@ -1,18 +1,33 @@
 /**
- * `KV.Range` and `KV.DeleteRange` responses that are too large for memory. gRPC sends a message's
- * length first, so the range is read twice at the same revision: to measure it, and to send it.
+ * `KV.Range` responses in key order, which are assembled from stored records without decoding them,
+ * and `KV.DeleteRange` responses that are too large for memory. gRPC sends a message's length first.
+ * The store's index supplies it, so values are not read to measure them.
  *
  * @module
  */
 
+import { joinBytes } from "../../base/join_bytes.ts";
 import {
   type IncrementalRead,
   KvReadError,
+  PAIR_BYTES,
+  type RangeChunks,
   type RangeRequest,
+  type RangeSize,
   type StoreView,
 } from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
+import type { Encoded } from "../api/codec.ts";
 import type { ResponseHeader } from "../api/messages.ts";
+
+/** Size up to which copying a response into one chunk is cheaper than writing several. */
+const JOINED_BYTES_MAX = 64 * 1024;
+
+/**
+ * Size from which the rest of a range is measured before it is read. Measuring visits each key once
+ * more, which ranges below this size are spared.
+ */
+const UNMEASURED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A response that is generated while it is sent. */
 export interface LargeResponse {
@@ -23,27 +38,40 @@ export interface LargeResponse {
 }
 
 /**
- * Measures the encoded size of a range and returns a lazily generated response.
+ * Reads and encodes a range. If it exceeds `bytesMax`, returns a lazily generated response instead.
  *
  * @param request an unfiltered range in key order.
  * @param currentHeader builds the header when the scheduled read actually starts.
  */
-export function* measureRange(
+export function* readOrderedRange(
   request: RangeRequest,
   store: StoreView,
   currentHeader: () => ResponseHeader,
-): IncrementalRead<LargeResponse> {
+  bytesMax: number,
+): IncrementalRead<Encoded | LargeResponse> {
   const header = currentHeader();
-  const pinned = { ...request, revision: request.revision || header.revision };
-  let bytes: number;
+  const chunks = store.rangeChunks(request);
   try {
-    bytes = yield* totalBytes(encodedParts(pinned, store, header));
+    const limit = request.limit > 0 ? request.limit : Infinity;
+    const count = limit < Infinity ? yield* chunks.count() : undefined;
+    const read = yield* readPairs(chunks, request.keysOnly, limit, bytesMax);
+    const more = count !== undefined && count > limit;
+    const summary = pb.RangeResponse.encode({ count: count ?? read.pairs, more });
+    const head = pb.RangeResponse.encode({ header });
+    if (read.parts !== undefined) {
+      const parts = [head, ...read.parts, summary];
+      return read.bytes <= JOINED_BYTES_MAX ? [joinBytes(parts)] : parts;
+    }
+    const again = store.rangeChunks({ ...request, revision: chunks.revision });
+    return {
+      bytes: head.length + read.bytes + summary.length,
+      parts: concat([head], encodedPairs(again, read.pairs), [summary]),
+    };
   } catch (error) {
     const isCompacted = error instanceof KvReadError && error.code === "KV_COMPACTED";
     // If a compaction interrupts a read of the latest revision, the client can retry.
-    throw isCompacted && request.revision === 0 ? new KvReadError("KV_READ_INTERRUPTED") : error;
+    throw isCompacted && request.revision <= 0 ? new KvReadError("KV_READ_INTERRUPTED") : error;
   }
-  return { bytes, parts: encodedParts(pinned, store, header) };
 }
 
 /**
@@ -54,41 +82,59 @@ export function* measureRange(
 export function* measureDeletion(
   previous: RangeRequest,
   store: StoreView,
-  summary: { header: ResponseHeader; deleted: number },
+  fields: { header: ResponseHeader; deleted: number },
 ): IncrementalRead<LargeResponse> {
-  function* parts(): Generator<Uint8Array> {
-    const chunks = store.rangeChunks(previous);
+  const chunks = store.rangeChunks(previous);
+  function* pairs(): Generator<Uint8Array> {
     while (!chunks.isDone) yield pb.DeleteRangeResponse.encode({ prevKvs: chunks.next(Infinity) });
-    yield pb.DeleteRangeResponse.encode(summary);
   }
-  return { bytes: yield* totalBytes(parts()), parts: parts() };
+  const summary = pb.DeleteRangeResponse.encode(fields);
+  // A pair has the same length in `prev_kvs` as in `kvs`.
+  const { bytes } = yield* chunks.measure(Infinity);
+  return { bytes: bytes + summary.length, parts: concat([summary], pairs()) };
 }
 
-function* totalBytes(parts: Iterable<Uint8Array>): IncrementalRead<number> {
-  let bytes = 0;
-  for (const part of parts) {
-    bytes += part.length;
+/** The number and encoded length of a range's pairs, and their chunks unless they are too large. */
+interface Pairs {
+  pairs: number;
+  bytes: number;
+  parts: Uint8Array[] | undefined;
+}
+
+/** Reads up to `limit` pairs if they fit in `bytesMax`. Does not yield after the last chunk. */
+function* readPairs(
+  chunks: RangeChunks,
+  keysOnly: boolean,
+  limit: number,
+  bytesMax: number,
+): IncrementalRead<Pairs> {
+  const fits = ({ pairs, bytes }: RangeSize) => bytes + pairs * PAIR_BYTES <= bytesMax;
+  const read: Pairs = { pairs: 0, bytes: 0, parts: [] };
+  // Keys come from the index, so reading them costs no more than measuring.
+  for (let needsMeasuring = !keysOnly;;) {
+    const { pairs, bytes } = chunks.nextEncoded(limit - read.pairs);
+    read.pairs += pairs;
+    read.bytes += bytes.length;
+    if (!fits(read)) read.parts = undefined;
+    read.parts?.push(bytes);
+    if (chunks.isDone || read.pairs === limit) return read;
     yield;
+    if (!needsMeasuring || fits(read) && read.bytes < UNMEASURED_BYTES_MAX) continue;
+    needsMeasuring = false;
+    const rest = yield* chunks.measure(limit - read.pairs);
+    const all = { pairs: read.pairs + rest.pairs, bytes: read.bytes + rest.bytes };
+    if (!fits(all)) return { ...all, parts: undefined };
   }
-  return bytes;
 }
 
-function* encodedParts(
-  request: RangeRequest,
-  store: StoreView,
-  header: ResponseHeader,
-): Generator<Uint8Array> {
-  const parts = store.rangeChunks(request);
-  const limit = request.limit > 0 ? request.limit : Infinity;
-  let count = 0;
-  while (!parts.isDone && count < limit) {
-    const kvs = parts.next(limit - count);
-    count += kvs.length;
-    yield pb.RangeResponse.encode({ kvs });
+function* encodedPairs(chunks: RangeChunks, count: number): Generator<Uint8Array> {
+  while (count > 0) {
+    const { pairs, bytes } = chunks.nextEncoded(count);
+    count -= pairs;
+    yield bytes;
   }
-  while (!parts.isDone) {
-    count += parts.skipChunk();
-    yield new Uint8Array();
-  }
-  yield pb.RangeResponse.encode({ header, count, more: count > limit });
+}
+
+function* concat(...lists: Iterable<Uint8Array>[]): Generator<Uint8Array> {
+  for (const list of lists) yield* list;
 }

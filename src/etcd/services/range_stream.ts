@@ -11,6 +11,7 @@ import * as pb from "../../proto/generated/etcd.ts";
 import {
   type IncrementalRead,
   type KeyValue,
+  PAIR_BYTES,
   type RangeRequest,
   SortOrder,
   SortTarget,
@@ -32,9 +33,6 @@ const SHRINK_BYTES = 2 * 1024 * 1024;
 
 /** Size at which a chunk ends early, in case large values follow many small ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
-
-/** Memory of a pair in addition to its key and value, as counted towards `BYTES_MAX`. */
-const PAIR_BYTES = 128;
 
 /** Creates the `KV.RangeStream` method. */
 export function rangeStreamMethod(
@@ -143,11 +141,7 @@ class OrderedChunks {
     if (2 * bytes <= TARGET_BYTES) this.#size = 2 * kvs.length;
     else if (bytes > SHRINK_BYTES) this.#size = Math.max(1, Math.floor(kvs.length / 2));
     if (!parts.isDone && this.#count < this.#limit) return encode({ kvs });
-    let count = this.#count;
-    while (!parts.isDone) {
-      count += parts.skipChunk();
-      yield;
-    }
+    const count = this.#count + (yield* parts.count());
     this.isDone = true;
     return encode({ header: this.#header, kvs, count, more: count > this.#limit });
   }
