@@ -173,11 +173,15 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const { hello, body } = open(context, call);
   const { handler, counters, log } = context;
   if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
+  if (hello.toNode === ANY_NODE) {
+    return await context.describe!().catch((error) => {
+      throw rejection(GrpcStatus.UNAVAILABLE, errorMessage(error));
+    });
+  }
   if (handler.respond === undefined) {
     throw rejection(GrpcStatus.FAILED_PRECONDITION, "the node has no request handler");
   }
   try {
-    if (hello.toNode === ANY_NODE) return await context.describe!();
     return await handler.respond(hello.fromNode, body);
   } catch (error) {
     counters.handlerErrors++;
