@@ -49,7 +49,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
     },
   },
   generate: {
-    defaults: ["proto", "error-codes", "settings", "dashboard", "log-writer"],
+    defaults: ["proto", "error-codes", "settings", "dashboard", "workers"],
     subcommands: {
       proto: [run("scripts/generate/proto.ts")],
       "error-codes": [
@@ -61,7 +61,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
         ["fmt", "--quiet", "docs/reference/configuration.md"],
       ],
       dashboard: [run("scripts/generate/dashboard.ts")],
-      "log-writer": [run("scripts/generate/log_writer.ts")],
+      workers: [run("scripts/generate/workers.ts")],
       screenshots: [run("scripts/generate/screenshots.ts")],
     },
   },

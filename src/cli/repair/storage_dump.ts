@@ -121,8 +121,8 @@ type Entry = Extract<DumpRecord, { kind: "entry" }>;
 /** Masks password hashes in a log entry, since they could be brute-forced offline. */
 function withoutHashes(entry: Entry): Entry {
   const text = Buffer.from(entry.command).toString("latin1");
-  if (!text.includes("scrypt$")) return entry;
-  const hidden = text.replace(/scrypt\$[\w$+/=]+/g, (hash) => "scrypt$".padEnd(hash.length, "*"));
+  const hidden = text.replace(/(?<=\$2a\$\d\d\$)[./A-Za-z\d]{53}/g, "*".repeat(53));
+  if (hidden === text) return entry;
   return { ...entry, command: Buffer.from(hidden, "latin1") };
 }
 

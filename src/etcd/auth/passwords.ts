@@ -1,7 +1,7 @@
 /**
- * Password hashing with scrypt. The member that receives a request hashes the password, so
- * plaintext never reaches the log or the store. Concurrency is limited so that password guessing
- * cannot monopolize the CPU.
+ * Password hashing with bcrypt, as in etcd, so that passwords survive a migration in either
+ * direction. The member that receives a request hashes the password, so plaintext never reaches the
+ * log or the store. Concurrency is limited so that password guessing cannot monopolize the CPU.
  *
  * The queue is LIFO: under overload some logins still finish in time, whereas with FIFO all would
  * time out while queued. Identical concurrent logins share one hash computation.
@@ -10,15 +10,19 @@
  */
 
 import { Buffer } from "node:buffer";
-import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { randomBytes, timingSafeEqual } from "node:crypto";
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import { EtcdStatus } from "../api/statuses.ts";
+import { bcrypt } from "./bcrypt.ts";
 
-/** scrypt parameters: 32 MiB of memory and typically less than 100 ms per hash. */
-const COST = { N: 32_768, r: 8, p: 1 };
+/** Version and cost of new hashes: etcd's default, which takes less than 100 ms. */
+const PREFIX = "$2a$10$";
 
-const HASH_BYTES = 32;
-const SALT_BYTES = 16;
+/** Matches a bcrypt hash, and captures its version, cost and salt. */
+const HASH = /^(\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{22})[./A-Za-z\d]{31}$/;
+
+/** Maximum size of a new password. bcrypt ignores all further bytes. */
+export const PASSWORD_BYTES_MAX = 72;
 
 /** Maximum number of passwords hashed concurrently. Further passwords are queued. */
 export const CONCURRENT_HASHES_MAX = 2;
@@ -38,7 +42,7 @@ export interface LoginCredentials {
 /** A queued or running hash computation, and the calls that wait for it. */
 interface HashJob {
   readonly calls: PasswordCall[];
-  readonly result: Promise<Buffer>;
+  readonly result: Promise<string>;
   readonly begin: () => void;
   readonly reject: (error: CallRejection) => void;
 }
@@ -48,20 +52,18 @@ const waiting = new Map<string, HashJob>();
 const running = new Map<string, HashJob>();
 
 /**
- * Hashes a password. The result includes the salt and the scrypt parameters.
+ * Hashes a password. The result includes the salt and the cost.
  *
  * @throws CallRejection if the call has ended or the queue overflows.
  */
-export async function hashPassword(password: string, call: PasswordCall): Promise<string> {
-  const salt = randomBytes(SALT_BYTES);
-  const hash = await derive({ name: "", password }, salt, COST, call);
-  return ["scrypt", COST.N, COST.r, COST.p, salt.toString("base64"), hash.toString("base64")]
-    .join("$");
+export function hashPassword(password: string, call: PasswordCall): Promise<string> {
+  const salt = randomBytes(16).toString("base64").slice(0, 22).replaceAll("+", ".");
+  return derive({ name: "", password }, PREFIX + salt, call);
 }
 
 /**
- * Verifies a password against a hash. If there is no hash, returns false after the same amount of
- * work, so that timing does not reveal unknown users.
+ * Verifies a password against a hash. If there is no valid hash, returns false after the same
+ * amount of work, so that timing does not reveal unknown users.
  *
  * @throws CallRejection if the call has ended or the queue overflows.
  */
@@ -70,24 +72,22 @@ export async function verifyPassword(
   hash: string | undefined,
   call: PasswordCall,
 ): Promise<boolean> {
-  const [, N, r, p, salt, expected] = (hash ?? DUMMY_HASH).split("$");
-  const cost = { N: Number(N), r: Number(r), p: Number(p) };
-  const found = await derive(credentials, Buffer.from(salt!, "base64"), cost, call);
-  return timingSafeEqual(found, Buffer.from(expected!, "base64")) && hash !== undefined;
+  const [expected, salt = DUMMY_SALT] = HASH.exec(hash ?? "") ?? [];
+  const found = await derive(credentials, salt, call);
+  return expected !== undefined && timingSafeEqual(Buffer.from(found), Buffer.from(expected));
 }
 
-const DUMMY_HASH = ["scrypt", COST.N, COST.r, COST.p, "AAAA", "A".repeat(43) + "="].join("$");
+const DUMMY_SALT = PREFIX + ".".repeat(22);
 
 async function derive(
   { name, password }: LoginCredentials,
-  salt: Buffer,
-  cost: typeof COST,
+  salt: string,
   call: PasswordCall,
-): Promise<Buffer> {
+): Promise<string> {
   // The key includes the user name. Otherwise logins of two unknown users would share a job, and
   // timing would reveal that they do not exist.
-  const key = JSON.stringify([name, password, salt.toString("base64"), cost]);
-  const job = running.get(key) ?? waiting.get(key) ?? createJob(password, salt, cost);
+  const key = JSON.stringify([name, password, salt]);
+  const job = running.get(key) ?? waiting.get(key) ?? createJob(password, salt);
   job.calls.push(call);
   if (!running.has(key)) {
     waiting.delete(key);
@@ -99,19 +99,9 @@ async function derive(
   return hash;
 }
 
-function createJob(password: string, salt: Buffer, cost: typeof COST): HashJob {
-  const options = { ...cost, maxmem: 2 * 128 * cost.N * cost.r };
-  const { promise: result, resolve, reject } = Promise.withResolvers<Buffer>();
-  const begin = (): void =>
-    resolve(
-      new Promise((done, fail) => {
-        scrypt(password, salt, HASH_BYTES, options, (error, hash) => {
-          // On success, Bun passes undefined instead of null.
-          if (error) fail(error);
-          else done(hash);
-        });
-      }),
-    );
+function createJob(password: string, salt: string): HashJob {
+  const { promise: result, resolve, reject } = Promise.withResolvers<string>();
+  const begin = (): void => resolve(bcrypt(password, salt));
   return { calls: [], result, begin, reject };
 }
 

@@ -11,12 +11,12 @@ import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
-import { hashPassword, type LoginCredentials, verifyPassword } from "../auth/passwords.ts";
+import { hashPassword, type LoginCredentials, PASSWORD_BYTES_MAX, verifyPassword } from "../auth/passwords.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
 import type { CheckedServerOptions, ReadableStore } from "../member/options.ts";
 
-/** Maximum size of a user name or password. Both must fit in an unauthenticated request. */
-export const CREDENTIAL_BYTES_MAX = 1024;
+/** Maximum size of a user name, which must fit in an unauthenticated request. */
+export const USER_NAME_BYTES_MAX = 1024;
 
 /** Minimum interval between log lines about failed logins, in milliseconds. */
 const FAILURE_LOG_INTERVAL_MS = 10_000;
@@ -86,6 +86,11 @@ function invalid(problem: string): CallRejection {
   return new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: `flaredb: ${problem}` });
 }
 
+function requireSize(what: string, text: string, bytesMax: number): void {
+  const bytes = Buffer.byteLength(text);
+  if (bytes > bytesMax) throw invalid(`the ${what} has ${bytes} bytes: use at most ${bytesMax}`);
+}
+
 /**
  * Replaces the password in an auth change with its hash.
  *
@@ -100,10 +105,8 @@ async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChan
   if (password === "" && change.method === "UserChangePassword") {
     throw invalid("the new password is empty: send a password");
   }
-  const bytes = Math.max(Buffer.byteLength(name), Buffer.byteLength(password));
-  if (bytes > CREDENTIAL_BYTES_MAX) {
-    throw invalid(`the name or password has ${bytes} bytes: use at most ${CREDENTIAL_BYTES_MAX}`);
-  }
+  requireSize("name", name, USER_NAME_BYTES_MAX);
+  requireSize("password", password, PASSWORD_BYTES_MAX);
   const hashedPassword = await hashPassword(password, call);
   return { ...change, request: { ...change.request, password: "", hashedPassword } } as AuthChange;
 }

@@ -202,12 +202,12 @@ test("storage verify and dump check the key-value store", () =>
 
 test("storage dump masks password hashes", () =>
   withData(2, async (data) => {
-    assert.match((await run("dump", data)).output, /"user=scrypt\$\*{14} end" \(30 B\)/);
+    assert.match((await run("dump", data)).output, /"user=\$2a\$10\$\*+"… \(69 B\)/);
     const [line] = (await run("dump", data, "--json", "--from", "1")).output.split("\n").slice(2);
     const { commandBase64 } = JSON.parse(line!);
     const command = Buffer.from(commandBase64, "base64").toString();
-    assert.equal(command, `user=scrypt$${"*".repeat(14)} end`);
-  }, "user=scrypt$1$2$salt$hash= end"));
+    assert.equal(command, `user=$2a$10$${"*".repeat(53)} end`);
+  }, `user=$2a$10$${"h./7".repeat(13)}H end`));
 
 test("storage dump reports a corrupted WAL frame and exits with 1", () =>
   withData(2, async (data) => {

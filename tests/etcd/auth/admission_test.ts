@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { METHODS } from "../../../src/etcd/api/methods.ts";
-import { CREDENTIAL_BYTES_MAX } from "../../../src/etcd/services/auth.ts";
+import { PASSWORD_BYTES_MAX } from "../../../src/etcd/auth/passwords.ts";
+import { USER_NAME_BYTES_MAX } from "../../../src/etcd/services/auth.ts";
 import { SMALL_REQUEST_BYTES, textResponse } from "../../../src/grpc/mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { BareClient, framed } from "../../grpc/support.ts";
@@ -108,13 +109,13 @@ test("a denied or oversized write does not raise the NOSPACE alarm", () =>
 test("a missing or oversized password is rejected, and the old one stays valid", () =>
   withUsers({}, async ({ as }) => {
     const root = as("root");
-    const [name, password] = ["n", "p"].map((letter) => letter.repeat(CREDENTIAL_BYTES_MAX));
+    const [name, password] = ["n".repeat(USER_NAME_BYTES_MAX), "p".repeat(PASSWORD_BYTES_MAX)];
     await root.call("Auth/UserAdd", { name, password });
     const changes = [
       ["UserChangePassword", { name, hashedPassword: "hash" }, /hashedPassword is not supported/],
       ["UserAdd", { name: "v", hashedPassword: "hash" }, /hashedPassword is not supported/],
       ["UserChangePassword", { name }, /password is empty/],
-      ["UserChangePassword", { name, password: `${password}p` }, /has 1025 bytes/],
+      ["UserChangePassword", { name, password: `${password}p` }, /has 73 bytes/],
       ["UserAdd", { name: `${name}n`, password }, /has 1025 bytes/],
     ] as const;
     for (const [method, request, expected] of changes) {

@@ -85,6 +85,22 @@ test("a full hash queue rejects its oldest job, and abandoned jobs are not hashe
   await Promise.all(busy);
 });
 
+test("hashing runs off the event loop", async () => {
+  await hashPassword("starts the thread", CALL);
+  let isDone = false;
+  const hashing = hashPassword("secret", CALL).finally(() => isDone = true);
+  let turns = 0;
+  for (; !isDone; turns++) await new Promise((resolve) => setImmediate(resolve));
+  assert.match(await hashing, /^\$2a\$10\$.{53}$/);
+  assert.ok(turns > 2, `${turns} event loop turns`);
+});
+
+test("a malformed hash matches no password", async () => {
+  for (const hash of ["", "hash", `$2a$99$${".".repeat(53)}`]) {
+    assert.equal(await verifyPassword({ name: "ann", password: "" }, hash, CALL), false);
+  }
+});
+
 test("identical concurrent logins share one hash computation", async () => {
   const hash = await hashPassword("secret", CALL);
   const logins = Array.from(

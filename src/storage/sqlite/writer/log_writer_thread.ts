@@ -1,7 +1,7 @@
 /**
  * Worker thread that executes the SQL sent by {@linkcode WorkerWriter} on its own connection, one
  * request at a time. The thread runs the compiled copy in `log_writer_script.ts`: after a change,
- * run `deno task generate log-writer`.
+ * run `deno task generate workers`.
  *
  * Batch format (32-bit integers unless noted): the number of runs, then for each run a statement
  * ID, a {@link RUN mode}, a parameter count and the parameters. A parameter is a {@link VALUE type
