@@ -65,7 +65,7 @@ const MODULES = {
     imports: ["raft", "proto", "base", "node/contract/state_machine.ts", "node/contract/clock.ts"],
     packages: ["@flatten-js/interval-tree"],
   },
-  backup: { imports: ["raft", "base", "storage", "node", "sqlite/verify.ts", "kv"] },
+  backup: { imports: ["raft", "proto", "base", "storage", "node", "sqlite/verify.ts", "kv"] },
   etcd: {
     imports: [
       "raft",
@@ -151,10 +151,12 @@ const ENTRY_POINTS = [
   "etcd/client/mod.ts",
   "etcd/member/node_membership.ts",
   "backup/save.ts",
+  "backup/staging.ts",
   "backup/verify.ts",
   "monitor/disk_space.ts",
   "server/defaults.ts",
   "server/errors.ts",
+  "server/initial_cluster.ts",
   "server/options.ts",
   "server/security.ts",
   "server/dashboard/member_reports.ts",

@@ -105,6 +105,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       etcdctl: [run("tests/harness/compat/etcdctl/main.ts")],
       clients: [run("tests/harness/compat/clients/main.ts")],
       kubernetes: [run("tests/harness/compat/kubernetes/main.ts")],
+      snapshots: [run("tests/harness/compat/snapshots/main.ts")],
       "raft-rs": [["test", "-A", "--no-check", "tests/harness/compat/raft_rs/scenarios.ts"]],
     },
   },

@@ -1,5 +1,6 @@
 /**
  * Backup, restore, offline verification and recovery from lost quorum, for any state machine.
+ * The key-value store can also be imported from and exported to etcd snapshots.
  *
  * @example Save a backup and restore it as a new cluster
  * ```ts
@@ -20,8 +21,11 @@
 
 export { BackupError, type BackupErrorCode } from "../node/backup/errors.ts";
 export { type BackupDescription, type OpenBackup, openBackup } from "../node/backup/format.ts";
+export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd/export.ts";
+export type { ImportOptions, ImportProgress } from "./etcd/import.ts";
 export { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "./recover.ts";
-export { restoreBackup, type RestoreOptions } from "./restore.ts";
+export { restoreBackup, type RestoredBackup, type RestoreOptions } from "./restore.ts";
+export type { BumpOptions } from "./revision_bump.ts";
 export { type BackupClient, saveBackup, type SavedBackup } from "./save.ts";
 export {
   type DataDirectoryOptions,

@@ -12,6 +12,7 @@ import { ConfigError, JointQuorum, MajorityQuorum } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import type { RegionReport } from "../storage/sqlite/mod.ts";
 import { BackupError } from "../node/backup/errors.ts";
+import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
 import { copyAsSingleMember } from "./single_member.ts";
 import { verifyDataDirectory } from "./verify.ts";
 
@@ -23,6 +24,8 @@ export interface Survivor {
   readonly identity: NodeIdentity;
   /** Raft state and log bounds. */
   readonly region: RegionReport;
+  /** Format of the state machine: `"kv"` for the key-value store. */
+  readonly format: string;
   /** Caveats from verification, such as state outside the directory. */
   readonly notes: readonly string[];
 }
@@ -35,9 +38,12 @@ export interface Survivor {
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  const { valid, locked, problems, identity, regions, notes } = verifyDataDirectory(directory, {
-    scratchDirectory,
-  });
+  const { valid, locked, problems, identity, regions, machine, notes } = verifyDataDirectory(
+    directory,
+    {
+      scratchDirectory,
+    },
+  );
   if (locked) throw new BackupError("SURVIVOR_UNUSABLE", problems[0]);
   if (!valid) {
     throw new BackupError(
@@ -59,7 +65,7 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
       `${directory} has an empty Raft log: use the directory of another member`,
     );
   }
-  return { directory, identity, region, notes };
+  return { directory, identity, region, format: machine?.format ?? "kv", notes };
 }
 
 /**
@@ -81,11 +87,17 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
  * of a durable state machine.
  *
  * @throws BackupError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
+ * @throws ConfigError if `bumpRevision` is invalid.
  */
-export async function recoverCluster(survivors: readonly Survivor[], data: string): Promise<void> {
+export async function recoverCluster(
+  survivors: readonly Survivor[],
+  data: string,
+  options: BumpOptions = {},
+): Promise<void> {
   checkRecovery(survivors);
-  const [{ directory, identity, region }] = survivors;
-  await copyAsSingleMember(directory, data, identity, region.regionId);
+  const [{ directory, identity, region, format }] = survivors;
+  const command = bumpCommand(options, format);
+  await copyAsSingleMember(directory, data, identity, region.regionId, command);
 }
 
 /** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */

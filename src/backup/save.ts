@@ -42,17 +42,28 @@ export async function saveBackup(
   file: string,
   options: BackupOptions = {},
 ): Promise<SavedBackup> {
-  // A unique name keeps overlapping saves from publishing each other's incomplete file.
-  const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
-  try {
+  return await replaceFile(file, async (partial) => {
     const bytes = "backup" in source
       ? await saveTo(partial, () => source.backup(options))
       : await saveFromAny(source, partial, options.signal);
     // Verify the checksum now, so that corruption is not first discovered during a restore.
     const { index } = await openBackup(partial);
+    return { bytes, index };
+  });
+}
+
+/** Lets `write` create and sync a temporary file, then durably renames that to `file`. */
+export async function replaceFile<Result>(
+  file: string,
+  write: (partial: string) => Promise<Result>,
+): Promise<Result> {
+  // A unique name keeps overlapping saves from publishing each other's incomplete file.
+  const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
+  try {
+    const result = await write(partial);
     await rename(partial, file);
     syncParent(file);
-    return { bytes, index };
+    return result;
   } catch (error) {
     await rm(partial, { force: true });
     throw error;

@@ -30,6 +30,7 @@ const SKIPPED = [LOCK_FILE, STAGING, "lost+found"];
  * Copies a stopped node's data from `from` to `to` as the only member of a new cluster. The copy is
  * staged in a subdirectory, because until its membership is reset it duplicates the old member.
  *
+ * @param command A command to apply after all entries of the old log.
  * @throws StorageError `STORAGE_LOCKED` if the node is running. File system errors propagate.
  */
 export async function copyAsSingleMember(
@@ -37,10 +38,11 @@ export async function copyAsSingleMember(
   to: string,
   identity: NodeIdentity,
   regionId: number,
+  command: Uint8Array | undefined,
 ): Promise<void> {
   await createDataDirectory(to, async (staging) => {
     withDirectoryLock(from, () => copyAll(from, staging, realpathSync(to)));
-    await becomeSoleMember(staging, identity, regionId);
+    await becomeSoleMember(staging, identity, regionId, command);
   });
 }
 
@@ -68,17 +70,18 @@ async function becomeSoleMember(
   directory: string,
   identity: NodeIdentity,
   regionId: number,
+  command: Uint8Array | undefined,
 ): Promise<void> {
   const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
   try {
     const region = storage.region(regionId)!;
     const { peerId } = region;
     const { hardState, confState } = region.initialState();
-    // Append an empty entry in a new term, as a new leader would. Committing it also commits all
+    // Append an entry in a new term, as a new leader would. Committing it also commits all
     // earlier entries.
     const term = hardState.currentTerm + 1;
     const index = region.lastIndex() + 1;
-    const entries = [createEntry({ index, term })];
+    const entries = [createEntry({ index, term, command })];
     await region.append({
       entries,
       hardState: { ...hardState, currentTerm: term, votedFor: peerId },

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
 import { BackupError } from "../node/backup/errors.ts";
@@ -17,8 +17,38 @@ export const LOCK_FILE = "lock.db";
 
 const LOG_FILE = "raft.db";
 
+/** Paths that exist only in a data directory of etcd. */
+const ETCD_PATHS = ["member/snap", "member/wal"];
+
 /**
- * Runs `build` on a staging directory and moves its files into `path`.
+ * Checks that a server started on `path` would not mistake existing data for an empty directory.
+ * Modifies nothing.
+ *
+ * @throws BackupError `RESTORE_REQUIRED` if it holds the data of etcd or of an interrupted restore.
+ */
+export function requireRestored(path: string): void {
+  const has = (name: string): boolean => existsSync(join(path, name));
+  if (has(LOG_FILE)) return;
+  if (ETCD_PATHS.some(has)) {
+    throw new BackupError(
+      "RESTORE_REQUIRED",
+      `${path} is a data directory of etcd, and was not modified. To migrate, run ` +
+        "`etcdctl snapshot save etcd.db` against the etcd cluster, and then on each member " +
+        "`flaredb snapshot restore etcd.db --data-dir NEW-DIR --name NAME --initial-cluster LIST " +
+        "--initial-advertise-peer-urls URLS`",
+    );
+  }
+  if (has(STAGING)) {
+    throw new BackupError(
+      "RESTORE_REQUIRED",
+      `${path} holds an unfinished restore or recovery: run it again, or delete ${STAGING} in it`,
+    );
+  }
+}
+
+/**
+ * Runs `build` on a staging directory and moves its files into `path`. On failure, removes the
+ * directories that it created.
  *
  * @throws BackupError `DATA_EXISTS` if `path` contains node data, or a file would be overwritten.
  */
@@ -27,9 +57,10 @@ export async function createDataDirectory<Result>(
   build: (staging: string) => Promise<Result>,
 ): Promise<Result> {
   const directory = resolve(path);
-  requireAbsent(directory, [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots"]);
+  requireAbsent(directory, [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots", ...ETCD_PATHS]);
   const staging = join(directory, STAGING);
   rmSync(staging, { recursive: true, force: true });
+  const created = missingDirectories(directory);
   try {
     makePrivateDirectory(staging);
     const result = await build(staging);
@@ -44,7 +75,17 @@ export async function createDataDirectory<Result>(
     return result;
   } finally {
     rmSync(staging, { recursive: true, force: true });
+    for (const path of created) {
+      if (existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
+    }
   }
+}
+
+/** Returns those of a directory and its ancestors that do not exist, innermost first. */
+function missingDirectories(path: string): string[] {
+  return existsSync(path) || dirname(path) === path
+    ? []
+    : [path, ...missingDirectories(dirname(path))];
 }
 
 function requireAbsent(directory: string, names: readonly string[]): void {

@@ -105,7 +105,7 @@ export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
     load: async () => (await import("./repair/storage.ts")).defineStorage,
   },
   snapshot: {
-    summary: "Save or restore a snapshot",
+    summary: "Save, restore or export a snapshot",
     load: async () => (await import("./repair/snapshot.ts")).defineSnapshot,
   },
   recover: {

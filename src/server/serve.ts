@@ -27,6 +27,7 @@ import { checkJoining } from "./join.ts";
 import { toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
+import { requireRestored } from "../backup/staging.ts";
 import { walCorruption } from "../backup/verify.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
@@ -60,12 +61,14 @@ export interface RunningServer {
  *
  * @throws ConfigError if an option is invalid.
  * @throws ServerError if the node cannot take part in its cluster.
+ * @throws BackupError `RESTORE_REQUIRED` if the data directory belongs to etcd.
  * @throws RaftError if the data directory is locked, corrupted or belongs to another node, a
  * certificate is unusable, or an address is in use.
  */
 export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
   const options = resolveOptions(serverOptions);
   const { logger } = options;
+  requireRestored(options.data);
   makePrivateDirectory(options.data);
   const { tls } = options;
   const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);

@@ -157,6 +157,12 @@ export function etcdArguments(
   ];
 }
 
+/** Returns those of {@linkcode etcdArguments} that `snapshot restore` takes too. */
+export function restoreArguments(etcd: readonly string[]): string[] {
+  return ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"]
+    .flatMap((flag) => [flag, etcd[etcd.indexOf(flag) + 1]]);
+}
+
 /** Runs `body` with a new client, then closes the client. */
 export async function withClient<T>(
   endpoints: readonly string[],

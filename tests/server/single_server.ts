@@ -1,4 +1,4 @@
-/** In-process server for a single-member cluster named "shop". */
+/** In-process server for a single-member cluster. */
 
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { serve } from "../../src/server/serve.ts";
@@ -9,12 +9,13 @@ export async function withSingleServer<T>(
   nodeId: number,
   data: string,
   use: (client: EtcdClient) => Promise<T>,
+  clusterId = "shop",
 ): Promise<T> {
   const [peerPort, clientPort] = await reservePorts(2);
   const [peer, client] = [peerPort, clientPort].map((port) => `127.0.0.1:${port}`);
   const server = await serve({
     nodeId,
-    clusterId: "shop",
+    clusterId,
     data,
     members: [{ nodeId, peer, client }],
     storageWriter: "direct",

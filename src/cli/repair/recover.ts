@@ -11,6 +11,13 @@ import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
+import {
+  type BumpFlags,
+  bumpOf,
+  bumpOption,
+  markCompactedOption,
+  warnWithoutBump,
+} from "./revision_bump.ts";
 
 /** Defines `flaredb recover`. */
 export function defineRecover(command: Command, terminal: Terminal): void {
@@ -24,12 +31,15 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     .argument("[other-dirs...]", "data directories of other survivors, for comparison")
     .option("--data <dir>", "new data directory; must not contain data", nonEmpty)
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
+    .addOption(bumpOption())
+    .addOption(markCompactedOption())
     .option("--scratch <dir>", "directory for temporary copies (default: system temp directory)")
     .addHelpText(
       "after",
       examples(
         "flaredb recover /var/lib/flaredb",
-        "flaredb recover /var/lib/flaredb --data /var/lib/flaredb-recovered --yes",
+        "flaredb recover /var/lib/flaredb --data /var/lib/flaredb-recovered --yes \\",
+        "    --bump-revision 1000000000 --mark-compacted",
       ),
     )
     .action((directory, others, flags) => runRecover([directory, ...others], flags, terminal));
@@ -37,9 +47,10 @@ export function defineRecover(command: Command, terminal: Terminal): void {
 
 async function runRecover(
   directories: readonly string[],
-  flags: { data?: string; yes?: boolean; scratch?: string },
+  flags: BumpFlags & { data?: string; yes?: boolean; scratch?: string },
   terminal: Terminal,
 ): Promise<void> {
+  const bumpRevision = bumpOf(flags);
   const survivors = directories.map((directory) =>
     inspectSurvivor(resolve(directory), flags.scratch)
   );
@@ -47,6 +58,7 @@ async function runRecover(
   terminal.out(`${table([HEADING, ...survivors.map(row)])}\n`);
   checkRecovery(survivors);
   terminal.out(lossesOf(chosen));
+  warnWithoutBump(flags, chosen.format, terminal);
   if (!flags.yes) {
     throw new CommandFailedError(
       "no changes were made. If the other members are permanently lost, add --data NEW-DIR --yes",
@@ -55,7 +67,7 @@ async function runRecover(
   if (flags.data === undefined) throw new UsageError("--data is required with --yes");
   const target = resolve(flags.data);
   try {
-    await recoverCluster(survivors, target);
+    await recoverCluster(survivors, target, { bumpRevision });
   } catch (error) {
     throw failureOf("cannot recover", error);
   }

@@ -1,5 +1,5 @@
 /**
- * `flaredb snapshot`: backs up a running member and restores a new cluster from the backup.
+ * `flaredb snapshot`: saves, restores and exports snapshots.
  *
  * @module
  */
@@ -8,23 +8,24 @@ import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
 import { saveBackup } from "../../backup/save.ts";
 import { BackupError } from "../../node/backup/errors.ts";
-import { parseMembers } from "../common/addresses.ts";
-import { examples, integer, nonEmpty } from "../common/command.ts";
+import { examples, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
-import { failureOf, UsageError } from "../common/errors.ts";
+import { failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { defineRestore } from "./restore.ts";
 
 /** Defines `flaredb snapshot`. */
 export function defineSnapshot(command: Command, terminal: Terminal): void {
   command
-    .description("Save or restore a snapshot.")
+    .description("Save, restore or export a snapshot.")
     .addHelpText(
       "after",
       examples(
         "flaredb snapshot save backup.db --endpoints 127.0.0.1:2379",
-        "flaredb snapshot restore backup.db --data /var/lib/flaredb --id 1 --cluster-id shop-2 \\",
-        "    --members 1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380",
+        "flaredb snapshot restore backup.db --data-dir /var/lib/flaredb --name a \\",
+        "    --initial-cluster a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380",
+        "flaredb snapshot export etcd.db --endpoints 127.0.0.1:2379",
       ),
     );
 
@@ -37,57 +38,43 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     .argument("<file>", "output file")
     .action((file, flags) => save(flags, resolve(file), terminal));
 
-  command.command("restore")
-    .summary("Create a data directory from a snapshot")
+  defineRestore(command.command("restore"), terminal);
+
+  addCallOptions(command.command("export"))
+    .summary("Save a snapshot in etcd's format")
     .description(
-      "Create the data directory for one node of a new cluster. Run this for every node " +
-        "with the same file and --members, then start the nodes. The state is preserved; " +
-        "membership and the Raft log are reset.",
+      "Write a file for `etcdutl snapshot restore` (etcd 3.4 to 3.7), with all revisions, " +
+        "leases, users and roles. Without --from, a snapshot of the first available endpoint is " +
+        "saved next to the file and deleted afterwards.",
     )
-    .argument("<file>", "snapshot file")
-    .requiredOption("--id <id>", "node ID (required)", integer(1))
-    .requiredOption(
-      "--cluster-id <name>",
-      "cluster ID; must differ from the original (required)",
-      nonEmpty,
-    )
-    .requiredOption("--members <list>", "initial members, as for `flaredb start` (required)")
-    .requiredOption(
-      "--data <dir>",
-      "new data directory; must not contain data (required)",
-      nonEmpty,
-    )
-    .action((file, flags) => restore(flags, resolve(file), terminal));
+    .argument("<file>", "output file")
+    .option("--from <snapshot>", "convert this file from `flaredb snapshot save`", nonEmpty)
+    .action((file, flags) => exportForEtcd(flags, resolve(file), terminal));
 }
 
 async function save(flags: CallFlags, file: string, terminal: Terminal): Promise<void> {
-  try {
-    const { bytes, index } = await withClient(flags, terminal, (etcd) => saveBackup(etcd, file));
-    terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
-  } catch (error) {
-    const isSaved = error instanceof BackupError && error.code === "BACKUP_NOT_DURABLE";
-    throw isSaved ? error : failureOf("cannot save the snapshot", error);
-  }
+  const { bytes, index } = await withClient(flags, terminal, (etcd) => saveBackup(etcd, file))
+    .catch(failTo("save"));
+  terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
 }
 
-async function restore(
-  flags: { id: number; clusterId: string; members: string; data: string },
+async function exportForEtcd(
+  flags: CallFlags & { from?: string },
   file: string,
   terminal: Terminal,
 ): Promise<void> {
-  const { id: nodeId, clusterId } = flags;
-  const data = resolve(flags.data);
-  const voters = parseMembers(flags.members).map((member) => member.nodeId);
-  if (!voters.includes(nodeId)) throw new UsageError(`--id ${nodeId} is not listed in --members`);
-  // Imported on demand, so that `snapshot save` does not load the storage engine.
-  const { restoreBackup } = await import("../../backup/mod.ts");
-  try {
-    const index = await restoreBackup({ file, data, nodeId, clusterId, voters });
-    terminal.out(
-      `restored node ${nodeId} of cluster ${clusterId} in ${data}: its log begins after index ` +
-        `${index}\n`,
-    );
-  } catch (error) {
-    throw failureOf("cannot restore", error);
-  }
+  const { exportEtcdSnapshot } = await import("../../backup/mod.ts");
+  const options = { signal: terminal.signal };
+  const exporting = flags.from === undefined
+    ? withClient(flags, terminal, (etcd) => exportEtcdSnapshot(etcd, file, options))
+    : exportEtcdSnapshot(resolve(flags.from), file, options);
+  const { bytes, revision } = await exporting.catch(failTo("export"));
+  terminal.out(`exported ${byteSize(bytes)} to ${file}, as of revision ${revision}\n`);
+}
+
+function failTo(action: string): (error: unknown) => never {
+  return (error) => {
+    const isSaved = error instanceof BackupError && error.code === "BACKUP_NOT_DURABLE";
+    throw isSaved ? error : failureOf(`cannot ${action} the snapshot`, error);
+  };
 }

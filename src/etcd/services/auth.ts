@@ -11,7 +11,12 @@ import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
-import { hashPassword, type LoginCredentials, PASSWORD_BYTES_MAX, verifyPassword } from "../auth/passwords.ts";
+import {
+  hashPassword,
+  type LoginCredentials,
+  PASSWORD_BYTES_MAX,
+  verifyPassword,
+} from "../auth/passwords.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
 import type { CheckedServerOptions, ReadableStore } from "../member/options.ts";
 

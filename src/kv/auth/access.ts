@@ -172,6 +172,7 @@ export class Access {
         return this.requireRoot(caller);
       // Internal commands: only members propose them, so they need no authorization.
       case "lease-expire":
+      case "bump-revision":
       case "hash":
       case "login":
         return;

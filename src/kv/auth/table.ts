@@ -13,8 +13,10 @@ import { readRecords, recordRow, WRITE_RECORD } from "../sqlite/schema.ts";
 const ROLE = Role.with({ copyBytes: true });
 
 const STATE = "state";
-const USERS = "user/";
-const ROLES = "role/";
+
+/** Key prefixes of users and roles. */
+export const USERS = "user/";
+export const ROLES = "role/";
 
 /** Initial auth state. As in etcd, the auth revision starts at 1. */
 const NEW_STATE: AuthState = { isEnabled: false, revision: 1, since: 0 };

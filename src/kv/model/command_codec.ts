@@ -27,6 +27,7 @@ const FIELDS: Readonly<Record<Exclude<keyof KvRequests, "auth">, RequestField>> 
   "delete-range": "deleteRange",
   "txn": "txn",
   "compact": "compaction",
+  "bump-revision": "revisionBump",
   "lease-grant": "leaseGrant",
   "lease-revoke": "leaseRevoke",
   "alarm": "alarm",

@@ -95,6 +95,8 @@ export interface KvRequests {
   readonly "txn": TxnRequest;
   /** Compacts the key history. Reads before `revision` are rejected from then on. */
   readonly "compact": { readonly revision: number };
+  /** Adds `amount` to the revision, compacts all earlier revisions and cancels their watches. */
+  readonly "bump-revision": { readonly amount: number };
   /** Grants a lease of `ttl` seconds. */
   readonly "lease-grant": { readonly id: bigint; readonly ttl: number };
   /** Revokes a lease and deletes its attached keys. */

@@ -60,6 +60,14 @@ const ALARM_MESSAGES = {
 /** A command in progress. Each `next()` runs one step, and the last call returns the outcome. */
 export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undefined>;
 
+/** Listener for commands whose effects lie outside the tables. Its methods must not throw. */
+export interface ExecutorListener {
+  /** Called with the leader's key history hash when a `hash` command is applied. */
+  hashed(expected: KvHash): void;
+  /** Called with the new revision when a `bump-revision` command is applied. */
+  bumped(revision: number): void;
+}
+
 /** Executes commands sequentially within the caller's database transaction. */
 export class Executor {
   readonly #versions: VersionTable;
@@ -68,24 +76,21 @@ export class Executor {
   readonly #leases: LeaseTable;
   readonly #alarms: AlarmTable;
   readonly #access: Access;
-  readonly #onHash: (hash: KvHash) => void;
+  readonly #listener: ExecutorListener;
   /** Whether the current command has modified a key, and so needs a new revision. */
   #changed = false;
 
-  /**
-   * @param meta Store counters, updated in place.
-   * @param onHash Called with the leader's key history hash when a `hash` command is applied.
-   */
+  /** @param meta Store counters, updated in place. */
   constructor(
     versions: VersionTable,
     meta: Meta,
     leases: LeaseTable,
     alarms: AlarmTable,
     access: Access,
-    onHash: (hash: KvHash) => void,
+    listener: ExecutorListener,
   ) {
     this.#access = access;
-    this.#onHash = onHash;
+    this.#listener = listener;
     this.#versions = versions;
     this.#meter = versions.meter;
     this.#meta = meta;
@@ -129,6 +134,10 @@ export class Executor {
         return yield* this.#transaction(command.request);
       case "compact":
         return this.#compact(command.request.revision);
+      case "bump-revision":
+        this.#meta.compactedRevision = this.#meta.revision += command.request.amount;
+        this.#listener.bumped(this.#meta.revision);
+        return this.#done();
       case "lease-grant":
         return this.#grantLease(command.request, entry.index);
       case "lease-revoke":
@@ -136,7 +145,7 @@ export class Executor {
       case "lease-expire":
         return yield* this.#expireLease(command.request, entry.term);
       case "hash":
-        this.#onHash(command.request);
+        this.#listener.hashed(command.request);
         return this.#done();
       case "alarm":
         this.#alarms.change(command.request);

@@ -136,6 +136,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       loggedIn: (login) => this.onLogin?.(login),
       leaseChanged: (id) => this.onLeaseChange?.(id),
       hashed: (expected) => this.onHash?.(expected),
+      bumped: (revision) => this.#watchers.cancelBefore(revision),
     };
     try {
       prepareSchema(database);

@@ -15,22 +15,20 @@ import {
 } from "../model/command_codec.ts";
 import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../sqlite/database.ts";
-import { type Execution, Executor } from "./executor.ts";
+import { type Execution, Executor, type ExecutorListener } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import { Purge } from "../mvcc/purge.ts";
 import { type Meta, readMeta, readRecords, recordRow, WRITE_RECORD } from "../sqlite/schema.ts";
 import type { StoreLimits } from "./options.ts";
-import type { KvHash, KvOutcome } from "../model/types.ts";
+import type { KvOutcome } from "../model/types.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
 import { WorkMeter } from "../mvcc/work_meter.ts";
 import { CommitPolicy } from "./commit_policy.ts";
 
 /** Listener for applied changes. Its methods must not throw. */
-export interface StoreListener extends AccessListener {
+export interface StoreListener extends AccessListener, ExecutorListener {
   /** Called when a lease is granted, revoked or expires. */
   leaseChanged(id: bigint): void;
-  /** Called with the leader's key history hash when a `hash` command is applied. */
-  hashed(expected: KvHash): void;
 }
 
 /** The tables of one database. */
@@ -88,7 +86,7 @@ export class StoreTables {
       this.leases,
       this.alarms,
       this.access,
-      listener.hashed,
+      listener,
     );
   }
 

@@ -160,6 +160,18 @@ export class WatchDispatcher {
     }
   }
 
+  /**
+   * Cancels the watchers that expect an earlier revision as compacted, even synced ones: they may
+   * have resumed from a revision that a restore has lost.
+   */
+  cancelBefore(revision: number): void {
+    for (const watcher of this.#watchers) {
+      if (watcher.revision >= revision) continue;
+      this.remove(watcher);
+      watcher.sink.compacted(revision);
+    }
+  }
+
   /** Resumes a watcher whose sink is no longer full. */
   resume(watcher: Watcher): void {
     if (watcher.state === "waiting") this.#catchUp(watcher);

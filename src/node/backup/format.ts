@@ -122,7 +122,7 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new BackupError(
       "BACKUP",
-      `Cannot read ${path}: not a FlareDB snapshot (etcd snapshots cannot be restored)`,
+      `Cannot read ${path}: not a FlareDB snapshot`,
     );
   }
   const sha256 = await verifyChecksum(path, handle, size);

@@ -10,6 +10,7 @@ import { createConfState, createEntry, type MemberRecord } from "../../raft/mod.
 import type { NodeStorage } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId } from "../common/envelope.ts";
+import type { MachineDescriptor } from "../contract/state_machine.ts";
 import { INITIAL_TERM } from "../region/recovery.ts";
 import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
@@ -17,44 +18,59 @@ import { FileSnapshotStore } from "../snapshots/file_store.ts";
 import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
 import type { OpenBackup } from "./format.ts";
 
+/** The starting point of a restored cluster, which must be the same on all of its members. */
+export interface Seed extends Pick<OpenBackup, "regionId" | "index" | "hasSessions"> {
+  /** Identifies the state and `command`, for example by a hash. */
+  readonly origin: string;
+  /** The state machine that the state belongs to. */
+  readonly machine: MachineDescriptor;
+  /** Streams the state at `index`. Absent if the state machine's own files already hold it. */
+  readonly state?: OpenBackup["state"];
+  /** Node IDs of all initial members, ascending. */
+  readonly voters: readonly number[];
+  /** Addresses and names of the initial members, ascending by ID. */
+  readonly members: readonly MemberRecord[] | undefined;
+  /** A command to apply before any other. */
+  readonly command: Uint8Array | undefined;
+}
+
 /**
  * Writes the snapshot, log and bootstrap record of one initial member of a restored cluster.
  *
- * @param voters Node IDs of all initial members, ascending.
- * @param records Addresses and names of the initial members, ascending by ID.
  * @returns The last index of the new log.
  */
 export async function seedStorage(
   storage: NodeStorage & { readonly directory: string },
-  backup: OpenBackup,
-  voters: readonly number[],
-  records?: readonly MemberRecord[],
+  seed: Seed,
 ): Promise<number> {
-  const { regionId, format } = backup;
+  const { regionId, index, voters, command } = seed;
   const term = INITIAL_TERM;
-  const members = records && { members: { records, removed: [] } };
-  const initial = { index: backup.index, term, confState: createConfState({ voters }), ...members };
-  const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
-  const writer = await snapshots.create(regionId, initial);
-  try {
-    for await (const chunk of backup.state()) await writer.write(chunk);
-    await writer.seal();
-  } catch (error) {
-    await writer.discard();
-    throw error;
+  const members = seed.members && { members: { records: seed.members, removed: [] } };
+  const initial = { index, term, confState: createConfState({ voters }), ...members };
+  if (seed.state !== undefined) {
+    const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
+    const writer = await snapshots.create(regionId, initial);
+    try {
+      for await (const chunk of seed.state()) await writer.write(chunk);
+      await writer.seal();
+    } catch (error) {
+      await writer.discard();
+      throw error;
+    }
   }
   // Include the voters, so that nodes restored with different quorums reject each other.
-  const origin = `${backup.sha256.slice(0, 16)} for ${voters.join(", ")}`;
-  await storage.saveBootstrapRecord(restoredBootstrap(origin, { format }));
+  const origin = `${seed.origin} for ${voters.join(", ")}`;
+  await storage.saveBootstrapRecord(restoredBootstrap(origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.nodeId, initial });
   // The first entry expires all sessions, whose clients may have seen writes after the backup.
-  // Every member has it, so the first leader commits it.
+  // Every member has these entries, so the first leader commits them.
   const expiry = encodeSessionEntry({ kind: "clock", elapsedMs: SESSION_TIMEOUT_MS_MAX });
-  const context = backup.hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
-  const index = backup.index + 1;
+  const context = seed.hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
+  const entries = [createEntry({ index: index + 1, term, context })];
+  if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));
   await region.append({
-    entries: [createEntry({ index, term, context })],
-    hardState: { currentTerm: term, votedFor: 0, commitIndex: backup.index },
+    entries,
+    hardState: { currentTerm: term, votedFor: 0, commitIndex: index },
   });
-  return index;
+  return index + entries.length;
 }

@@ -19,12 +19,13 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
   "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
   "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
-  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","hash","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"revisionBump":{"id":23,"type":".flaredb.kv.RevisionBump","options":{"protoName":"revision_bump"}},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","hash","revisionBump","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
   "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
   "flaredb.kv.LeaseCommand": {"fields":{"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}}},"oneofs":{"request":{"oneof":["leaseGrant","leaseRevoke","leaseExpiry"]}}},
   "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
   "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
   "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
+  "flaredb.kv.RevisionBump": {"fields":{"amount":{"id":1,"type":"uint64"}}},
   "flaredb.kv.HistoryHash": {"fields":{"hash":{"id":1,"type":"uint32"},"revision":{"id":2,"type":"int64"},"compactedRevision":{"id":3,"type":"int64","options":{"protoName":"compacted_revision"}}}},
   "flaredb.kv.LeaseQueries": {"fields":{"queries":{"id":1,"type":".flaredb.kv.LeaseQuery","rule":"repeated"}}},
   "flaredb.kv.LeaseQuery": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"renew":{"id":2,"type":"bool"}}},
@@ -162,6 +163,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "v3lockpb.LockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"key":{"id":2,"type":"bytes"}}},
   "v3lockpb.UnlockRequest": {"fields":{"key":{"id":1,"type":"bytes"}}},
   "v3lockpb.UnlockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "leasepb.StoredLease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"}}},
   "grpc.health.v1.HealthCheckRequest": {"fields":{"service":{"id":1,"type":"string"}}},
   "grpc.health.v1.HealthCheckResponse": {"fields":{"status":{"id":1,"type":".grpc.health.v1.HealthCheckResponse.ServingStatus"}},"nested":{"ServingStatus":{"values":{"UNKNOWN":0,"SERVING":1,"NOT_SERVING":2,"SERVICE_UNKNOWN":3}}}},
   "grpc.health.v1.HealthListRequest": {"fields":{}},
@@ -289,6 +291,8 @@ export interface Command {
   readonly leaseExpiry?: LeaseExpiry;
   /** `flaredb.kv.Command.hash`. */
   readonly hash?: HistoryHash;
+  /** `flaredb.kv.Command.revision_bump`. */
+  readonly revisionBump?: RevisionBump;
   /** `flaredb.kv.Command.auth_enable`. */
   readonly authEnable?: AuthEnableRequest;
   /** `flaredb.kv.Command.auth_disable`. */
@@ -314,7 +318,7 @@ export interface Command {
   /** `flaredb.kv.Command.auth_role_revoke_permission`. */
   readonly authRoleRevokePermission?: AuthRoleRevokePermissionRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "hash" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
+  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "hash" | "revisionBump" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
 /** @ignore */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
@@ -376,6 +380,14 @@ export interface LeaseExpiry {
 }
 /** @ignore */
 export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
+
+/** Raises the store revision and compacts all earlier ones. Written only by a restore or recovery. */
+export interface RevisionBump {
+  /** `flaredb.kv.RevisionBump.amount`. */
+  readonly amount: number;
+}
+/** @ignore */
+export const RevisionBump: Codec<RevisionBump> = /* @__PURE__ */ codec(".flaredb.kv.RevisionBump");
 
 /** Hash of the key history. Each member compares the leader's with its own. */
 export interface HistoryHash {
@@ -1854,6 +1866,16 @@ export interface UnlockResponse {
 }
 /** @ignore */
 export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
+
+/** `leasepb.StoredLease`. */
+export interface StoredLease {
+  /** `leasepb.StoredLease.id`. */
+  readonly id: bigint;
+  /** Granted TTL in seconds. */
+  readonly ttl: number;
+}
+/** @ignore */
+export const StoredLease: Codec<StoredLease> = /* @__PURE__ */ codec(".leasepb.StoredLease");
 
 /** `grpc.health.v1.HealthCheckRequest`. */
 export interface HealthCheckRequest {

@@ -175,3 +175,22 @@ test("recover rejects a locked, corrupted or missing data directory", () =>
     assert.equal(code, 1);
     assert.match(output, /failed verification: .*fails its checksum/);
   }));
+
+test("a revision bump follows the unapplied entries, and its absence is warned of", () =>
+  withDirectory(async (root) => {
+    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a"), put(3, 2, "b")], 2);
+    assert.match((await recover(data)).output, /^warning: .*--bump-revision/m);
+    const [target, bump] = [join(root, "new"), ["--bump-revision", "1000", "--mark-compacted"]];
+    assert.doesNotMatch(
+      (await recover(data, "--data", target, "--yes", ...bump)).output,
+      /warning/,
+    );
+    // The second start must not apply the bump again.
+    for (let start = 0; start < 2; start++) {
+      await withSingleServer(1, target, async (client) => {
+        const { header, kvs } = await client.get("", { prefix: true });
+        assert.deepEqual([header.revision, ...kvs.map((kv) => kv.modRevision)], [1003, 2, 3]);
+        await assert.rejects(client.get("a", { revision: 1002 }), /compacted/);
+      });
+    }
+  }));

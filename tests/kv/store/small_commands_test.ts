@@ -23,6 +23,7 @@ const CASES: readonly (readonly [command: KvCommand, proto: object])[] = [
     { kind: "lease-grant", request: { id: LARGE, ttl: 60 } },
     { leaseGrant: { TTL: "60", ID: String(LARGE) } },
   ],
+  [{ kind: "bump-revision", request: { amount: 9 } }, { revisionBump: { amount: "9" } }],
   [{ kind: "lease-revoke", request: { id: NEGATIVE } }, { leaseRevoke: { ID: "-5" } }],
   [
     { kind: "lease-expire", request: { id: LARGE, term: 3, index: 99 } },

@@ -439,3 +439,21 @@ test("a write notifies only its own watchers among 10,000", () =>
     const received = sinks.flatMap((sink, i) => sink.received.length > 0 ? [i] : []);
     assert.deepEqual(received, [5000, 5001]);
   }));
+
+test("a revision bump cancels synced watchers and those of later revisions up to the bump", () =>
+  withStore(async (store) => {
+    put(store, "a", "1");
+    const watches = [0, 23, 1002, 1003].map((startRevision) => {
+      const sink = new Sink();
+      return { sink, watch: store.as(MEMBER).watch(watchRequest("a", { startRevision }), sink) };
+    });
+    applyAll(store, encodeCommand("bump-revision", { amount: 1000 }));
+    put(store, "a", "2");
+    await settle(watches);
+    assert.deepEqual(watches.map(({ sink }) => sink.compactedAt ?? sink.all), [
+      1002,
+      1002,
+      ["1003 a=2"],
+      ["1003 a=2"],
+    ]);
+  }));

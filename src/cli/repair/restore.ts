@@ -1,0 +1,165 @@
+/**
+ * `flaredb snapshot restore`: creates a member of a new cluster from a backup or an etcd snapshot.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import { type Command, Option } from "@commander-js/extra-typings";
+import type { ImportProgress, RestoreOptions } from "../../backup/mod.ts";
+import { AlarmType } from "../../kv/model/mod.ts";
+import { ConfigError } from "../../raft/mod.ts";
+import {
+  DEFAULT_NAME,
+  memberRecords,
+  resolveInitialCluster,
+} from "../../server/initial_cluster.ts";
+import { parseMembers } from "../common/addresses.ts";
+import { integer, nonEmpty } from "../common/command.ts";
+import { failureOf, UsageError } from "../common/errors.ts";
+import { byteSize } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+import {
+  type BumpFlags,
+  bumpOf,
+  bumpOption,
+  markCompactedOption,
+  warnWithoutBump,
+} from "./revision_bump.ts";
+
+interface RestoreFlags extends BumpFlags {
+  readonly dataDir?: string;
+  readonly data?: string;
+  readonly name?: string;
+  readonly initialCluster?: string;
+  readonly initialClusterToken?: string;
+  readonly initialAdvertisePeerUrls?: string;
+  readonly id?: number;
+  readonly members?: string;
+  readonly clusterId?: string;
+  readonly skipHashCheck?: boolean;
+  readonly walDir?: string;
+}
+
+const ETCD_MEMBERSHIP = [
+  "name",
+  "initialCluster",
+  "initialClusterToken",
+  "initialAdvertisePeerUrls",
+];
+
+/** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
+export function defineRestore(command: Command, terminal: Terminal): void {
+  const ownForm = (flags: string, text: string) =>
+    new Option(flags, text).conflicts(ETCD_MEMBERSHIP);
+  command
+    .summary("Create a data directory from a snapshot")
+    .description(
+      "Create the data directory for one member of a new cluster, from a snapshot of FlareDB or " +
+        "of etcd 3.4 to 3.7. Run this for every member with the same file, member list and " +
+        "revision bump. The state is preserved; membership and the Raft log are reset.",
+    )
+    .argument("<file>", "snapshot file")
+    .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
+    .addOption(
+      new Option("--data <dir>", "same as --data-dir").argParser(nonEmpty).conflicts("dataDir"),
+    )
+    .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
+    .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
+    .option("--initial-cluster-token <token>", "distinguishes clusters (default: etcd-cluster)")
+    .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
+    .addOption(ownForm("--id <id>", "node ID, instead of --name").argParser(integer(1)))
+    .addOption(ownForm("--members <list>", "members as for `flaredb start`; required with --id"))
+    .option("--cluster-id <name>", "new cluster ID; required with --id", nonEmpty)
+    .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
+    .addOption(bumpOption())
+    .addOption(markCompactedOption())
+    .addOption(new Option("--wal-dir <dir>").hideHelp())
+    .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
+    .action((file, flags) => restore(flags, resolve(file), terminal));
+  // Scripts for etcdutl often give booleans a value, which commander does not parse.
+  const booleans = { "skip-hash-check": "skipHashCheck", "mark-compacted": "markCompacted" };
+  for (const [flag, name] of Object.entries(booleans)) {
+    for (const value of [true, false]) {
+      command.addOption(new Option(`--${flag}=${value}`).implies({ [name]: value }).hideHelp());
+    }
+  }
+}
+
+async function restore(flags: RestoreFlags, file: string, terminal: Terminal): Promise<void> {
+  if (flags.walDir) {
+    throw new UsageError("--wal-dir is not supported: remove it; the log is in the data directory");
+  }
+  const membership = membershipOf(flags);
+  const data = resolve(flags.dataDir ?? flags.data ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
+  const bumpRevision = bumpOf(flags);
+  // Imported on demand, so that `snapshot save` does not load the storage engine.
+  const { restoreBackup } = await import("../../backup/mod.ts");
+  const { clusterId, index, format, alarms } = await restoreBackup({
+    ...membership,
+    file,
+    data,
+    bumpRevision,
+    skipHashCheck: flags.skipHashCheck,
+    onProgress: progressPrinter(terminal),
+    signal: terminal.signal,
+  }).catch((error) => {
+    throw failureOf("cannot restore", error);
+  });
+  terminal.out(
+    `restored node ${membership.nodeId} of cluster ${clusterId} in ${data}: its log begins after ` +
+      `index ${index}\n`,
+  );
+  warnWithoutBump(flags, format, terminal);
+  for (const { type } of alarms) {
+    terminal.error(
+      `warning: the snapshot has a ${type === AlarmType.corrupt ? "CORRUPT" : "NOSPACE"} alarm, ` +
+        "which blocks writes until `flaredb alarm disarm`\n",
+    );
+  }
+}
+
+function membershipOf(
+  flags: RestoreFlags,
+): Pick<RestoreOptions, "nodeId" | "clusterId" | "voters" | "members"> {
+  const { id: nodeId, members, clusterId } = flags;
+  if (nodeId === undefined && members === undefined) return initialClusterOf(flags);
+  const data = flags.data ?? flags.dataDir;
+  if (nodeId === undefined || members === undefined || !clusterId || !data) {
+    throw new UsageError("--id and --members require each other, --cluster-id and --data");
+  }
+  const voters = parseMembers(members).map((member) => member.nodeId);
+  if (!voters.includes(nodeId)) throw new UsageError(`--id ${nodeId} is not listed in --members`);
+  return { nodeId, clusterId, voters };
+}
+
+function initialClusterOf(flags: RestoreFlags): ReturnType<typeof membershipOf> {
+  try {
+    const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.split(",");
+    const cluster = resolveInitialCluster({ ...flags, initialAdvertisePeerUrls });
+    const id = cluster.clusterId;
+    return {
+      nodeId: cluster.nodeId,
+      // etcdutl allows the URLs and token of the original cluster, from which its ID was derived.
+      clusterId: flags.clusterId ?? ((original) => original === id ? `${id}-restored` : id),
+      voters: cluster.members.map(({ nodeId }) => nodeId),
+      members: memberRecords(cluster),
+    };
+  } catch (error) {
+    throw error instanceof ConfigError ? new UsageError(error.message) : error;
+  }
+}
+
+/** Prints each percent in place on a TTY, and otherwise a line for every tenth. */
+function progressPrinter(terminal: Terminal): (progress: ImportProgress) => void {
+  const step = terminal.errorIsTerminal ? 1 : 10;
+  let previous = "";
+  return ({ phase, bytes, totalBytes }) => {
+    const percent = Math.floor(100 * bytes / totalBytes / step) * step;
+    const verb = phase === "verify" ? "verifying" : "importing";
+    const line = `${verb} ${byteSize(totalBytes)}: ${percent} %`;
+    if (line === previous) return;
+    previous = line;
+    terminal.error(line + (terminal.errorIsTerminal && percent < 100 ? "\r" : "\n"));
+  };
+}
