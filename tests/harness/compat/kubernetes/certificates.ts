@@ -28,10 +28,14 @@ export interface Certificates {
   readonly apiServer: CertificateFiles;
 }
 
-/** Issues certificates for members 1 to `memberCount`. */
+/**
+ * Issues certificates for members 1 to `memberCount`. Without node names they identify only the
+ * host, like those of an existing etcd cluster.
+ */
 export async function makeCertificates(
   directory: string,
   memberCount: number,
+  { withNodeNames = true } = {},
 ): Promise<Certificates> {
   const notAfter = new Date(Date.now() + YEAR_MS);
   const authority = await CertificateAuthority.create({ commonName: "authority", notAfter });
@@ -43,7 +47,7 @@ export async function makeCertificates(
   const issue = async (commonName: string, dnsName: string): Promise<CertificateFiles> => {
     const pair = await authority.issue({
       commonName,
-      dnsNames: [dnsName, "localhost"],
+      dnsNames: withNodeNames ? [dnsName, "localhost"] : ["localhost"],
       ipAddresses: ["127.0.0.1"],
       notAfter,
     });

@@ -5,6 +5,8 @@
  *
  *     deno task compat kubernetes --runtime node --kills 3
  *
+ * With `--migrate`, it moves the API server from etcd to FlareDB and back instead.
+ *
  * @module
  */
 
@@ -28,8 +30,10 @@ import {
   kubectlAt,
   useCustomResources,
 } from "./scenarios.ts";
+import { migrate } from "./migration.ts";
 import { Resource } from "./resource.ts";
-import { findRuntime, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
+import { findRuntime, runArguments, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
+import { PROJECT_ROOT } from "../../../../scripts/project_files.ts";
 
 /** Time before a killed member is restarted. */
 const DOWNTIME_MS = 3_000;
@@ -47,6 +51,10 @@ function readOptions() {
     .option("--apiserver <path>", "kube-apiserver 1.37 or later", "kube-apiserver")
     .option("--kubectl <path>", "kubectl executable", "kubectl")
     .option("--etcd <path>", "run against this etcd for comparison")
+    .addOption(
+      new Option("--migrate <directory>", "migrate from and to the etcd, etcdctl and etcdutl there")
+        .conflicts("etcd"),
+    )
     .option("--keep", "keep data and logs", false)
     .parse().opts<{
     runtime: keyof typeof SYSTEMS;
@@ -54,6 +62,7 @@ function readOptions() {
     apiserver: string;
     kubectl: string;
     etcd?: string;
+    migrate?: string;
     keep: boolean;
   }>();
   return { ...values, runtime: SYSTEMS[values.runtime] };
@@ -135,14 +144,9 @@ async function runWorkloads(
   await Promise.race([failure.promise, steps()]);
 }
 
-async function main(): Promise<void> {
-  const options = readOptions();
-  const { apiserver, kubectl, kills, keep } = options;
-  const versions = [versionOf(apiserver, "--version"), versionOf(kubectl, "version", "--client")];
-  const store = findStore(options);
-  console.log(`kube-apiserver ${versions[0]}, kubectl ${versions[1]}, ${store.name}`);
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-kubernetes-"));
-  if (keep) console.log(`data and logs: ${directory}`);
+async function killMembers(options: Options, store: Store, directory: string): Promise<void> {
+  const { apiserver, kubectl, kills } = options;
+  console.log(`kubectl ${versionOf(kubectl, "version", "--client")}`);
   const certificates = await makeCertificates(directory, MEMBER_COUNT);
   const members = await startMembers(store, directory, certificates);
   try {
@@ -152,11 +156,25 @@ async function main(): Promise<void> {
     await runWorkloads(server, members, client, kills).finally(() => server.stop());
   } finally {
     await members.stop();
+  }
+}
+
+async function main(): Promise<void> {
+  const options = readOptions();
+  const { apiserver: apiServer, migrate: etcdBin, runtime, keep } = options;
+  const store = findStore(options);
+  console.log(`kube-apiserver ${versionOf(apiServer, "--version")}, ${store.name}`);
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-kubernetes-"));
+  if (keep) console.log(`data and logs: ${directory}`);
+  try {
+    if (etcdBin === undefined) return await killMembers(options, store, directory);
+    const cli = runArguments(runtime.name, join(PROJECT_ROOT, "src/cli/main.ts"));
+    await migrate({ etcdBin, flaredb: [store.path, ...cli], apiServer, directory, log });
+  } finally {
     if (!keep) rmSync(directory, { recursive: true, force: true });
   }
 }
 
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 try {
   await main();
   log("passed: no inconsistencies");

@@ -15,6 +15,7 @@ import {
   allocateMembers,
   etcdArguments,
   flaredbArguments,
+  type MemberConfig,
   ProcessCluster,
 } from "../../process_cluster.ts";
 import { TestProcess } from "../../process.ts";
@@ -48,21 +49,16 @@ export async function startMembers(
   certificates: Certificates,
 ): Promise<Members> {
   const configs = await allocateMembers(directory, MEMBER_COUNT);
-  const tls = {
-    ca: readFileSync(certificates.authority),
-    certificate: readFileSync(certificates.apiServer.certificate),
-    privateKey: readFileSync(certificates.apiServer.privateKey),
-  };
+  const tls = clientTls(certificates);
   const errors: string[] = [];
   const cluster = new ProcessCluster(configs, (member) => {
-    const args = runtime === "etcd"
-      ? [...etcdArguments(member, configs, "https"), "--log-level=warn", "--peer-client-cert-auth"]
-      : [
-        ...runArguments(runtime, join(PROJECT_ROOT, "src/cli/main.ts")),
-        ...flaredbArguments(CLUSTER_ID, member, configs),
-        ...SHORT_LOG,
-      ];
-    return new TestProcess(path, [...args, ...tlsArguments(member.id, certificates)], {
+    const args = runtime === "etcd" ? etcdCommandLine(member, configs, certificates) : [
+      ...runArguments(runtime, join(PROJECT_ROOT, "src/cli/main.ts")),
+      ...flaredbArguments(CLUSTER_ID, member, configs),
+      ...SHORT_LOG,
+      ...tlsArguments(member.id, certificates),
+    ];
+    return new TestProcess(path, args, {
       logFile: `${member.data}.log`,
       onLine(line) {
         if (/^[\d:.]+ error /.test(line)) errors.push(`member ${member.id} logged ${line}`);
@@ -99,6 +95,28 @@ export async function untilCaughtUp(cluster: ProcessCluster): Promise<void> {
       status?.leader === leader.leader && status.raftAppliedIndex >= target
     );
   });
+}
+
+/** Returns the TLS settings of a client with the API server's certificate. */
+export function clientTls({ authority, apiServer }: Certificates) {
+  return {
+    ca: readFileSync(authority),
+    certificate: readFileSync(apiServer.certificate),
+    privateKey: readFileSync(apiServer.privateKey),
+  };
+}
+
+/** Returns all arguments of an etcd member. */
+export function etcdCommandLine(
+  member: MemberConfig,
+  members: readonly MemberConfig[],
+  certificates: Certificates,
+): string[] {
+  return [
+    ...etcdArguments(member, members, "https"),
+    ...tlsArguments(member.id, certificates),
+    ...["--log-level=warn", "--peer-client-cert-auth"],
+  ];
 }
 
 /** Returns the TLS flags, which are the same for FlareDB and etcd. */
