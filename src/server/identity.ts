@@ -14,6 +14,7 @@
  * @module
  */
 
+import { requireRestored } from "../backup/staging.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode, type StoredNode } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isWildcard, urlsOf } from "../transport/address.ts";
@@ -52,6 +53,7 @@ export type IdentityOptions =
  * @throws StorageError if the data directory is locked or corrupt.
  */
 export async function resolveIdentity(options: IdentityOptions): Promise<Identity> {
+  requireRestored(options.data);
   const stored = readStoredNode(options.data);
   if (stored?.isUsed) {
     return fromRecords(stored, options) ?? await withoutRecords(stored, options);

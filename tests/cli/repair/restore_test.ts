@@ -108,6 +108,16 @@ test("a directory of etcd or of an unfinished restore is neither served nor modi
       mkdirSync(join(data, inside), { recursive: true });
       const serving = serve({ nodeId: 1, clusterId: "shop", data, members });
       await assert.rejects(serving, { code: "RESTORE_REQUIRED", message });
+      const joining = ["--name=a", "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2"];
+      const started = await flaredb(
+        "start",
+        "--data-dir",
+        data,
+        ...joining,
+        "--initial-cluster-state=existing",
+      );
+      assert.equal(started.code, 1);
+      assert.match(started.text, message);
       assert.equal(readdirSync(data).length, 1);
     }
     await assert.rejects(restore(emptySnapshot(path("db")), path("etcd")), { code: "DATA_EXISTS" });
