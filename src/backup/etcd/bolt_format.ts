@@ -15,16 +15,22 @@
  * @module
  */
 
+/** First field of a meta page. */
 export const MAGIC = 0xed0cdaed;
+/** File format version. */
 export const VERSION = 2;
 
+/** Values of the type in a page header. */
 export const PageType = { branch: 1, leaf: 2, meta: 4 } as const;
 
 /** Leaf element flag: the value is a bucket. */
 export const BUCKET_FLAG = 1;
 
+/** Size of a page header. */
 export const HEADER_BYTES = 16;
+/** Size of a branch or leaf element. */
 export const ELEMENT_BYTES = 16;
+/** Size of a bucket value without an inline page. */
 export const BUCKET_BYTES = 16;
 
 /** Offsets of the fields of the two meta pages, 0 and 1. */

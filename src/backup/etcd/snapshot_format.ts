@@ -22,9 +22,13 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 
+/** Size of a revision key without the tombstone mark. */
 export const REVISION_KEY_BYTES = 17;
+/** The `_` in a revision key. */
 export const REVISION_SEPARATOR = 0x5f;
+/** The `t` after the revision key of a deletion. */
 export const TOMBSTONE_MARK = 0x74;
+/** Size of the hash at the end of the file. */
 export const SHA256_BYTES = 32;
 
 /** Keys of the compacted revision in `meta`, in key order. The greater value counts. */

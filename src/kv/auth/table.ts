@@ -14,8 +14,9 @@ const ROLE = Role.with({ copyBytes: true });
 
 const STATE = "state";
 
-/** Key prefixes of users and roles. */
+/** Key prefix of users. */
 export const USERS = "user/";
+/** Key prefix of roles. */
 export const ROLES = "role/";
 
 /** Initial auth state. As in etcd, the auth revision starts at 1. */
