@@ -43,7 +43,7 @@ export function generateWorkers(): Map<string, string> {
       platform: "node",
       target: "node22.16",
       alias: { crypto: "node:crypto" },
-      banner: license === undefined ? {} : { js: `/*\n${readSource(license)}*/` },
+      banner: { js: license === undefined ? "" : `/*\n${readSource(license)}*/` },
       write: false,
     }).outputFiles;
     const source = `/**
