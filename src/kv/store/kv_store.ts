@@ -269,7 +269,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   apply(batch: ApplyBatch): KvOutcome[] | Promise<KvOutcome[]> {
     this.#expectIdle("apply");
     this.#checkOrder(batch);
-    return this.#database.guard("apply", () => {
+    return this.#guardApply(() => {
       const { versions, commitPolicy } = this.#tables;
       const { decoded, isSmall } = new BatchEstimate(versions, batch.commands);
       const execution = this.#tables.execute(batch, decoded);
@@ -279,6 +279,17 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       this.#maintenance.wake();
       return results;
     });
+  }
+
+  /** Runs part of a batch. Any error fails the store, since the index cannot be rolled back. */
+  #guardApply<T>(action: () => T): T {
+    try {
+      return this.#database.guard("apply", action);
+    } catch (error) {
+      this.#database.fail(error as RaftError);
+      this.#watchers.discardUnapplied();
+      throw error;
+    }
   }
 
   /**
@@ -302,7 +313,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       for (;;) {
         await new Promise<void>((resolve) => void this.#clock.after(STEP_PAUSE_MS, resolve));
         this.#database.expectOpen("apply");
-        const results = this.#database.guard("apply", () => this.#step(execution));
+        const results = this.#guardApply(() => this.#step(execution));
         if (results !== undefined) return results;
       }
     } finally {

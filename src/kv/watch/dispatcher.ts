@@ -239,6 +239,15 @@ export class WatchDispatcher {
     this.#parked.clear();
   }
 
+  /** Drops the queued events of a failed batch, which may end in the middle of a revision. */
+  discardUnapplied(): void {
+    for (const watcher of this.#touched) {
+      watcher.pending = watcher.pending.filter(({ pair }) =>
+        pair.modRevision <= this.#meta.revision
+      );
+    }
+  }
+
   #flushSoon(): void {
     if (this.#queuedBytes === 0 || this.#isHeld) return;
     this.#cancelFlush ??= this.#clock.after(0, () => this.flush());
