@@ -87,8 +87,9 @@ export class Maintenance {
         checkRevision(revision, meta);
         const { compactedRevision } = meta;
         const last = revision === 0 ? meta.revision : revision;
+        const row = last === meta.revision ? undefined : versions.rowAt(last, meta.sequence);
         return {
-          hash: await hashVersions(reader, versions.rowAt(last, meta.sequence), this.#clock),
+          hash: await hashVersions(reader, row, this.#clock),
           revision: last,
           compactedRevision,
         };
@@ -110,8 +111,8 @@ export class Maintenance {
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
       await this.compacted();
-      // Wait for the batch in progress, which may contain a compaction.
-      while (this.#database.isApplying) {
+      // A batch in progress may contain a compaction, and so may one applied during any `await`.
+      while (this.#database.isApplying || this.#database.writable?.purge.isDone === false) {
         await this.#pause();
         await this.compacted();
       }

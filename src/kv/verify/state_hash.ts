@@ -8,12 +8,15 @@
 import { crc32 } from "node:zlib";
 import { freeBytes } from "../../base/free_bytes.ts";
 import type { Clock } from "../../node/contract/clock.ts";
+import { sequenceHash } from "../index/history_index.ts";
+import { KvCorruptError } from "../model/errors.ts";
 import type { Database } from "../sqlite/database.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
-import { readRecords } from "../sqlite/schema.ts";
+import { readMeta, readRecords } from "../sqlite/schema.ts";
 import { HistoryTable } from "../sqlite/history_table.ts";
 import { recordChecksum } from "../sqlite/row_checksum.ts";
+import { ROWS_DIFFER } from "./consistency.ts";
 
 /** Time spent hashing per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
@@ -22,6 +25,7 @@ const SLICE_MS = 2;
  * Hashes all key versions up to `history` row `last`, yielding to the event loop periodically.
  *
  * @param reader Connection with an open read transaction.
+ * @param last Undefined for all rows, which also verifies that none is missing.
  * @throws KvCorruptError if a row is corrupt.
  */
 export async function hashVersions(
@@ -29,13 +33,17 @@ export async function hashVersions(
   last: number | undefined,
   clock: Clock,
 ): Promise<number> {
-  let [hash, sliceEnd] = [0, clock.now() + SLICE_MS];
-  for (const { records } of new HistoryTable(reader).pages(last)) {
+  let [hash, sum, sliceEnd] = [0, 0, clock.now() + SLICE_MS];
+  for (const { rows, records } of new HistoryTable(reader).pages(last)) {
     hash = crc32(records, hash);
     freeBytes(records);
+    for (const { sequence } of rows) sum = (sum + sequenceHash(sequence)) | 0;
     if (clock.now() < sliceEnd) continue;
     await new Promise<void>((resolve) => void clock.after(STEP_PAUSE_MS, resolve));
     sliceEnd = clock.now() + SLICE_MS;
+  }
+  if (last === undefined && sum !== readMeta(reader).historySum) {
+    throw new KvCorruptError(reader.path, ROWS_DIFFER);
   }
   return hash;
 }

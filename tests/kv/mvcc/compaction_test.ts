@@ -274,3 +274,18 @@ test("the database does not grow when hot keys are compacted regularly", () =>
     }
     assert.ok(sizes[5] <= sizes[0] * 1.2, `bytes after each round: ${sizes}`);
   }));
+
+test("a hash covers no compacted rows, whichever microtask applies the compaction", async () => {
+  for (let microtasks = 0; microtasks < 8; microtasks++) {
+    await withStore(async (store) => {
+      for (const value of ["1", "2", "3"]) put(store, "a", value);
+      const before = await store.as(MEMBER).hashKv();
+      const hashing = store.as(MEMBER).hashKv();
+      for (let waited = 0; waited < microtasks; waited++) await undefined;
+      applyAll(store, encodeCommand("compact", { revision: store.revision }));
+      const hash = await hashing;
+      const after = await store.as(MEMBER).hashKv();
+      assert.deepEqual(hash, hash.compactedRevision < 0 ? before : after);
+    });
+  }
+});

@@ -18,6 +18,7 @@ import {
   rangeRequest,
   verifyStore,
 } from "../../../src/kv/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
 import { applyAll, bytes, put, text, withDirectory, withStore } from "../support.ts";
 
 const everything = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
@@ -130,6 +131,40 @@ for (const [sql, reads] of CORRUPTIONS) {
       }
     }));
 }
+
+fullTest(
+  "a change to any byte of a record fails a read of its value, open and verify",
+  () =>
+    withDirectory((directory) => {
+      const filled = KvStore.open({ directory });
+      fill(filled);
+      put(filled, "b", "v", { lease: 2n ** 60n });
+      filled.close();
+      const database = new DatabaseSync(join(directory, "kv.db"));
+      const { record } = database.prepare("SELECT record FROM history WHERE sequence = 14").get()!;
+      database.close();
+      const intact = Buffer.from(record as Uint8Array);
+      const write = (record: Buffer) =>
+        change(
+          directory,
+          `UPDATE history SET record = x'${record.toString("hex")}' WHERE sequence = 14`,
+        );
+      // The bytes hold the key, both revisions, the version, the value and the lease.
+      for (let at = 0; at < intact.length; at++) {
+        const store = KvStore.open({ directory });
+        const keys = READS.keys(store);
+        const corrupted = Buffer.from(intact);
+        corrupted[at] ^= 1;
+        write(corrupted);
+        assert.deepEqual(READS.keys(store), keys);
+        assert.throws(() => READS.newest(store), corrupt);
+        store.close();
+        assert.match(problemsOf(directory)[0], /row 14 of history fails its checksum/);
+        assert.throws(() => KvStore.open({ directory }), corrupt);
+        write(intact);
+      }
+    }),
+);
 
 test("open and verify detect corruption that reads would not encounter", () =>
   withDirectory((directory) => {
@@ -256,6 +291,19 @@ for (
       }, { code: "KV_SNAPSHOT", message });
       assert.equal((await store.failed).code, "KV_CORRUPT");
       store.close();
+    }));
+
+  test(`a ${problem} row fails both a hash and the store`, () =>
+    withDirectory(async (root) => {
+      for (const method of ["hash", "hashKv"] as const) {
+        const directory = join(root, method);
+        const store = KvStore.open({ directory });
+        fill(store);
+        change(directory, sql);
+        await assert.rejects(store.as(MEMBER)[method](), { code: "KV_CORRUPT", message });
+        assert.equal((await store.failed).code, "KV_CORRUPT");
+        store.close();
+      }
     }));
 }
 
