@@ -28,40 +28,53 @@ const LOOP_BYTES_MAX = 128;
 /** Memory of a key apart from its bytes: its slot, and its share of a block of the key order. */
 const KEY_OVERHEAD_BYTES = 4 * FIELDS + 8;
 
-/** Rounds a key length up to its size class, wasting at most 15 bytes or an eighth. */
-function capacityOf(length: number): number {
-  if (length > SHARED_BYTES_MAX) return Infinity;
-  const unit = Math.max(16, 1 << Math.max(0, 28 - Math.clz32(length)));
-  return Math.ceil(length / unit) * unit;
+/** Size of the ID that a shared arena stores with each key. */
+const ID_BYTES = 4;
+
+/** The contents of a shared arena. Keys fill it from the start, and their IDs from the end. */
+interface Usage {
+  /** End of the last key. */
+  end: number;
+  /** Number of IDs, including those of removed keys. */
+  ids: number;
+  /** Space of the keys that have not been removed, including their IDs. */
+  liveBytes: number;
 }
 
-/** Keys in byte arenas. A freed slot keeps its space, for the next key of its size class. */
+/**
+ * Keys in byte arenas. An arena that falls below half full is released after its keys have been
+ * moved, so the allocated memory follows the keys that are stored, whatever their lengths.
+ */
 export class KeySlots {
   /** Number of stored keys. */
   count = 0;
   /** Memory that the stored keys use, in bytes. */
   bytes = 0;
   readonly #pages: Uint32Array[] = [];
-  readonly #arenas: Uint8Array[] = [];
-  /** First free slot of each size class. */
-  readonly #free = new Map<number, KeyId>();
+  /** Arena 0 is a placeholder: free slots refer to it, and it has no room for a key. */
+  readonly #arenas: Uint8Array[] = [NO_BYTES];
+  readonly #usages: Usage[] = [{ end: ARENA_BYTES, ids: 0, liveBytes: ARENA_BYTES }];
+  readonly #freeArenas: number[] = [];
   readonly #allocate = slabAllocator();
   #lastId = 0;
-  /** The arena that is being filled, and its used bytes. */
+  /** First free slot. */
+  #free = 0;
+  /** The shared arena that is being filled, and a 32-bit view of it. */
   #arena = 0;
-  #arenaBytes = ARENA_BYTES;
+  #arenaWords = new Uint32Array();
 
   /** Stores a copy of a key, without a head. */
   add(key: Uint8Array): KeyId {
-    const capacity = capacityOf(key.length);
-    let id = this.#free.get(capacity) ?? 0;
-    if (id === 0) id = this.#create(capacity);
-    else this.#free.set(capacity, this.head(id));
-    const arena = this.#get(id, ARENA);
-    if (capacity === Infinity) this.#arenas[arena] = new Uint8Array(key.length);
-    this.#arenas[arena].set(key, this.#get(id, OFFSET));
-    this.#set(id, LENGTH, key.length);
+    const id = this.#free || ++this.#lastId;
+    this.#pages[id >>> PAGE_SHIFT] ??= new Uint32Array(FIELDS << PAGE_SHIFT);
+    this.#free = this.head(id);
     this.setHead(id, 0);
+    this.#set(id, LENGTH, key.length);
+    if (key.length <= SHARED_BYTES_MAX) this.#place(id, key);
+    else {
+      this.#set(id, ARENA, this.#addArena(new Uint8Array(key)));
+      this.#set(id, OFFSET, 0);
+    }
     this.count++;
     this.bytes += KEY_OVERHEAD_BYTES + key.length;
     return id;
@@ -69,12 +82,15 @@ export class KeySlots {
 
   /** Frees a key. Its ID may be reused. */
   remove(id: KeyId): void {
-    const capacity = capacityOf(this.length(id));
-    if (capacity === Infinity) this.#arenas[this.#get(id, ARENA)] = NO_BYTES;
-    this.setHead(id, this.#free.get(capacity) ?? 0);
-    this.#free.set(capacity, id);
+    const [arena, length] = [this.#get(id, ARENA), this.length(id)];
+    this.#set(id, ARENA, 0);
+    this.setHead(id, this.#free);
+    this.#free = id;
     this.count--;
-    this.bytes -= KEY_OVERHEAD_BYTES + this.length(id);
+    this.bytes -= KEY_OVERHEAD_BYTES + length;
+    if (length > SHARED_BYTES_MAX) return this.#releaseArena(arena);
+    this.#usages[arena].liveBytes -= length + ID_BYTES;
+    if (arena !== this.#arena) this.#releaseIfSparse(arena);
   }
 
   /** Returns the ID of the key's latest version. */
@@ -90,7 +106,7 @@ export class KeySlots {
     return this.#get(id, LENGTH);
   }
 
-  /** Returns the key's bytes without copying. They are valid only until the key is removed. */
+  /** Returns the key's bytes without copying. The view retains the key's whole arena. */
   view(id: KeyId): Uint8Array {
     const offset = this.#get(id, OFFSET);
     return this.#arenas[this.#get(id, ARENA)].subarray(offset, offset + this.length(id));
@@ -118,21 +134,44 @@ export class KeySlots {
     return page[at + LENGTH] - key.length;
   }
 
-  #create(capacity: number): KeyId {
-    const id = ++this.#lastId;
-    this.#pages[id >>> PAGE_SHIFT] ??= new Uint32Array(FIELDS << PAGE_SHIFT);
-    if (capacity === Infinity) {
-      this.#set(id, ARENA, this.#arenas.push(NO_BYTES) - 1);
-      return id;
+  /** Copies a key into the shared arena that is being filled. */
+  #place(id: KeyId, key: Uint8Array): void {
+    let usage = this.#usages[this.#arena];
+    while (usage.end + key.length + (usage.ids + 1) * ID_BYTES > ARENA_BYTES) {
+      const full = this.#arena;
+      this.#arenaWords = new Uint32Array(ARENA_BYTES / ID_BYTES);
+      this.#arena = this.#addArena(new Uint8Array(this.#arenaWords.buffer));
+      this.#usages[this.#arena] = { end: 0, ids: 0, liveBytes: 0 };
+      this.#releaseIfSparse(full);
+      usage = this.#usages[this.#arena];
     }
-    if (this.#arenaBytes + capacity > ARENA_BYTES) {
-      this.#arena = this.#arenas.push(new Uint8Array(ARENA_BYTES)) - 1;
-      this.#arenaBytes = 0;
-    }
+    this.#arenas[this.#arena].set(key, usage.end);
+    this.#arenaWords[this.#arenaWords.length - ++usage.ids] = id;
     this.#set(id, ARENA, this.#arena);
-    this.#set(id, OFFSET, this.#arenaBytes);
-    this.#arenaBytes += capacity;
-    return id;
+    this.#set(id, OFFSET, usage.end);
+    usage.end += key.length;
+    usage.liveBytes += key.length + ID_BYTES;
+  }
+
+  /** Moves the keys out of a shared arena that is less than half full, and releases it. */
+  #releaseIfSparse(arena: number): void {
+    const { ids, liveBytes } = this.#usages[arena];
+    if (2 * liveBytes >= ARENA_BYTES) return;
+    for (const id of new Uint32Array(this.#arenas[arena].buffer, ARENA_BYTES - ids * ID_BYTES)) {
+      if (this.#get(id, ARENA) === arena) this.#place(id, this.view(id));
+    }
+    this.#releaseArena(arena);
+  }
+
+  #addArena(bytes: Uint8Array): number {
+    const arena = this.#freeArenas.pop() ?? this.#arenas.length;
+    this.#arenas[arena] = bytes;
+    return arena;
+  }
+
+  #releaseArena(arena: number): void {
+    this.#arenas[arena] = NO_BYTES;
+    this.#freeArenas.push(arena);
   }
 
   #get(id: KeyId, field: number): number {

@@ -84,6 +84,12 @@ export interface KvStoreOptions {
 /** The store's numeric options, with defaults applied. */
 export type StoreLimits = Required<Omit<KvStoreOptions, "directory" | "clock" | "watchLimits">>;
 
+/** Default of {@linkcode KvStoreOptions.indexBytesMax}. */
+export const INDEX_BYTES_MAX: number = Math.min(
+  Math.floor(processMemory() / 2),
+  Number.MAX_SAFE_INTEGER,
+);
+
 const DEFAULTS: StoreLimits = {
   commitRows: 4_096,
   commitBytes: 1024 * 1024,
@@ -92,7 +98,7 @@ const DEFAULTS: StoreLimits = {
   stepBytes: 1024 * 1024,
   cacheBytes: memoryBudget(64) * 1024 * 1024,
   databaseBytesMax: 0xfffffffe * 4096,
-  indexBytesMax: Math.min(Math.floor(processMemory() / 2), Number.MAX_SAFE_INTEGER),
+  indexBytesMax: INDEX_BYTES_MAX,
 };
 
 /**

@@ -7,9 +7,10 @@
 
 import { HistoryIndex } from "../index/history_index.ts";
 import { checkTables, type ReportCorruption } from "./consistency.ts";
-import { Database, isCorruption, reasonOf } from "../sqlite/database.ts";
+import { Database, databaseError, isCorruption, reasonOf } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { isEmpty, SCHEMA_VERSION } from "../sqlite/schema.ts";
+import { INDEX_BYTES_MAX } from "../store/options.ts";
 
 /** Maximum number of errors requested from SQLite's `integrity_check`. */
 const PAGE_PROBLEMS_MAX = 20;
@@ -33,9 +34,15 @@ export interface StoreReport {
  *
  * @param location Path or SQLite URI of the database.
  * @param report Called with a description of each problem.
- * @throws KvStorageError if the database is unreadable or has an unsupported version.
+ * @param indexBytesMax Memory limit of the key index, as in `KvStoreOptions`.
+ * @throws KvStorageError if the database is unreadable, has an unsupported version, or its index
+ * does not fit in memory.
  */
-export function verifyStore(location: string | URL, report: ReportCorruption): StoreReport {
+export function verifyStore(
+  location: string | URL,
+  report: ReportCorruption,
+  indexBytesMax: number = INDEX_BYTES_MAX,
+): StoreReport {
   const emptyReport = {
     layout: 0,
     appliedIndex: undefined,
@@ -52,14 +59,14 @@ export function verifyStore(location: string | URL, report: ReportCorruption): S
       report(`SQLite's integrity check reports: ${problem}`);
     }
     if (empty) return { ...emptyReport, appliedIndex: 0 };
-    const index = new HistoryIndex();
+    const index = new HistoryIndex(indexBytesMax);
     const { lastApplied: appliedIndex, revision } = checkTables(database, index, report) ?? {};
     const [keys, versions] = [index.keys.count, index.versions.count];
     return { layout: SCHEMA_VERSION, appliedIndex, revision, keys, versions };
   } catch (error) {
     if (error instanceof KvCorruptError) report(error.found);
     else if (isCorruption(error)) report(reasonOf(error));
-    else throw error;
+    else throw databaseError("verify the store", String(location), error);
     return emptyReport;
   } finally {
     database?.close();

@@ -1,10 +1,18 @@
 /** The in-memory index, checked against a naive model that searches a list of all versions. */
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 import { HistoryIndex } from "../../../src/kv/index/history_index.ts";
 import type { KeyRange } from "../../../src/kv/model/key_range.ts";
-import { encodeCommand, KvStore, MEMBER, putRequest, rangeRequest } from "../../../src/kv/mod.ts";
+import {
+  encodeCommand,
+  KvStore,
+  MEMBER,
+  putRequest,
+  rangeRequest,
+  verifyStore,
+} from "../../../src/kv/mod.ts";
 import { WorkMeter } from "../../../src/kv/mvcc/work_meter.ts";
 import { Random } from "../../../src/node/common/random.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -203,7 +211,7 @@ test("isIndexFull is true from half of indexBytesMax until keys are deleted and 
     assert.equal(store.isIndexFull, false);
   }, { indexBytesMax: 2 * 50 * (80 + 24 + 8) }));
 
-test("an index beyond its limit fails an apply, an open and a restore, and loses nothing", () =>
+test("an index beyond its limit fails apply, open, restore and verify, and loses nothing", () =>
   withDirectory(async (directory) => {
     const tooLarge = { code: "KV_STORAGE", message: /memory limit of 2000 bytes: give the/ };
     const puts = Array.from(
@@ -223,4 +231,6 @@ test("an index beyond its limit fails an apply, an open and a restore, and loses
     }, { indexBytesMax: 2_000 });
     large.close();
     assert.throws(() => KvStore.open({ directory, indexBytesMax: 2_000 }), tooLarge);
+    assert.throws(() => verifyStore(join(directory, "kv.db"), assert.fail, 2_000), tooLarge);
+    assert.equal(verifyStore(join(directory, "kv.db"), assert.fail).keys, 40);
   }));
