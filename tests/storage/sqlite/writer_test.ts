@@ -21,7 +21,10 @@ import { connect, type SqlValue } from "../../../src/base/sqlite.ts";
 import { StatementBatch } from "../../../src/storage/sqlite/writer/statement_batch.ts";
 import { BatchReader, RUN } from "../../../src/storage/sqlite/writer/log_writer_thread.ts";
 import { WorkerWriter } from "../../../src/storage/sqlite/writer/worker_writer.ts";
-import { excessPages, VacuumPlan } from "../../../src/storage/sqlite/tools/vacuum.ts";
+import { GroupCommitter } from "../../../src/storage/sqlite/writer/group_commit.ts";
+import type { LogWriter } from "../../../src/storage/sqlite/writer/writer.ts";
+import { BUSY_BYTES, excessPages, VacuumPlan } from "../../../src/storage/sqlite/tools/vacuum.ts";
+import { until } from "../../harness/wait.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
 /** Long timeout, because the tests start worker threads. */
@@ -233,6 +236,45 @@ test("vacuuming keeps 25% of the used size free, and at least 4 MiB", () => {
   // A vacuum plan that released no pages is not repeated.
   plan.update({ pages: 3000, freePages: 1100 });
   assert.equal(plan.pending, false);
+});
+
+test("vacuuming is postponed while the log grows fast, and completes once it slows down", async () => {
+  const space = { pages: 3000, freePages: 1200 };
+  let checkpoints = 0;
+  const writer: LogWriter = {
+    commit(operations) {
+      for (const operation of operations) {
+        if (operation.kind !== "vacuum") continue;
+        space.pages -= operation.pagesMax;
+        space.freePages -= operation.pagesMax;
+      }
+    },
+    checkpoint: () => void checkpoints++,
+    space: () => ({ ...space }),
+    close() {},
+  };
+  const steps: (() => void)[] = [];
+  const limits = { transactionBytesMax: Infinity, checkpointBytes: 2 ** 30 };
+  const committer = new GroupCommitter(writer, limits, "raft.db", (step) => void steps.push(step));
+  async function interval(appendedBytes: number): Promise<void> {
+    const step = await until("a scheduled vacuum step", () => steps.shift());
+    const group = committer.group();
+    const entries = entriesOf(1, 2, appendedBytes / 2);
+    group.operations.push({ kind: "append", slot: 1, regionId: 1, entries });
+    await group.promise;
+    step();
+    await committer.group().promise;
+  }
+  committer.reclaim();
+  for (let count = 0; count < 10; count++) await interval(BUSY_BYTES);
+  assert.equal(space.freePages, 1200);
+  // The log has reused some pages in the meantime, which shortens the plan.
+  space.freePages = 1088;
+  await interval(BUSY_BYTES);
+  await interval(BUSY_BYTES - 2);
+  await interval(BUSY_BYTES - 2);
+  await committer.close();
+  assert.deepEqual([space.freePages, checkpoints, steps.length], [1024, 1, 0]);
 });
 
 test(

@@ -75,6 +75,7 @@ export class GroupCommitter {
   readonly #writer: LogWriter;
   readonly #limits: GroupCommitLimits;
   readonly #action: string;
+  readonly #afterInterval: (step: () => void) => void;
   /** Queued groups, in commit order. Only the last accepts more writes. */
   readonly #groups: WriteGroup[] = [];
   #scheduled = false;
@@ -89,8 +90,17 @@ export class GroupCommitter {
   #idle: (() => void) | undefined = undefined;
   readonly #flush = (): void => this.#start();
 
-  /** `path` identifies the database in error messages. */
-  constructor(writer: LogWriter, limits: GroupCommitLimits, path: string) {
+  /**
+   * @param path Identifies the database in error messages.
+   * @param afterInterval Runs the next vacuum step later. By default, uses an unref'd timer.
+   */
+  constructor(
+    writer: LogWriter,
+    limits: GroupCommitLimits,
+    path: string,
+    afterInterval = (step: () => void): void => void setTimeout(step, VACUUM_INTERVAL_MS).unref(),
+  ) {
+    this.#afterInterval = afterInterval;
     this.#writer = writer;
     this.#limits = limits;
     this.#action = `write to ${path}`;
@@ -193,19 +203,17 @@ export class GroupCommitter {
     }
   }
 
-  /**
-   * Schedules the next vacuum step on an unref'd timer. Unfinished work resumes after a restart.
-   */
+  /** Schedules the next vacuum step. Unfinished work resumes after a restart. */
   #scheduleVacuum(): void {
     if (this.#vacuumScheduled || !this.#vacuum.pending) return;
     this.#vacuumScheduled = true;
     this.#appendedBytes = 0;
-    setTimeout(() => {
+    this.#afterInterval(() => {
       this.#vacuumScheduled = false;
       if (this.failure !== undefined || !this.#vacuum.pending) return;
       if (this.#appendedBytes < BUSY_BYTES) this.#vacuumStep();
       else this.reclaim();
-    }, VACUUM_INTERVAL_MS).unref();
+    });
   }
 
   #vacuumStep(): void {
