@@ -87,8 +87,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("kv/mvcc/event_reader.ts", [
     [
       "treats an earlier write of the same revision as the previous value",
-      "while (before?.revision === modRevision) before = this.#versions.row(before.previous);",
-      "",
+      "const last = index.rowAt(modRevision - 1);",
+      "const last = index.rowAt(modRevision);",
     ],
     [
       "splits a revision across history pages",
@@ -97,8 +97,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "stops a key's version lookup one revision early",
-      "if (link === undefined || link.revision < revision) return written.reverse();",
-      "if (link === undefined || link.revision <= revision) return written.reverse();",
+      "versions.revision(id) >= revision;",
+      "versions.revision(id) > revision;",
     ],
   ]),
   ...mutantsOf("kv/store/executor.ts", [
@@ -120,7 +120,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     [
       "ends a deletion at a page of tombstones",
       "range = rest;",
-      "range = items.length > 0 ? rest : undefined;",
+      "range = found.length > 0 ? rest : undefined;",
     ],
     [
       "compacts a future revision",

@@ -233,3 +233,31 @@ fullTest(
       assert.deepEqual([accepted.kind, store.revision], ["txn", revision + 1]);
     }),
 );
+
+fullTest("reads and applies yield on dead keys that no block summary lets them skip", async () => {
+  let steps = 0;
+  const clock: Clock = {
+    ...SYSTEM_CLOCK,
+    after(ms, wake) {
+      if (ms === STEP_PAUSE_MS) steps++;
+      return SYSTEM_CLOCK.after(ms, wake);
+    },
+  };
+  await withStore(async (store) => {
+    const keys = Array.from({ length: 4_000 }, (_, at) => bytes(`k${1e4 + at}`));
+    await apply(store, putsOf(keys).map(encode));
+    await apply(store, [encode(deletion)]);
+    const { revision } = store;
+    // One live key in each block.
+    await apply(store, putsOf(keys.filter((_, at) => at % 512 === 511)).map(encode));
+    for (const request of [{}, { revision, limit: 1 }, { revision, countOnly: true }]) {
+      const reading = store.as(MEMBER).readRange(rangeRequest({ ...ALL, ...request }));
+      assert.ok([...reading].length >= 6, JSON.stringify(request));
+    }
+    for (const command of [comparison, txn([txn([comparison])]), deletion]) {
+      steps = 0;
+      await apply(store, [encode(command)]);
+      assert.ok(steps >= 6, `${steps} steps`);
+    }
+  }, { clock, stepBytes: 512 * 32 });
+});
