@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
 import { decodeSnapshotFrame, encodeSnapshotFrame } from "../../src/wire/mod.ts";
-import { freeBytes } from "../../src/base/free_bytes.ts";
+import { freeBytes, freeWritten } from "../../src/base/free_bytes.ts";
 
 test("freeBytes() detaches large buffers, but not shared or small buffers", () => {
   const alone = new Uint8Array(8192).fill(1);
@@ -21,4 +21,10 @@ test("freeBytes() detaches large buffers, but not shared or small buffers", () =
   freeBytes(few);
   assert.deepEqual(few, Uint8Array.of(3));
   freeBytes(alone);
+});
+
+test("freeWritten() keeps the buffer of a destroyed stream, whose write may be unfinished", () => {
+  const bytes = new Uint8Array(8192);
+  freeWritten(bytes, { destroyed: true });
+  assert.equal(bytes.length, 8192);
 });

@@ -138,7 +138,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
       this.#endWrite = resolve;
       const { length } = chunk;
       this.stream.write(chunk, (error) => {
-        if (!error) freeWritten(chunk);
+        if (!error) freeWritten(chunk, this.stream);
         resolve();
         this.waitedMs = 0;
         // If the stream has closed, its response bytes were already released.

@@ -142,7 +142,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.responseBytes += frame.length + WRITE_BYTES;
     const { length } = frame;
     this.stream.write(frame, (error) => {
-      if (!error) freeWritten(frame);
+      if (!error) freeWritten(frame, this.stream);
       this.#onWritten(length);
     });
     if (this.responseBytes <= this.#highWaterMark()) return undefined;
