@@ -51,16 +51,16 @@ export class HistoryIndex {
   readonly leases: LeaseIndex = new LeaseIndex(this.keys, this.versions);
   /** Order-independent checksum of the sequence numbers, which reveals missing and stale rows. */
   sum = 0;
-  readonly #bytesMax: number;
+  /** Limit on {@linkcode bytes}. */
+  bytesMax: number;
   readonly #byKey = new OrderedIds<Counts>();
   readonly #bySequence = new OrderedIds();
   /** Where the last lookup ended. Writes often repeat a key or continue with the next one. */
   #hint: Position = 0;
   #removals = 0;
 
-  /** @param bytesMax Limit on {@linkcode bytes}. */
   constructor(bytesMax: number = Infinity) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   /** Approximate memory in use, in bytes. */
@@ -80,10 +80,10 @@ export class HistoryIndex {
    * @throws RangeError if the index has reached its memory limit.
    */
   add(row: RowRef, pair: KeyValue): VersionId {
-    if (this.bytes > this.#bytesMax) {
+    if (this.bytes > this.bytesMax) {
       throw new RangeError(
         `the index of ${this.keys.count} keys and ${this.versions.count} versions exceeds its ` +
-          `memory limit of ${this.#bytesMax} bytes: give the process more memory`,
+          `memory limit of ${this.bytesMax} bytes: give the process more memory`,
       );
     }
     let key = this.#find(pair.key);

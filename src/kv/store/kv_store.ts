@@ -53,6 +53,9 @@ export const KV_FILE = "kv.db";
 /** Time after a serializable read during which more are expected, in milliseconds. */
 const READS_EXPECTED_MS = 60_000;
 
+/** Limit on the old and the new index together during a restore, in multiples of `indexBytesMax`. */
+const RESTORE_INDEX_FACTOR = 1.5;
+
 /** The replicated key-value store of one member. */
 export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Path of the database file. */
@@ -381,9 +384,14 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     this.#expectIdle("restore");
     this.flush();
     this.#database.status = "restoring";
+    const { indexBytesMax: bytesMax } = this.#limits;
+    const bytesLeft = Math.floor(RESTORE_INDEX_FACTOR * bytesMax) -
+      this.#tables.versions.index.bytes;
+    const limits = { ...this.#limits, indexBytesMax: Math.min(bytesMax, bytesLeft) };
     let index: HistoryIndex;
     try {
-      index = await writeRestoreFile(this.path, chunks, lastApplied, this.#limits);
+      index = await writeRestoreFile(this.path, chunks, lastApplied, limits);
+      index.bytesMax = bytesMax;
     } catch (cause) {
       if (this.#database.status === "restoring") this.#database.status = "open";
       throw databaseError("restore a snapshot", this.path, cause);

@@ -62,7 +62,8 @@ export interface KvStoreOptions {
   /**
    * Maximum memory of the key index in bytes: 80 per key version, and 24 plus its length per key.
    * The index is outside the JavaScript heap. Exceeding the limit permanently fails the store with
-   * `KV_STORAGE`, so stop proposing puts once `KvStore.isIndexFull` is true.
+   * `KV_STORAGE`, so stop proposing puts once `KvStore.isIndexFull` is true. During a restore, the
+   * old and the new index together may use 1.5 times the limit.
    *
    * @default half of the machine's memory or of the cgroup limit
    */

@@ -234,3 +234,22 @@ test("an index beyond its limit fails apply, open, restore and verify, and loses
     assert.throws(() => verifyStore(join(directory, "kv.db"), assert.fail, 2_000), tooLarge);
     assert.equal(verifyStore(join(directory, "kv.db"), assert.fail).keys, 40);
   }));
+
+test("the index of a restore shares its memory limit with the index that it replaces", () =>
+  withStore((source) =>
+    withStore(async (target) => {
+      const fill = (store: KvStore, from: number, to: number) => {
+        for (let at = from; at < to; at++) put(store, `key-${1000 + at}`, "");
+      };
+      fill(source, 0, 10);
+      fill(target, 0, 18);
+      await target.restore(source.snapshot(), source.lastApplied());
+      // The whole limit applies again afterwards.
+      fill(target, 10, 18);
+      fill(source, 10, 19);
+      await assert.rejects(target.restore(source.snapshot(), source.lastApplied()), {
+        code: "KV_STORAGE",
+        message: /memory limit of 1344 bytes/,
+      });
+    }, { indexBytesMax: 20 * (80 + 24 + 8) })
+  ));
