@@ -118,9 +118,9 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "if (request.lease < NO_LEASE) {",
     ],
     [
-      "ends a deletion at a page of tombstones",
+      "ends a deletion after its first page",
       "range = rest;",
-      "range = found.length > 0 ? rest : undefined;",
+      "range = undefined;",
     ],
     [
       "compacts a future revision",

@@ -11,7 +11,7 @@ import {
   type IncrementalRead,
   KEPT_BYTES_MAX,
   type KvOutcome,
-  type KvStore,
+  KvStore,
   MEMBER,
   NO_BYTES,
   type PutRequest,
@@ -24,7 +24,7 @@ import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { STEP_PAUSE_MS } from "../../../src/kv/mvcc/work_meter.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { bytes, withStore } from "../support.ts";
+import { bytes, withDirectory, withStore } from "../support.ts";
 
 const STEP_BYTES = 32 * 1024;
 /** Work steps per workload. Counting only live rows would give one or two. */
@@ -261,3 +261,19 @@ fullTest("reads and applies yield on dead keys that no block summary lets them s
     }
   }, { clock, stepBytes: 512 * 32 });
 });
+
+test("reads, comparisons and deletions continue after a page that has only tombstones", () =>
+  withDirectory(async (directory) => {
+    const filled = KvStore.open({ directory });
+    await apply(filled, [...TOMBSTONES, ...putsOf([bytes("kz")]).map(encode)]);
+    filled.close();
+    // Each page then ends after one block.
+    const store = KvStore.open({ directory, stepBytes: 1 });
+    const { pairs } = store.as(MEMBER).range(rangeRequest(ALL));
+    const exists = txn([], [{ ...differs(CompareTarget.version, 0)(ALL.key), ...ALL }]);
+    const [compared, deleted] = await apply(store, [encode(exists), encode(deletion)]);
+    store.close();
+    assert.equal(pairs.length, 1);
+    assert.ok(compared.kind === "txn" && compared.succeeded);
+    assert.ok(deleted.kind === "delete-range" && deleted.deleted === 1);
+  }));
