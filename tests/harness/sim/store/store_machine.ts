@@ -28,7 +28,7 @@ const COMPARED_INDEXES = 32;
 const CLOCK_READ_MS = 0.4;
 
 /** Step sizes, from one row per page to never yielding. Each process draws its own. */
-const STEP_BYTES = [128, 512, 2048, 1024 * 1024];
+const STEP_BYTES = [1, 8, 2048, 1024 * 1024];
 const STEP_MS_MAX = 40;
 
 const CACHE_BYTES = 256 * 1024;
