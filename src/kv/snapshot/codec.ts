@@ -1,13 +1,14 @@
 /**
  * Snapshot stream format (`proto/etcd/snapshot.proto`). A magic string is followed by
  * length-prefixed records: header, node state, users and roles, leases, alarms, key versions in
- * write order, and a trailer with the record count and a SHA-256 of all preceding bytes. The
- * encoder and decoder each hold about one chunk and one record in memory.
+ * write order, and a trailer with the record count and a CRC-32 of all preceding bytes. The
+ * backup format and the peer transport each add a SHA-256. The encoder and decoder each hold about
+ * one chunk and one record in memory.
  *
  * @module
  */
 
-import { createHash, type Hash } from "node:crypto";
+import { crc32 } from "node:zlib";
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { joinBytes } from "../../base/join_bytes.ts";
@@ -60,16 +61,16 @@ export function* encodeSnapshot(
     }
     count++;
   }
-  const end = pb.SnapshotRecord.encode({ end: { records: count, sha256: output.digest() } });
+  const end = pb.SnapshotRecord.encode({ end: { records: count, crc32: output.checksum() } });
   yield joinBytes([output.take(), lengthOf([end]), end]);
 }
 
-/** Collects bytes into chunks, and hashes them. */
+/** Collects bytes into chunks, and computes their checksum. */
 class SnapshotOutput {
-  readonly #hash: Hash = createHash("sha256");
   readonly #spare: Uint8Array[];
   #chunk: Uint8Array;
   #bytes = 0;
+  #checksum = 0;
 
   constructor(spare: Uint8Array[]) {
     this.#spare = spare;
@@ -91,20 +92,25 @@ class SnapshotOutput {
   /** Returns the current chunk, which may be empty, and starts a new one. */
   take(): Uint8Array {
     const taken = this.isFull ? this.#chunk : this.#chunk.subarray(0, this.#bytes);
-    this.#hash.update(taken);
+    this.#checksum = extend(this.#checksum, taken);
     this.#chunk = this.#next();
     this.#bytes = 0;
     return taken;
   }
 
-  /** Returns the SHA-256 of all bytes so far, including the current chunk. */
-  digest(): Uint8Array {
-    return this.#hash.copy().update(this.#chunk.subarray(0, this.#bytes)).digest();
+  /** Returns the CRC-32 of all bytes so far, including the current chunk. */
+  checksum(): number {
+    return extend(this.#checksum, this.#chunk.subarray(0, this.#bytes));
   }
 
   #next(): Uint8Array {
     return this.#spare.pop() ?? new Uint8Array(SNAPSHOT_CHUNK_BYTES);
   }
+}
+
+/** Extends a CRC-32. Skips empty input, for which zlib may return 0 instead of `checksum`. */
+function extend(checksum: number, bytes: Uint8Array): number {
+  return bytes.length === 0 ? checksum : crc32(bytes, checksum);
 }
 
 function lengthOf(record: EncodedRecord): Uint8Array {
@@ -126,18 +132,17 @@ export async function* decodeSnapshot(
   try {
     const magic = await input.take(MAGIC.length);
     if (!equalBytes(magic, MAGIC)) throw new KvSnapshotError("Cannot restore: not a snapshot");
-    input.hash.update(magic);
+    let checksum = extend(0, magic);
     for (let count = 0;; count++) {
       const length = new Uint8Array(await input.take(LENGTH_BYTES));
       const record = await input.take(recordLength(length));
       const decoded = pb.SnapshotRecord.decode(record);
       if (decoded.end !== undefined) {
-        checkEnd(decoded.end, count, input.hash.digest());
+        checkEnd(decoded.end, count, checksum);
         await input.expectEnd();
         return;
       }
-      input.hash.update(length);
-      input.hash.update(record);
+      checksum = extend(extend(checksum, length), record);
       checkHeader(decoded, count === 0);
       yield decoded;
     }
@@ -159,11 +164,11 @@ function checkHeader({ header }: SnapshotRecord, isFirst: boolean): void {
   );
 }
 
-function checkEnd(end: pb.SnapshotEnd, count: number, sha256: Uint8Array): void {
+function checkEnd(end: pb.SnapshotEnd, count: number, checksum: number): void {
   if (end.records !== count) {
     throw new KvSnapshotError(`Cannot restore: expected ${end.records} records, found ${count}`);
   }
-  if (!equalBytes(end.sha256, sha256)) {
+  if (end.crc32 !== checksum) {
     throw new KvSnapshotError("Cannot restore: the checksum of the snapshot does not match");
   }
 }
@@ -187,8 +192,6 @@ function streamFailed(cause: unknown): never {
 
 /** Reads exact byte counts from a stream of arbitrarily sized chunks. */
 class SnapshotInput {
-  /** Running checksum of the decoded bytes. */
-  readonly hash = createHash("sha256");
   readonly #source: SnapshotChunks;
   readonly #chunks: AsyncIterator<Uint8Array>;
   #chunk: Uint8Array = NO_BYTES;

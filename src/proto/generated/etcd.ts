@@ -48,7 +48,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.Role": {"fields":{"permissions":{"id":1,"type":".authpb.Permission","rule":"repeated"}}},
   "flaredb.kv.NodeState": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
   "flaredb.kv.Versions": {"fields":{"sequences":{"id":1,"type":"uint64","rule":"repeated"},"pairs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"}}},
-  "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"sha256":{"id":2,"type":"bytes"}}},
+  "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"crc32":{"id":2,"type":"uint32"}}},
   "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
   "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
   "authpb.Permission": {"fields":{"type":{"id":1,"type":".authpb.Permission.Type","options":{"protoName":"permType"}},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
@@ -653,8 +653,8 @@ export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".flaredb.kv.Vers
 export interface SnapshotEnd {
   /** Number of preceding records. */
   readonly records: number;
-  /** Hash of all bytes before this record's length prefix. */
-  readonly sha256: Uint8Array;
+  /** CRC-32 of all bytes before this record's length prefix. */
+  readonly crc32: number;
 }
 /** @ignore */
 export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotEnd");
