@@ -23,12 +23,6 @@ import type { ResponseHeader } from "../api/messages.ts";
 /** Size up to which copying a response into one chunk is cheaper than writing several. */
 const JOINED_BYTES_MAX = 64 * 1024;
 
-/**
- * Size from which the rest of a range is measured before it is read. Measuring visits each key once
- * more, which ranges below this size are spared.
- */
-const UNMEASURED_BYTES_MAX = 4 * 1024 * 1024;
-
 /** A response that is generated while it is sent. */
 export interface LargeResponse {
   /** Total length of the encoded message. */
@@ -109,9 +103,11 @@ function* readPairs(
   bytesMax: number,
 ): IncrementalRead<Pairs> {
   const fits = ({ pairs, bytes }: RangeSize) => bytes + pairs * PAIR_BYTES <= bytesMax;
+  // The length of a pair without its value is known only once it is encoded.
+  const size = keysOnly ? undefined : yield* chunks.measure(limit);
+  if (size !== undefined && !fits(size)) return { ...size, parts: undefined };
   const read: Pairs = { pairs: 0, bytes: 0, parts: [] };
-  // Keys come from the index, so reading them costs no more than measuring.
-  for (let needsMeasuring = !keysOnly;;) {
+  for (;;) {
     const { pairs, bytes } = chunks.nextEncoded(limit - read.pairs);
     read.pairs += pairs;
     read.bytes += bytes.length;
@@ -119,11 +115,6 @@ function* readPairs(
     read.parts?.push(bytes);
     if (chunks.isDone || read.pairs === limit) return read;
     yield;
-    if (!needsMeasuring || fits(read) && read.bytes < UNMEASURED_BYTES_MAX) continue;
-    needsMeasuring = false;
-    const rest = yield* chunks.measure(limit - read.pairs);
-    const all = { pairs: read.pairs + rest.pairs, bytes: read.bytes + rest.bytes };
-    if (!fits(all)) return { ...all, parts: undefined };
   }
 }
 
