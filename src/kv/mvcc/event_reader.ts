@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { VersionId } from "../index/version_slots.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { KeyValue } from "../model/types.ts";
 import type { HistoryRow } from "./version.ts";
@@ -79,6 +80,36 @@ export class EventReader {
    */
   eventAt(sequence: number): KvEvent {
     return this.eventOf(this.#versions.row(sequence));
+  }
+
+  /**
+   * Reads up to `count` events of one revision, starting at row `sequence`. Stops after the event
+   * with which their records reach `bytesMax`.
+   *
+   * @param withPrevious Whether to load previous pairs, which must not be compacted.
+   */
+  eventsFrom(sequence: number, count: number, bytesMax: number, withPrevious: boolean): KvEvent[] {
+    const { index } = this.#versions;
+    const { versions } = index;
+    const last = index.rowAt(this.#versions.existing(sequence).revision - 1);
+    const ids: VersionId[] = [];
+    const before: VersionId[] = [];
+    let bytes = 0;
+    for (const id of index.rowsFrom(sequence, count)) {
+      const found = withPrevious ? versions.asOf(id, last) : 0;
+      const previous = versions.isLive(found) ? found : 0;
+      ids.push(id);
+      before.push(previous);
+      bytes += versions.recordBytes(id) + (previous && versions.recordBytes(previous));
+      if (bytes >= bytesMax) break;
+    }
+    const previousPairs = this.#versions.pairs(before.filter((id) => id !== 0)).values();
+    return this.#versions.pairs(ids).map((pair, at) => {
+      const event = this.eventOf(this.#versions.rowOf(ids[at], pair));
+      event.isPreviousLoaded = withPrevious;
+      if (before[at] !== 0) event.previous = previousPairs.next().value;
+      return event;
+    });
   }
 
   /** Loads `event.previous` if it has not been loaded yet. */

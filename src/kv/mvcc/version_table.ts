@@ -62,7 +62,7 @@ export class VersionTable {
     const id = this.index.add(row, pair);
     this.meter.add(1, row.recordBytes);
     this.appendedBytes += row.recordBytes;
-    this.onAppend?.(this.#rowOf(id, pair));
+    this.onAppend?.(this.rowOf(id, pair));
   }
 
   /** Deletes versions, each of which must then be the oldest of its key. */
@@ -128,14 +128,30 @@ export class VersionTable {
   /** Reads a version including its value. */
   pair(id: VersionId): KeyValue {
     if (this.index.versions.isLive(id)) return decodeRecords(this.records([id]))[0];
-    const { key, revision } = this.version(id);
-    return tombstone(key, revision);
+    const { keys, versions } = this.index;
+    const key = keys.copy(versions.key(id));
+    this.meter.add(1, key.length);
+    return tombstone(key, versions.revision(id));
+  }
+
+  /** Reads versions including their values, with one query. The values are views of one buffer. */
+  pairs(ids: readonly VersionId[]): KeyValue[] {
+    const { versions } = this.index;
+    const live = decodeRecords(this.records(ids.filter((id) => versions.isLive(id))));
+    let at = 0;
+    return ids.map((id) => versions.isLive(id) ? live[at++] : this.pair(id));
   }
 
   /** Reads a `history` row including its value. A missing row is reported as corruption. */
   row(sequence: number): HistoryRow {
     const id = this.#idOf(sequence);
-    return this.#rowOf(id, this.pair(id));
+    return this.rowOf(id, this.pair(id));
+  }
+
+  /** Returns the `history` row of a version whose pair is already loaded. */
+  rowOf(id: VersionId, pair: KeyValue): HistoryRow {
+    const previous = this.index.versions.previous(id);
+    return { pair, previous: previous && this.index.versions.sequence(previous) };
   }
 
   #idOf(sequence: number): VersionId {
@@ -157,11 +173,6 @@ export class VersionTable {
       recordBytes: versions.recordBytes(id),
       checksum: versions.checksum(id),
     };
-  }
-
-  #rowOf(id: VersionId, pair: KeyValue): HistoryRow {
-    const previous = this.index.versions.previous(id);
-    return { pair, previous: previous && this.index.versions.sequence(previous) };
   }
 
   #versionOf(id: VersionId, key: Uint8Array): Version {

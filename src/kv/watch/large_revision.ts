@@ -7,14 +7,14 @@
 
 import { createHash } from "node:crypto";
 import { KvReadError } from "../model/errors.ts";
-import { eventBytes, type EventReader, type KvEvent } from "../mvcc/event_reader.ts";
+import type { EventReader, KvEvent } from "../mvcc/event_reader.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { LargeRevision, RowSpan, Watcher } from "./watcher.ts";
 
 /** Maximum rows per chunk. */
 const CHUNK_ROWS = 256;
 
-/** Total event size at which a chunk ends. */
+/** Total record size at which a chunk ends. */
 const CHUNK_BYTES = 128 * 1024;
 
 /**
@@ -35,17 +35,11 @@ export function largeRevision(
 
   /** Appends one chunk to `events` and returns the next row to read. */
   function readChunk(sequence: number, events: KvEvent[]): number {
-    const end = Math.min(last + 1, sequence + CHUNK_ROWS);
     // The rows of one revision are consecutive.
-    for (let bytes = 0; sequence < end && bytes < CHUNK_BYTES; sequence++) {
-      const event = reader.eventAt(sequence);
-      if (watcher.covers(event.pair.key) && watcher.wants(event)) {
-        if (withPrevious) reader.addPrevious(event);
-        events.push(event);
-      }
-      bytes += eventBytes(event, withPrevious);
-    }
-    return sequence;
+    const count = Math.min(last + 1 - sequence, CHUNK_ROWS);
+    const chunk = reader.eventsFrom(sequence, count, CHUNK_BYTES, withPrevious);
+    events.push(...chunk.filter((event) => watcher.covers(event.pair.key) && watcher.wants(event)));
+    return sequence + chunk.length;
   }
 
   const keys = createHash("sha256").update(key).update(rangeEnd).digest("base64");
