@@ -1,6 +1,7 @@
 /**
- * Limits for slow `Maintenance.Snapshot` clients. While a snapshot is open, the store's write-ahead
- * log grows with every write and the Raft log cannot be compacted.
+ * Limits for slow `Maintenance.Snapshot` clients. An open snapshot can block checkpoints, as the
+ * store's does after a history compaction. The write-ahead log then grows with every write, and the
+ * Raft log cannot be compacted.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * `Maintenance.Snapshot`: streams a backup of the local store at the client's rate. Neither the
- * store's write-ahead log nor the Raft log can shrink meanwhile, so stalled streams are aborted.
+ * `Maintenance.Snapshot`: streams a backup of the local store at the client's rate. It can keep
+ * the store's write-ahead log and the Raft log from shrinking, so stalled streams are aborted.
  *
  * @module
  */

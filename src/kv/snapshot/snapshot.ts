@@ -22,19 +22,30 @@ import {
 } from "./codec.ts";
 import { HistoryTable } from "../sqlite/history_table.ts";
 
+/** Callbacks for the owner of a snapshot's connection. */
+export interface SnapshotListener {
+  /** Called once only history rows are left to read. Rows appended later are ignored. */
+  onHistory(): void;
+  /** Called after the connection is closed. */
+  onClose(): void;
+  /** Called if a corrupt row is found. */
+  onCorruption(error: KvCorruptError): void;
+}
+
 /**
  * Yields all records visible to `reader`'s transaction. Key versions are passed on as they are
  * stored, and freed when the next record is requested.
  */
-function* recordsOf(reader: Database): Generator<SnapshotRecord | EncodedRecord> {
+function* recordsOf(reader: Database, onHistory: () => void): Generator<SnapshotRecord | EncodedRecord> {
   const { meta, historySum } = readMeta(reader);
   yield { header: { version: SNAPSHOT_VERSION, ...meta } };
   for (const [key, value] of readRecords(reader, "node_state")) yield { nodeState: { key, value } };
   for (const [key, value] of readRecords(reader, "auth")) yield { auth: { key, value } };
   for (const [id, lease] of readLeases(reader)) yield { lease: { id, ...lease } };
   for (const alarm of readAlarms(reader)) yield { alarm };
+  onHistory();
   let sum = 0;
-  for (const { rows, records } of new HistoryTable(reader).pages()) {
+  for (const { rows, records } of new HistoryTable(reader).pages(meta.sequence)) {
     const sequences = pb.Versions.encode({ sequences: rows.map(({ sequence }) => sequence) });
     yield pb.SnapshotRecord.embed("versions", [sequences, records]);
     freeBytes(records);
@@ -46,17 +57,13 @@ function* recordsOf(reader: Database): Generator<SnapshotRecord | EncodedRecord>
 
 /**
  * Streams the state visible to `reader`, and closes `reader` when the stream ends or is cancelled.
- *
- * @param onClose Called after `reader` is closed.
- * @param onCorruption Called if a corrupt row is found.
  */
 export function snapshotChunks(
   reader: Database,
-  onClose: () => void,
-  onCorruption: (error: KvCorruptError) => void,
+  { onHistory, onClose, onCorruption }: SnapshotListener,
 ): SnapshotChunks {
   const spare: Uint8Array[] = [];
-  const chunks = encodeSnapshot(recordsOf(reader), spare);
+  const chunks = encodeSnapshot(recordsOf(reader, onHistory), spare);
   const release = () => {
     chunks.return(undefined);
     reader.close();

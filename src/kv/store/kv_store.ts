@@ -56,6 +56,15 @@ const READS_EXPECTED_MS = 60_000;
 /** Limit on the old and the new index together during a restore, in multiples of `indexBytesMax`. */
 const RESTORE_INDEX_FACTOR = 1.5;
 
+/**
+ * Time that a long batch runs for each millisecond that it has yielded. Every write and linearizable
+ * read waits for the batch, so it takes priority over whatever else occupies the event loop.
+ */
+const APPLY_WEIGHT = 3;
+
+/** Time after which a long batch yields in any case, so that heartbeats and renewals are served. */
+const APPLY_SLICE_MS_MAX = 40;
+
 /** The replicated key-value store of one member. */
 export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Path of the database file. */
@@ -235,7 +244,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#tables.nodeState;
   }
 
-  /** Returns the size of the WAL file, which grows while a snapshot is being streamed. */
+  /** Returns the size of the WAL file, which grows while a snapshot blocks checkpoints. */
   logBytes(): number {
     return statSync(`${this.path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
@@ -262,7 +271,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   /**
    * Applies a batch and returns one outcome per command. A rejected command yields a `KvFailure`.
    *
-   * A long batch yields after each {@linkcode KvStoreOptions.stepBytes} of work and returns a
+   * A batch of more than {@linkcode KvStoreOptions.stepBytes} of work may yield and return a
    * promise. Until it resolves, reads see the previous keys and no other batch may be applied.
    *
    * @throws KvUsageError if the batch does not come after `lastApplied()`.
@@ -296,7 +305,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   }
 
   /**
-   * Applies a batch one step per event loop turn. Concurrent reads see the previous keys: the
+   * Applies a batch over several event loop turns. Concurrent reads see the previous keys: the
    * revision counters advance only at the end, and other connections see only the last commit.
    */
   #applyIncrementally(execution: Execution<KvOutcome[]>): KvOutcome[] | Promise<KvOutcome[]> {
@@ -314,10 +323,15 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   async #remainingSteps(execution: Execution<KvOutcome[]>): Promise<KvOutcome[]> {
     try {
       for (;;) {
+        const yieldedAt = this.#clock.now();
         await new Promise<void>((resolve) => void this.#clock.after(STEP_PAUSE_MS, resolve));
-        this.#database.expectOpen("apply");
-        const results = this.#guardApply(() => this.#step(execution));
-        if (results !== undefined) return results;
+        const now = this.#clock.now();
+        const end = now + Math.min(APPLY_WEIGHT * (now - yieldedAt), APPLY_SLICE_MS_MAX);
+        do {
+          this.#database.expectOpen("apply");
+          const results = this.#guardApply(() => this.#step(execution));
+          if (results !== undefined) return results;
+        } while (this.#clock.now() < end);
       }
     } finally {
       this.#database.applying = undefined;
@@ -355,15 +369,16 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
 
   /**
    * Commits and syncs all applied changes. `durableIndex()` then equals `lastApplied()`, unless a
-   * snapshot is being streamed or a large batch is in progress.
+   * snapshot holds a read transaction or a large batch is in progress.
    */
   flush(): void {
     this.#database.flush();
   }
 
   /**
-   * Streams a point-in-time snapshot without blocking writes. The stream holds a connection and
-   * keeps the WAL from shrinking until it ends or is cancelled with `return()`.
+   * Streams a point-in-time snapshot without blocking writes. The stream holds a connection until
+   * it ends or is cancelled with `return()`. A compaction during that time makes it block
+   * checkpoints as well.
    *
    * @throws KvSnapshotError (as a rejection) if the store closes during streaming.
    */

@@ -25,6 +25,8 @@ export class LiveDatabase {
   /** Resolves when the batch that has yielded ends. Undefined if there is none. Never rejects. */
   applying: Promise<unknown> | undefined;
   readonly #readers = new Set<Database>();
+  /** Readers that need their transaction, because history rows were deleted after they opened. */
+  readonly #pinned = new WeakSet<Database>();
   #reportFailure!: (error: RaftError) => void;
   /** Resolves with the cause when the database fails. Never rejects. */
   readonly failed: Promise<RaftError> = new Promise((resolve) => this.#reportFailure = resolve);
@@ -98,10 +100,27 @@ export class LiveDatabase {
     const options = { synchronous: "normal", readOnly: true } as const;
     const reader = new Database(this.path, { ...options, cacheBytes: SNAPSHOT_CACHE_BYTES });
     this.#readers.add(reader);
-    reader.begin();
-    // A read transaction begins with its first read, not with BEGIN.
-    readMeta(reader);
+    beginRead(reader);
     return reader;
+  }
+
+  /**
+   * Ends a reader's transaction, if possible. From then on, it may read only the history rows that
+   * it could see so far.
+   *
+   * A read transaction blocks checkpoints, and the large one that follows blocks the event loop.
+   * History rows are immutable, so a reader needs no transaction until {@linkcode pinReaders}.
+   */
+  #unpin(reader: Database): void {
+    if (!this.#pinned.has(reader)) reader.rollback();
+  }
+
+  /** Preserves the history that the open readers see. Call before deleting any row of it. */
+  pinReaders(): void {
+    for (const reader of this.#readers) {
+      if (!reader.inTransaction) beginRead(reader);
+      this.#pinned.add(reader);
+    }
   }
 
   /** Closes a connection that `openReader` has opened. */
@@ -115,14 +134,17 @@ export class LiveDatabase {
     this.expectOpen("snapshot");
     return this.guard("snapshot", () => {
       const reader = this.openReader();
-      const closed = (): void => void this.#readers.delete(reader);
-      return snapshotChunks(reader, closed, (error) => this.fail(error));
+      return snapshotChunks(reader, {
+        onHistory: () => this.#unpin(reader),
+        onClose: () => this.#readers.delete(reader),
+        onCorruption: (error) => this.fail(error),
+      });
     });
   }
 
   /** Closes all connections so that the database file can be replaced. */
   disconnect(): void {
-    for (const reader of this.#readers) reader.close();
+    for (const reader of this.#readers) this.closeReader(reader);
     this.tables.database.close();
   }
 
@@ -190,4 +212,10 @@ export class LiveDatabase {
     this.tables.database.rollback();
     this.#reportFailure(error);
   }
+}
+
+function beginRead(reader: Database): void {
+  reader.begin();
+  // A read transaction begins with its first read, not with BEGIN.
+  readMeta(reader);
 }

@@ -134,10 +134,10 @@ export class Maintenance {
       const tables = this.#database.writable;
       if (tables === undefined || tables.purge.isDone) return;
       try {
-        this.#database.change(
-          "compact",
-          ({ purge }) => purge.run(this.#clock, SLICE_MS, SLICE_BYTES),
-        );
+        this.#database.change("compact", ({ purge }) => {
+          this.#database.pinReaders();
+          return purge.run(this.#clock, SLICE_MS, SLICE_BYTES);
+        });
       } catch {
         // The store has failed and has already reported the error.
         return;

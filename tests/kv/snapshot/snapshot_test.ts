@@ -191,7 +191,7 @@ test("checkpoints complete again after a snapshot is cancelled", () =>
     assert.equal(store.durableIndex(), store.lastApplied());
   }));
 
-test("an open snapshot stream keeps the durable index from advancing", () =>
+test("a snapshot that has not been read yet keeps the durable index from advancing", () =>
   withStore(async (store) => {
     fill(store, 300);
     store.flush();
@@ -206,6 +206,34 @@ test("an open snapshot stream keeps the durable index from advancing", () =>
     assert.equal(store.durableIndex(), store.lastApplied());
   }));
 
+/** Compacts the whole history and waits until its rows are deleted. */
+function compact(store: KvStore): Promise<void> {
+  applyAll(store, encodeCommand("compact", { revision: store.revision }));
+  return store.compacted();
+}
+
+for (const compaction of ["never", "before its first chunk", "after its first chunk"]) {
+  test(`a snapshot is unaffected by writes if the history is compacted ${compaction}`, () =>
+    withStore(async (store) => {
+      const overwrite = (fill: string) => {
+        for (let at = 0; at < 16; at++) put(store, `key-${at}`, fill.repeat(64 * 1024));
+      };
+      overwrite("a");
+      const expected = Buffer.concat(await collect(store.snapshot()));
+      const chunks = store.snapshot()[Symbol.asyncIterator]();
+      overwrite("b");
+      if (compaction === "before its first chunk") await compact(store);
+      const first = await chunks.next();
+      overwrite("c");
+      if (compaction === "after its first chunk") await compact(store);
+      store.flush();
+      const isCheckpointed = store.durableIndex() === store.lastApplied();
+      assert.equal(isCheckpointed, compaction === "never", "only a compaction blocks checkpoints");
+      const rest = await collect({ [Symbol.asyncIterator]: () => chunks });
+      assert.ok(Buffer.concat([first.value, ...rest]).equals(expected));
+    }));
+}
+
 fullTest(
   "the WAL shrinks to 64 MiB on the first write after a long-running snapshot",
   () =>
@@ -216,6 +244,7 @@ fullTest(
       put(store, "first", "1");
       const chunks = store.snapshot()[Symbol.asyncIterator]();
       await chunks.next();
+      await compact(store);
       for (let at = 0; at < 70; at++) put(store, `key-${at}`, value);
       store.flush();
       assert.ok(logBytes() > kept, `${logBytes()}`);

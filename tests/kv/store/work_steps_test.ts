@@ -104,6 +104,8 @@ for (const [name, [setup, batch]] of Object.entries({ ...APPLIES, ...CHEAP_APPLI
     let steps = 0;
     const clock: Clock = {
       ...SYSTEM_CLOCK,
+      // No time passes while the batch has yielded, so it runs one step per turn.
+      now: () => 0,
       after(delayMs, run) {
         // Drop the maintenance timers, so that this store never purges.
         if (delayMs > STEP_PAUSE_MS) return () => {};
@@ -131,6 +133,44 @@ for (const [name, [setup, batch]] of Object.entries({ ...APPLIES, ...CHEAP_APPLI
     }, { stepBytes: 2 ** 40 });
   });
 }
+
+/** Deletes many keys beside other work of `otherMs` per turn. Returns the length of each slice. */
+async function deletionSlicesMs(otherMs: number): Promise<number[]> {
+  const slices: number[] = [];
+  let now = 0;
+  let resumedAt: number | undefined;
+  const clock: Clock = {
+    ...SYSTEM_CLOCK,
+    // The clock is read after each step, which thus takes a millisecond.
+    now: () => now++,
+    after(_delayMs, run) {
+      if (resumedAt !== undefined) slices.push(now - resumedAt);
+      return SYSTEM_CLOCK.after(0, () => {
+        resumedAt = now += otherMs;
+        run();
+      });
+    },
+  };
+  await withStore(async (store) => {
+    for (const put of putsOf(keysOf(300))) await apply(store, [encode(put)]);
+    const [outcome] = await apply(store, [encode(deletion)]);
+    assert.equal(outcome.kind === "delete-range" && outcome.deleted, 300);
+  }, { clock, stepBytes: 1024 });
+  assert.ok(slices.length >= 2, `${slices.length} slices`);
+  return slices;
+}
+
+test("a long batch gets three times as much of the event loop as all other work", async () => {
+  for (const otherMs of [2, 5, 10]) {
+    for (const ms of await deletionSlicesMs(otherMs)) {
+      assert.ok(ms >= 3 * otherMs && ms <= 3 * otherMs + 5, `${ms} ms beside ${otherMs} ms`);
+    }
+  }
+});
+
+test("a long batch yields after 40 ms, however long other work takes", async () => {
+  for (const ms of await deletionSlicesMs(1_000)) assert.ok(ms >= 40 && ms <= 42, `${ms} ms`);
+});
 
 function assertYields(reading: IncrementalRead<unknown>): void {
   const steps = [...reading].length + 1;
