@@ -10,6 +10,7 @@ import {
   rangeRequest,
   SortTarget,
 } from "../../../src/kv/mod.ts";
+import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { applyAll, put, withStore } from "../../kv/support.ts";
 import { type Served, withServer } from "../support.ts";
 
@@ -104,4 +105,27 @@ test("a large range that is not in key order is rejected", () =>
       code: "RESOURCE_EXHAUSTED",
       reason: /use limit/,
     });
+  }));
+
+test("a range that exceeds the response limit reads each value once", () =>
+  withStore((store) => {
+    for (let i = 0; i < 8; i++) put(store, nameOf(i), "x".repeat(VALUE_BYTES));
+    const view = store.as(MEMBER);
+    const open = view.rangeChunks.bind(view);
+    let pairsRead = 0;
+    view.rangeChunks = (request) => {
+      const chunks = open(request);
+      const next = chunks.nextEncoded.bind(chunks);
+      chunks.nextEncoded = (count) => {
+        const chunk = next(count);
+        pairsRead += chunk.pairs;
+        return chunk;
+      };
+      return chunks;
+    };
+    const header = { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: store.revision };
+    const response = readAll(readOrderedRange(keys(), view, () => header, 7 * VALUE_BYTES));
+    assert.ok("parts" in response);
+    const sent = [...response.parts].reduce((sum, part) => sum + part.length, 0);
+    assert.deepEqual([sent, pairsRead], [response.bytes, 8]);
   }));

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { statSync } from "node:fs";
 import { test } from "node:test";
-import { KvStore, MEMBER, rangeRequest } from "../../../src/kv/mod.ts";
+import { encodeCommand, KvStore, MEMBER, rangeRequest } from "../../../src/kv/mod.ts";
 import { encodeSnapshot, SNAPSHOT_VERSION } from "../../../src/kv/snapshot/codec.ts";
 import type { SnapshotChunks } from "../../../src/node/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";

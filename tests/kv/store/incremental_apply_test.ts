@@ -28,7 +28,7 @@ import {
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 
 const KEYS = 2_000;
-const STEP_BYTES = 256 * 1024;
+const STEP_BYTES = 48 * 1024;
 const LEASE = 7n;
 const ALL = { key: bytes("key"), rangeEnd: bytes("kez") };
 
