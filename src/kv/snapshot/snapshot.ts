@@ -36,7 +36,10 @@ export interface SnapshotListener {
  * Yields all records visible to `reader`'s transaction. Key versions are passed on as they are
  * stored, and freed when the next record is requested.
  */
-function* recordsOf(reader: Database, onHistory: () => void): Generator<SnapshotRecord | EncodedRecord> {
+function* recordsOf(
+  reader: Database,
+  onHistory: () => void,
+): Generator<SnapshotRecord | EncodedRecord> {
   const { meta, historySum } = readMeta(reader);
   yield { header: { version: SNAPSHOT_VERSION, ...meta } };
   for (const [key, value] of readRecords(reader, "node_state")) yield { nodeState: { key, value } };
