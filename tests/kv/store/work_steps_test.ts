@@ -278,6 +278,7 @@ fullTest("reads and applies yield on dead keys that no block summary lets them s
   let steps = 0;
   const clock: Clock = {
     ...SYSTEM_CLOCK,
+    now: () => 0,
     after(ms, wake) {
       if (ms === STEP_PAUSE_MS) steps++;
       return SYSTEM_CLOCK.after(ms, wake);
