@@ -81,6 +81,18 @@ function listenerUrls({ peerListen = FREE_PORT, tls = {} }: IdentityOptions): st
   return [...new Set(urlsOf(reachable, tls.peer !== undefined || tls.peerAuto === true))];
 }
 
+/** Returns this member's URLs in `initialCluster`, unless that is absent or no longer valid. */
+function listedUrls(options: IdentityOptions): readonly string[] | undefined {
+  if (options.initialCluster === undefined) return undefined;
+  try {
+    const { members, nodeId } = resolveInitialCluster(options);
+    return members[nodeId - 1].peerUrls;
+  } catch (error) {
+    if (error instanceof ConfigError) return undefined;
+    throw error;
+  }
+}
+
 function identityOf({ clusterId, nodeId, members }: InitialCluster): Identity {
   return { clusterId, nodeId, members, join: false };
 }
@@ -96,7 +108,7 @@ function fromRecords(
   if (own === undefined && `${voters}` !== `${identity.nodeId}`) return undefined;
   // Announcing the stored address would undo a `member update` made while this member was down.
   // It is replaced only if there is none, or if it has a port that is chosen at each start.
-  const urls = options.initialAdvertisePeerUrls ?? listenerUrls(options);
+  const urls = options.initialAdvertisePeerUrls ?? listedUrls(options) ?? listenerUrls(options);
   const isRenewed = own?.address === undefined || endpointsOf(urls).some(({ port }) => port === 0);
   const peer = isRenewed && voters.length === 1 ? urls.join(",") : undefined;
   const self = { nodeId: identity.nodeId, name: own?.name ?? DEFAULT_NAME, peer };

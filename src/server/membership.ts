@@ -4,7 +4,10 @@
  * @module
  */
 
+import { decodeBootstrapRecord } from "../node/bootstrap/codec.ts";
+import type { Node } from "../node/mod.ts";
 import type { RaftError } from "../raft/mod.ts";
+import type { NodeStorage } from "../storage/mod.ts";
 import { ServerError } from "./errors.ts";
 import type { ServerOptions } from "./options.ts";
 
@@ -23,6 +26,30 @@ export function toServerError(
     default:
       return error;
   }
+}
+
+/**
+ * Returns the error to stop with when a member of another cluster with the same ID has connected, if
+ * that shows that this node lost its data. A cluster that grew from one member has nobody to ask at
+ * bootstrap, so that member starts empty again if its disk is lost and its settings are unchanged.
+ * A restore or recovery is deliberate, and must outlast the members that it replaces.
+ */
+export function repeatedBootstrapError(
+  node: Node,
+  storage: NodeStorage,
+  foreignNodeId: number,
+  { nodeId, clusterId, data }: ServerOptions,
+): ServerError | undefined {
+  const record = storage.bootstrapRecord();
+  if (record === undefined || node.members().length !== 1) return undefined;
+  const { origin, disks } = decodeBootstrapRecord(record);
+  if (origin !== "" || disks.length !== 1) return undefined;
+  return new ServerError(
+    "MEMBER_DATA_LOST",
+    `node ${nodeId} bootstrapped a new cluster in ${data}, but node ${foreignNodeId} shows that ` +
+      `the cluster "${clusterId}" already exists. If the new cluster is intended, stop all ` +
+      "members of the old one first",
+  );
 }
 
 /** Creates the error for a node that was removed from its cluster. */

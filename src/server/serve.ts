@@ -24,7 +24,7 @@ import { dashboardRoutes } from "./dashboard/routes.ts";
 import { describeCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
 import { checkJoining } from "./join.ts";
-import { toServerError } from "./membership.ts";
+import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { requireRestored } from "../backup/staging.ts";
@@ -91,22 +91,30 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const ready = publish(node, { name, ...own }, stopping.signal);
     // Tools that run etcd wait for this line.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
+    const stop = async () => {
+      stopping.abort();
+      space.stop();
+      await etcd.close();
+      await opened.node.stop();
+      certificates.close();
+    };
+    let lostData: ServerError | undefined;
+    void opened.foreignMember.then(async (nodeId) => {
+      if (stopping.signal.aborted) return;
+      lostData = repeatedBootstrapError(opened.node, opened.storage, nodeId, options);
+      // Clients must not mistake the empty store for their data. The owner's `stop()` reports errors.
+      if (lostData !== undefined) await stop().catch(() => {});
+    });
     return {
       ready,
       clientUrls: urlsOf(bound.client, tls.client !== undefined),
       peerUrls: urlsOf(bound.peer, tls.peer !== undefined),
       metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
       stopped: Promise.race([
-        opened.node.stopped.then((error) => toServerError(error, options)),
+        opened.node.stopped.then((error) => lostData ?? toServerError(error, options)),
         opened.store.failed,
       ]),
-      stop: async () => {
-        stopping.abort();
-        space.stop();
-        await etcd.close();
-        await opened.node.stop();
-        certificates.close();
-      },
+      stop,
     };
   } catch (error) {
     space.stop();
@@ -171,6 +179,8 @@ interface Components {
   readonly elections: ElectionLog;
   readonly requestLatency: RequestLatency;
   readonly tracing: Tracing | undefined;
+  /** Resolves with the ID of the first caller from another cluster with the same ID. */
+  readonly foreignMember: Promise<number>;
 }
 
 async function openNode(
@@ -186,6 +196,7 @@ async function openNode(
     ...(tls === undefined ? { insecure: true } : { tls }),
     logger,
   });
+  const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
   const { storage, store } = await openData(options, transport, logger);
   const members = options.members.map(({ nodeId, peer, client }) => ({
     peerId: nodeId,
@@ -212,7 +223,7 @@ async function openNode(
   const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
   transport.serveDiscovery(() => describeCluster(node, clusterId));
-  return components;
+  return { ...components, foreignMember };
 }
 
 /**

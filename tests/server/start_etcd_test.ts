@@ -3,7 +3,13 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
+import {
+  exportEtcdSnapshot,
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  saveBackup,
+} from "../../src/backup/mod.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { memberRecords, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
@@ -121,6 +127,13 @@ test("a failed first start does not bind the data directory to its IDs", () =>
     assert.equal(await (await start("a", { initialCluster: list("a") })).ready, true);
   }));
 
+test("a single member keeps the peer URL of initialCluster across a restart", () =>
+  withMembers(async ({ start, bootstrap, list, url }) => {
+    const [first] = await bootstrap(["a"]);
+    await first.stop();
+    assert.deepEqual((await start("a", { initialCluster: list("a") })).peerUrls, [url("a")]);
+  }));
+
 test("a running server's directory cannot be started again, and stays intact", () =>
   withMembers(async ({ start, list }) => {
     const waiting = await start("a", { initialCluster: list("a", "b") });
@@ -217,6 +230,51 @@ fullTest(
       assert.equal(await (await start("c", { initialCluster, join: true })).ready, true);
       const [, , { name, nodeId }] = await listed(a);
       assert.deepEqual([name, nodeId], ["c", 4]);
+    }),
+);
+
+fullTest(
+  "the first member of a grown cluster stops if it bootstraps again, unless restored or recovered",
+  { timeout: 120_000 },
+  () =>
+    withMembers(async ({ start, bootstrap, list, url, directory }) => {
+      const [a] = await bootstrap(["a"]);
+      const file = join(directory, "backup.db");
+      await call(a.endpoints, async (client) => {
+        await client.put("k", "v");
+        await saveBackup(client, file);
+        await client.memberAdd(url("b"));
+      });
+      assert.equal(
+        await (await start("b", { initialCluster: list("a", "b"), join: true })).ready,
+        true,
+      );
+      await until("b's promotion", async () => !(await listed(a))[1].isLearner);
+      await a.stop();
+      const recovered = join(directory, "recovered");
+      await recoverCluster([inspectSurvivor(a.data)], recovered);
+      rmSync(a.data, { recursive: true });
+      const initialCluster = list("a");
+      for (const isJoining of [false, true]) {
+        const empty = await start("a", { initialCluster, join: isJoining });
+        assert.equal((await empty.stopped)?.code, "MEMBER_DATA_LOST");
+        await assert.rejects(fetch(`${empty.endpoints[0]}/version`));
+        await empty.stop();
+      }
+
+      rmSync(a.data, { recursive: true });
+      const { clusterId } = resolveInitialCluster({ name: "a", initialCluster });
+      const etcdFile = join(directory, "etcd.db");
+      await exportEtcdSnapshot(file, etcdFile);
+      await restoreBackup({ file: etcdFile, data: a.data, nodeId: 1, clusterId, voters: [1] });
+      for (const data of [a.data, recovered]) {
+        const logger = new Lines();
+        const etcd = await start("a", { data, initialCluster, logger });
+        const isRejection = (line: string) => line.includes("belongs to another cluster");
+        await until("b's rejection", () => logger.warnings.some(isRejection));
+        assert.equal(await valueAt(etcd, "k"), "v");
+        await etcd.stop();
+      }
     }),
 );
 

@@ -122,7 +122,7 @@ export function soleBootstrap(nodeId: number, machine?: MachineDescriptor): stri
   const disk = randomDisk();
   return encodeBootstrapRecord({
     disk,
-    origin: "",
+    origin: "recovery",
     disks: [[nodeId, disk]],
     isBootstrapped: true,
     machine,

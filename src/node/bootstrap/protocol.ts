@@ -43,7 +43,7 @@ export interface InitialState {
 export interface BootstrapRecord {
   /** This node's disk ID: 32 hexadecimal digits. */
   readonly disk: string;
-  /** Identifies the restored backup, or "" if none. Must match on all initial members. */
+  /** Identifies the restore or recovery, or "" if none. Must match on all initial members. */
   readonly origin: string;
   /** Disk IDs of the initial members. Empty until they are known. */
   readonly disks: BootstrapDisks;

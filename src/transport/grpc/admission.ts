@@ -70,6 +70,17 @@ export function callerRejection(
   return certificateRejection(hello.fromNode, options, certificate);
 }
 
+/** Whether a trusted caller is a member of a separately bootstrapped cluster with this one's ID. */
+export function isForeignMember(
+  hello: Hello,
+  { options, identity }: Context,
+  certificate: Uint8Array | undefined,
+): boolean {
+  return identity !== "" && hello.identity !== "" && hello.identity !== identity &&
+    hello.clusterId === options.clusterId &&
+    callerRejection(hello, options, certificate) === undefined;
+}
+
 /** Compares cluster identities, which distinguish separately bootstrapped clusters of one name. */
 function identityRejection(hello: Hello, identity: string): StreamRejection | undefined {
   if (hello.identity === identity) return undefined;

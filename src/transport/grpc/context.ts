@@ -38,6 +38,8 @@ export class Context {
   handler: TransportHandler | undefined;
   /** Responds to discovery requests. Without it, they are rejected. */
   describe: (() => Promise<Uint8Array>) | undefined;
+  /** Called with the node ID of each caller for which `isForeignMember` holds. */
+  onForeignMember: ((nodeId: number) => void) | undefined;
   private readonly waiting = new Set<Flushable>();
   private reports: ((handler: TransportHandler) => void)[] = [];
   private scheduled = false;

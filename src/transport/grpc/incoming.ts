@@ -9,7 +9,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
-import { acceptStream, nameOf, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, isForeignMember, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -132,7 +132,11 @@ class IncomingStream {
     // faster peer need not reconnect.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const rejection = rejectionOf(hello, options, expected, peerCertificate(this.call));
+    const certificate = peerCertificate(this.call);
+    if (isForeignMember(hello, this.context, certificate)) {
+      this.context.onForeignMember?.(hello.fromNode);
+    }
+    const rejection = rejectionOf(hello, options, expected, certificate);
     if (rejection !== undefined) return rejectStream(this.context, this.call, rejection);
     if (!waits) return this.accept(hello.fromNode);
     this.timeoutReason = "this node has not bootstrapped or joined a cluster yet";

@@ -209,6 +209,14 @@ export class GrpcTransport implements Transport {
     this.context.describe = describe;
   }
 
+  /**
+   * Sets the function that is called when a node of a separately bootstrapped cluster with the same
+   * ID connects with a valid certificate. Its connection is rejected regardless.
+   */
+  onForeignMember(listener: (nodeId: number) => void): void {
+    this.context.onForeignMember = listener;
+  }
+
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs(nodeId: number): number | undefined {
     return this.links.get(nodeId)?.link.connectedMs;
