@@ -82,6 +82,7 @@ export async function openCertificates(options: ResolvedOptions): Promise<OpenCe
       certificateUsers: clientCertificates,
       trust,
       clientNames: tls.clientNames,
+      clientCommonNames: tls.clientCommonNames,
       revocations: clientRevocations,
       protocol,
     },

@@ -111,6 +111,11 @@ export interface ServerTls {
    */
   readonly clientNames?: readonly string[];
   /**
+   * Common names, one of which a client's certificate must have (`allowed-cn` in etcd's file).
+   * Requires client certificates, and applies in addition to the rules of the trust model.
+   */
+  readonly clientCommonNames?: readonly string[];
+  /**
    * Oldest protocol version on all listeners and peer connections (`--tls-min-version`).
    *
    * @default {"TLS1.2"}
@@ -186,6 +191,7 @@ const OPTION_NAMES = {
   clientTls: "tls.client",
   clientCrl: "tls.client.crl",
   clientCertificates: "tls.clientCertificates",
+  clientCommonNames: "tls.clientCommonNames",
   clientNames: "tls.clientNames",
   autoValidityYears: "tls.autoValidityYears",
   insecurePeer: "insecurePeer",
@@ -267,6 +273,7 @@ function checkTls(tls: ServerTls, names: OptionNames): void {
   const requirements = [
     [tls.clientCertificates, names.clientCertificates, client?.ca, `${names.clientTls} with a CA`],
     [tls.clientNames?.length, names.clientNames, ...clientAuth],
+    [tls.clientCommonNames?.length, names.clientCommonNames, ...clientAuth],
     [client?.crl, names.clientCrl, ...clientAuth],
     [tls.peerClient, names.peerClient, peer, names.peerTls],
     [tls.peerCertificates, names.peerCertificates, ...peerCa],
@@ -317,8 +324,9 @@ export function describeTrust(tls: ServerTls, clusterId: string): string | undef
     ? ` for node-ID.${clusterId}.flaredb`
     : (tls.peerSkipAddressCheck ? "" : " for their address") +
       oneOf("with the common name", peerCommonNames) + oneOf("that is valid for", peerNames);
-  const clientRule = oneOf("for", clientNames) ||
-    (trust === "flaredb" ? ` for client-NAME.${clusterId}.flaredb` : "");
+  const issuedName = trust === "flaredb" ? ` for client-NAME.${clusterId}.flaredb` : "";
+  const clientRule = (oneOf("for", clientNames) || issuedName) +
+    oneOf("with the common name", tls.clientCommonNames);
   const describe = (port: "peer" | "client", rule: string) =>
     protectionOf(tls, port).isMutual
       ? `${port}s need a certificate from the CA${rule}`

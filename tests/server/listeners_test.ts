@@ -269,6 +269,20 @@ fullTest(
 );
 
 fullTest(
+  "a client certificate must have one of the allowed common names",
+  withSite(async (site) => {
+    const ca = new ForeignCa("cfssl");
+    const client = site.files(ca.issue({ commonName: "server", hosts: ["127.0.0.1"] }));
+    const tls = { trust: "etcd", client, clientCommonNames: ["app"] } as const;
+    const [url] = (await site.serve({ clientListen: HTTPS, tls })).clientUrls;
+    const get = (commonName: string) =>
+      site.client(url, ca.issue({ commonName, hosts: ["app"] })).get("a");
+    await assert.rejects(get("other"), /must have the common name app: it has other/);
+    await get("app");
+  }),
+);
+
+fullTest(
   "a revocation list rejects a client's certificate or its intermediate CA without a restart",
   withSite(async (site) => {
     const ca = new ForeignCa("cert-manager");

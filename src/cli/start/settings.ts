@@ -264,6 +264,12 @@ const SECURITY = {
     key: `${CLIENT}.allowed-hostname`,
     help: "names to accept in client certificates",
   },
+  "client-cert-allowed-cn": {
+    type: list("list"),
+    key: `${CLIENT}.allowed-cn`,
+    own: true,
+    help: "common names to accept in client certificates; etcd has this only in its file",
+  },
   "client-crl-file": { type: FILE, help: "revocation list for client certificates" },
   "auto-tls": {
     type: BOOLEAN,

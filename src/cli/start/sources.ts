@@ -133,7 +133,8 @@ async function readFile(path: string, warnings: string[]): Promise<Value[]> {
   known.set("discovery-config.endpoints", FLAGS.get("discovery-endpoints")!);
   const values: Value[] = [];
   for (const [key, value] of entriesOf(await loadYaml(path))) {
-    const flag = known.get(key);
+    // As in etcd, keys are case-insensitive.
+    const flag = known.get(key.toLowerCase());
     const source = `${key} in ${path}`;
     const items = [value ?? []].flat();
     if (items.join() === "") continue;
@@ -154,11 +155,13 @@ async function readFile(path: string, warnings: string[]): Promise<Value[]> {
 
 /** Loads a YAML or JSON mapping. Scalars stay text, so that they are parsed like flags. */
 async function loadYaml(path: string): Promise<object> {
-  const { FAILSAFE_SCHEMA, loadAll, nullCoreTag } = await import("js-yaml");
+  const { FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag } = await import("js-yaml");
   let documents: unknown[];
   try {
-    const schema = FAILSAFE_SCHEMA.withTags(nullCoreTag);
-    documents = loadAll(readFileSync(path, "utf8"), { schema }).filter((found) => found !== null);
+    const schema = FAILSAFE_SCHEMA.withTags(nullCoreTag, mergeTag);
+    // etcd's sample file closes a list in the column of its key, which YAML 1.2 does not allow.
+    const text = readFileSync(path, "utf8").replace(/^ *[\]}]/gm, " $&");
+    documents = loadAll(text, { schema }).filter((found) => found !== null);
   } catch (error) {
     throw new UsageError(`cannot read ${path}: ${errorMessage(error).split("\n")[0]}`);
   }

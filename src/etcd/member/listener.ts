@@ -13,12 +13,13 @@ import type { MemberOptions } from "./options.ts";
 /** Builds the TLS settings, including the name check for client certificates. */
 export function serverTls({ tls, clusterId }: MemberOptions): ServerTls | "insecure" {
   if (tls === "insecure") return tls;
-  const { clientNames, trust, ...common } = tls;
+  const { clientNames, clientCommonNames: commonNames, trust, ...common } = tls;
   if (tls.clientCertificates === "none") return common;
-  if (trust !== "etcd") return { ...common, checkClient: clientCheck(clusterId, clientNames) };
+  const checkName = trust === "etcd" ? undefined : clientCheck(clusterId, clientNames);
+  const allowed = { commonNames, hostNames: trust === "etcd" ? clientNames : undefined };
   const checkClient = (certificate: Uint8Array) => {
-    const rejection = allowListRejection(certificate, { hostNames: clientNames });
-    return rejection && `the client ${rejection}`;
+    const rejection = allowListRejection(certificate, allowed);
+    return rejection === undefined ? checkName?.(certificate) : `the client ${rejection}`;
   };
   return { ...common, checkClient };
 }

@@ -169,6 +169,8 @@ export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
    * @default `client-<name>.<clusterId>.flaredb` for any name
    */
   readonly clientNames?: readonly string[];
+  /** Common names, one of which a required client certificate must also have. */
+  readonly clientCommonNames?: readonly string[];
 }
 
 /** Names of the duration histograms that a node can export in `/metrics`. */

@@ -140,6 +140,41 @@ peer-transport-security:
   assert.match(warnings[1], /^ignoring client-transport-security\.typo in .*: unknown key/);
 });
 
+test("the file's restrictions apply through merge keys and in any letter case", async () => {
+  const { options: { tls }, warnings } = await readFile(`
+peer-transport-security: &tls
+  cert-file: /c
+  key-file: /k
+  trusted-ca-file: /a
+client-transport-security:
+  <<: *tls
+  cert-file: /own
+  allowed-CN: [app]
+`);
+  assert.deepEqual(warnings, []);
+  assert.deepEqual(
+    [tls?.client?.ca, tls?.client?.certificate, tls?.clientCommonNames],
+    [resolve("/a"), resolve("/own"), ["app"]],
+  );
+});
+
+test("a list may be closed in the column of its key, as in etcd's sample file", async () => {
+  const { options } = await readFile(`
+host-whitelist: [
+  a,
+  b
+]
+peer-transport-security:
+  cert-file: /c
+  key-file: /k
+  trusted-ca-file: /a
+  allowed-cn: [
+    c
+  ]
+`);
+  assert.deepEqual([options.tls?.hostNames, options.tls?.peerCommonNames], [["a", "b"], ["c"]]);
+});
+
 test("a malformed configuration file is rejected with its name", async () => {
   const cases: [string, RegExp][] = [
     ["a: [1", /cannot read .*etcd\.yml: /],
