@@ -1,6 +1,7 @@
 /**
  * Bundles the `flaredb` CLI with code splitting, so that each subcommand starts quickly.
- * Dependencies stay external, so the bundle contains only code under the project's license.
+ * Dependencies stay external. The generated dashboard and worker scripts embed libraries, and carry
+ * their license notices inside the string constants, where minification cannot remove them.
  *
  * @module
  */

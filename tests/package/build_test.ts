@@ -30,6 +30,17 @@ fullTest("the package builds, with documents, the command and every exported mod
   assert.deepEqual(expected.filter((path) => !existsSync(join(directory, path))), []);
 });
 
+fullTest("every copy of bcryptjs in the package carries its license notice", () => {
+  const license = readFileSync(join(PROJECT_ROOT, "node_modules/bcryptjs/LICENSE"), "utf8");
+  const copies = files.filter((path) => read(path).includes("bcrypt.setRandomFallback"));
+  assert.ok(copies.some((path) => path.startsWith("src/cli/")), "the command has no copy");
+  for (const path of copies) {
+    // Each compiler escapes the string constant in its own way.
+    const source = read(path).replaceAll("\\", "");
+    assert.deepEqual(license.split(/\r?\n/).filter((line) => !source.includes(line)), [], path);
+  }
+});
+
 fullTest(
   "the built manifest exports what the sources' manifest does, and the command is executable",
   () => {
