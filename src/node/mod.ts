@@ -38,7 +38,7 @@ export type * from "./contract/leader_task.ts";
 export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
-export { recordedMachine, soleBootstrap } from "./bootstrap/codec.ts";
+export { recordedMachine, soleBootstrap, wasBootstrappedAlone } from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";

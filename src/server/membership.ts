@@ -4,8 +4,7 @@
  * @module
  */
 
-import { decodeBootstrapRecord } from "../node/bootstrap/codec.ts";
-import type { Node } from "../node/mod.ts";
+import { type Node, wasBootstrappedAlone } from "../node/mod.ts";
 import type { RaftError } from "../raft/mod.ts";
 import type { NodeStorage } from "../storage/mod.ts";
 import { ServerError } from "./errors.ts";
@@ -30,8 +29,8 @@ export function toServerError(
 
 /**
  * Returns the error to stop with when a member of another cluster with the same ID has connected, if
- * that shows that this node lost its data. A cluster that grew from one member has nobody to ask at
- * bootstrap, so that member starts empty again if its disk is lost and its settings are unchanged.
+ * that shows that this node lost its data. The first member of a cluster that grew lists no peers,
+ * so it bootstraps again if its disk is lost and its settings are unchanged.
  * A restore or recovery is deliberate, and must outlast the members that it replaces.
  */
 export function repeatedBootstrapError(
@@ -40,10 +39,9 @@ export function repeatedBootstrapError(
   foreignNodeId: number,
   { nodeId, clusterId, data }: ServerOptions,
 ): ServerError | undefined {
-  const record = storage.bootstrapRecord();
-  if (record === undefined || node.members().length !== 1) return undefined;
-  const { origin, disks } = decodeBootstrapRecord(record);
-  if (origin !== "" || disks.length !== 1) return undefined;
+  if (node.members().length !== 1 || !wasBootstrappedAlone(storage.bootstrapRecord())) {
+    return undefined;
+  }
   return new ServerError(
     "MEMBER_DATA_LOST",
     `node ${nodeId} bootstrapped a new cluster in ${data}, but node ${foreignNodeId} shows that ` +

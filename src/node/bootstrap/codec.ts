@@ -139,6 +139,18 @@ export function recordedMachine(record: string | undefined): MachineDescriptor |
   return record === undefined ? undefined : decodeBootstrapRecord(record).machine;
 }
 
+/**
+ * Returns whether a stored bootstrap record is that of a cluster with one initial member, which was
+ * neither restored nor recovered.
+ *
+ * @throws RecoveryError if the record's format is unknown.
+ */
+export function wasBootstrappedAlone(record: string | undefined): boolean {
+  if (record === undefined) return false;
+  const { origin, disks } = decodeBootstrapRecord(record);
+  return origin === "" && disks.length === 1;
+}
+
 function parseObject(text: string): Record<string, unknown> {
   try {
     return JSON.parse(text) ?? {};
