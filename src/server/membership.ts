@@ -4,7 +4,9 @@
  * @module
  */
 
+import { type Node, wasBootstrappedAlone } from "../node/mod.ts";
 import type { RaftError } from "../raft/mod.ts";
+import type { NodeStorage } from "../storage/mod.ts";
 import { ServerError } from "./errors.ts";
 import type { ServerOptions } from "./options.ts";
 
@@ -23,6 +25,29 @@ export function toServerError(
     default:
       return error;
   }
+}
+
+/**
+ * Returns the error to stop with when a member of another cluster with the same ID has connected, if
+ * that shows that this node lost its data. The first member of a cluster that grew lists no peers,
+ * so it bootstraps again if its disk is lost and its settings are unchanged.
+ * A restore or recovery is deliberate, and must outlast the members that it replaces.
+ */
+export function repeatedBootstrapError(
+  node: Node,
+  storage: NodeStorage,
+  foreignNodeId: number,
+  { nodeId, clusterId, data }: ServerOptions,
+): ServerError | undefined {
+  if (node.members().length !== 1 || !wasBootstrappedAlone(storage.bootstrapRecord())) {
+    return undefined;
+  }
+  return new ServerError(
+    "MEMBER_DATA_LOST",
+    `node ${nodeId} bootstrapped a new cluster in ${data}, but node ${foreignNodeId} shows that ` +
+      `the cluster "${clusterId}" already exists. If the new cluster is intended, stop all ` +
+      "members of the old one first",
+  );
 }
 
 /** Creates the error for a node that was removed from its cluster. */

@@ -122,7 +122,7 @@ export function soleBootstrap(nodeId: number, machine?: MachineDescriptor): stri
   const disk = randomDisk();
   return encodeBootstrapRecord({
     disk,
-    origin: "",
+    origin: "recovery",
     disks: [[nodeId, disk]],
     isBootstrapped: true,
     machine,
@@ -137,6 +137,18 @@ export function soleBootstrap(nodeId: number, machine?: MachineDescriptor): stri
  */
 export function recordedMachine(record: string | undefined): MachineDescriptor | undefined {
   return record === undefined ? undefined : decodeBootstrapRecord(record).machine;
+}
+
+/**
+ * Returns whether a stored bootstrap record is that of a cluster with one initial member, which was
+ * neither restored nor recovered.
+ *
+ * @throws RecoveryError if the record's format is unknown.
+ */
+export function wasBootstrappedAlone(record: string | undefined): boolean {
+  if (record === undefined) return false;
+  const { origin, disks } = decodeBootstrapRecord(record);
+  return origin === "" && disks.length === 1;
 }
 
 function parseObject(text: string): Record<string, unknown> {
