@@ -93,7 +93,10 @@ test("verification detects a stale, misplaced, corrupt or missing value", () => 
 test("verification detects a revision that does not increase", () => {
   const work = new ClientWorkload("bench/1", 0, 1, 16);
   work.acknowledge(1, putResponse(7));
-  assert.throws(() => work.acknowledge(2, putResponse(7)), /revision 7 was given after revision 7/);
+  assert.throws(
+    () => work.acknowledge(2, putResponse(7)),
+    /revision 7 was returned after revision 7/,
+  );
 });
 
 test("a key whose write failed is neither read nor written again", () => {

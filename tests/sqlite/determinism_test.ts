@@ -270,7 +270,10 @@ test(
       () => replica.run((db) => Promise.resolve(db.run(insert))),
       rejected(/synchronous/),
     );
-    assert.throws(() => replica.run(() => db.all("SELECT 1")), rejected(/current batch/));
+    assert.throws(
+      () => replica.run(() => db.all("SELECT 1")),
+      rejected(/cannot be used during apply/),
+    );
     assert.deepEqual(db.all("SELECT * FROM t"), []);
   }),
 );
