@@ -196,6 +196,8 @@ class SnapshotInput {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #chunk: Uint8Array = NO_BYTES;
   #position = 0;
+  /** Reused for records that span chunks, so that a restore creates little garbage. */
+  #joined: Uint8Array = NO_BYTES;
 
   constructor(source: SnapshotChunks) {
     this.#source = source;
@@ -213,18 +215,22 @@ class SnapshotInput {
       this.#position += length;
       return this.#chunk.subarray(start, this.#position);
     }
-    const parts: Uint8Array[] = [];
-    for (let missing = length; missing > 0;) {
+    for (let filled = 0; filled < length;) {
       if (this.#position === this.#chunk.length && !(await this.#next())) {
         throw new KvSnapshotError("Cannot restore: the snapshot is truncated");
       }
-      const part = this.#chunk.subarray(this.#position, this.#position + missing);
+      const part = this.#chunk.subarray(this.#position, this.#position + length - filled);
+      // Grow with the bytes received, because a corrupt stream can announce any length.
+      if (filled + part.length > this.#joined.length) {
+        const grown = new Uint8Array(2 * (filled + part.length));
+        grown.set(this.#joined.subarray(0, filled));
+        this.#joined = grown;
+      }
+      this.#joined.set(part, filled);
       this.#position += part.length;
-      missing -= part.length;
-      // Copy, because the chunk is recycled when the next one is read.
-      parts.push(missing > 0 ? new Uint8Array(part) : part);
+      filled += part.length;
     }
-    return joinBytes(parts);
+    return this.#joined.subarray(0, length);
   }
 
   /** Throws `KvSnapshotError` if the stream has trailing bytes. */

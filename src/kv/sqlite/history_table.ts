@@ -44,7 +44,14 @@ export function encodeRecords(pairs: readonly KeyValue[]): Uint8Array {
 /** Reads and writes the `history` rows of one connection. */
 export class HistoryTable {
   readonly #path: string;
-  readonly #allocate = slabAllocator(SLAB_BYTES);
+  readonly #fromSlab = slabAllocator(SLAB_BYTES);
+  /** Reused for records that are too large for a slab. Each is written before the next. */
+  #large: Uint8Array = NO_BYTES;
+  readonly #allocate = (length: number): Uint8Array => {
+    if (length <= SLAB_BYTES / 2) return this.#fromSlab(length);
+    if (length > this.#large.length) this.#large = new Uint8Array(length);
+    return this.#large.subarray(0, length);
+  };
   readonly #insert: RowWriter;
   readonly #delete: Statement;
   readonly #one: Query<readonly ["bytes"]>;
@@ -84,6 +91,7 @@ export class HistoryTable {
     const record = pb.Versions.encode({ pairs: [pair] }, this.#allocate);
     const checksum = historyChecksum(sequence, record);
     this.#insert.add(sequence, checksum, record);
+    if (record.length > SLAB_BYTES / 2) this.#insert.flush();
     return { sequence, recordBytes: record.length, checksum };
   }
 
