@@ -231,9 +231,10 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const end = performance.now() + this.#deadlineMs;
     for (;;) {
       await throwIfStopped(member);
-      if (member.node.status().voters.includes(id)) return member;
-      if (performance.now() > end) throw new TimedOutError("membership change", true);
       const { node } = await this.leader();
+      // The leader rejects further changes until it has applied this one too.
+      if ([member.node, node].every((node) => node.status().voters.includes(id))) return member;
+      if (performance.now() > end) throw new TimedOutError("membership change", true);
       try {
         if (!node.members().some(({ peerId }) => peerId === id)) await node.addLearner(learner);
       } catch (error) {
