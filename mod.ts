@@ -1,5 +1,6 @@
 /**
- * Raft for TypeScript. `open` replicates a three-method state machine across a cluster.
+ * Raft for TypeScript. `open` replicates a three-method state machine across a cluster, and
+ * `openMultiRegion` thousands of them.
  *
  * Other entry points of `@flaredb/raft`:
  *
@@ -19,6 +20,8 @@
 export {
   open,
   type OpenDurableOptions,
+  openMultiRegion,
+  type OpenMultiRegionOptions,
   type OpenNodeOptions,
   type OpenOptions,
 } from "./src/embed/mod.ts";
@@ -28,6 +31,7 @@ export {
   BootstrapError,
   type ClientSession,
   type Codec,
+  type CreateRegionOptions,
   type DurableStateMachine,
   json,
   type Leadership,
@@ -43,12 +47,14 @@ export {
   type ProposalOptions,
   type ProposalResult,
   type ReadResult,
+  type ReplicaId,
   RequestError,
   type RequestOptions,
   type SnapshotChunks,
   type StateMachine,
   StoppedError,
   TimedOutError,
+  UnknownRegionError,
 } from "./src/node/mod.ts";
 export { ConfigError, type Logger, RaftError } from "./src/raft/mod.ts";
 export { CertificateFiles, type TlsOptions } from "./src/transport/grpc/mod.ts";

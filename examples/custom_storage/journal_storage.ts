@@ -21,10 +21,8 @@ export class JournalStorage implements storage.NodeStorage {
   readonly #path: string;
   readonly #file: number;
   readonly #sync: (file: number) => void;
-  /** Node-level state, including the closed flag that all regions share. */
+  /** The state that the journal describes. */
   readonly #memory: storage.MemoryNodeStorage;
-  readonly #regions = new Map<number, storage.MemoryStorage>();
-  #replaying = true;
   #failure: storage.StorageError | undefined = undefined;
   #newest: Promise<unknown> = Promise.resolve();
 
@@ -50,12 +48,10 @@ export class JournalStorage implements storage.NodeStorage {
     // Drop a torn final line, which was never acknowledged.
     fs.ftruncateSync(this.#file, bytes);
     for (const [regionId, method, ...parameters] of records.slice(1)) {
-      const subject = regionId === 0 || method === "createRegion"
-        ? this
-        : this.#regions.get(regionId);
+      const subject = regionId === 0 ? this.#memory : this.region(regionId);
       (subject as unknown as Record<string, (...all: unknown[]) => void>)[method](...parameters);
     }
-    this.#replaying = false;
+    for (const regionId of this.regionIds()) this.#journalWrites(this.region(regionId)!);
     if (records.length === 0) this.#append(lineOf([0, "identity", identity]));
   }
 
@@ -71,32 +67,24 @@ export class JournalStorage implements storage.NodeStorage {
   }
 
   regionIds(): number[] {
-    this.#memory.regionIds(); // Throws if the storage is closed.
-    return [...this.#regions.keys()].sort((a, b) => a - b);
+    return this.#memory.regionIds();
   }
 
   region(regionId: number): storage.RaftStorage | undefined {
-    this.#memory.regionIds();
-    return this.#regions.get(regionId);
+    return this.#memory.region(regionId);
   }
 
   createRegion(init: storage.RegionInit): Promise<storage.RaftStorage> {
-    const { regionId } = init;
-    // deno-lint-ignore require-await -- rejects instead of throwing.
-    return this.#write([regionId, "createRegion", init], async () => {
-      if (this.regionIds().includes(regionId)) {
-        throw new storage.StorageError("STORAGE_REGION_EXISTS", `Region ${regionId} exists`);
-      }
-      const region = new storage.MemoryStorage(init, this.#memory);
-      for (const method of ["append", "saveConfState", "compact"] as const) {
-        const change = region[method].bind(region) as (...all: unknown[]) => Promise<void>;
-        const journaled = (...all: unknown[]): Promise<void> =>
-          this.#write([regionId, method, ...all], () => change(...all));
-        Object.defineProperty(region, method, { value: journaled });
-      }
-      this.#regions.set(regionId, region);
-      return region;
-    });
+    return this.#write([0, "createRegion", init], () => this.#memory.createRegion(init))
+      .then((region) => this.#journalWrites(region));
+  }
+
+  destroyRegion(regionId: number): Promise<void> {
+    return this.#write([0, "destroyRegion", regionId], () => this.#memory.destroyRegion(regionId));
+  }
+
+  tombstones(): ReadonlyMap<number, number> {
+    return this.#memory.tombstones();
   }
 
   async close(): Promise<void> {
@@ -107,10 +95,20 @@ export class JournalStorage implements storage.NodeStorage {
     fs.rmSync(`${this.#path}.lock`);
   }
 
+  /** Replaces a region's write methods with ones that also write to the journal. */
+  #journalWrites(region: storage.RaftStorage): storage.RaftStorage {
+    for (const method of ["append", "saveConfState", "compact"] as const) {
+      const change = region[method].bind(region) as (...all: unknown[]) => Promise<void>;
+      const journaled = (...all: unknown[]): Promise<void> =>
+        this.#write([region.regionId, method, ...all], () => change(...all));
+      Object.defineProperty(region, method, { value: journaled });
+    }
+    return region;
+  }
+
   /** Validates and applies a write in memory, then journals it in call order. */
   #write<T>(record: JournalRecord, change: () => Promise<T>): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#replaying) return change();
     const line = lineOf(record);
     const write = change().then((result) => {
       this.#append(line);

@@ -5,8 +5,11 @@
  */
 
 export {
+  type AnyMachine,
   open,
   type OpenDurableOptions,
+  openMultiRegion,
+  type OpenMultiRegionOptions,
   type OpenNodeOptions,
   type OpenOptions,
   openWith,

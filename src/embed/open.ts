@@ -13,6 +13,7 @@ import {
   Node,
   type NodeOptions,
   type RegionOptions,
+  type ReplicaId,
   type StateMachine,
 } from "../node/mod.ts";
 import { checkInteger, ConfigError } from "../raft/mod.ts";
@@ -31,9 +32,18 @@ const COMMAND_BYTES_BOUND = 16 * 1024 * 1024;
 /**
  * Options for `open`, apart from the state machine. Includes the tuning options of `NodeOptions`.
  */
-export interface OpenNodeOptions
-  extends
-    Omit<NodeOptions, "nodeId" | "clusterId" | "localOnly" | "storage" | "transport" | "regions"> {
+export interface OpenNodeOptions extends
+  Omit<
+    NodeOptions,
+    | "nodeId"
+    | "clusterId"
+    | "localOnly"
+    | "storage"
+    | "transport"
+    | "regions"
+    | "replicas"
+    | "nodes"
+  > {
   /** Node ID: a positive integer that no other node of the cluster has ever used. */
   readonly id: number;
   /** Cluster name, 1 to 128 characters. Must be the same on all nodes. */
@@ -159,13 +169,99 @@ export async function openWith(
   createTransport: TransportFactory,
   options: AnyOpenOptions,
 ): Promise<Node> {
-  const { monitoring, nodeOptions } = await prepare(createTransport, options).catch(
-    async (error) => {
-      // Close the state machine as `Node.open` would, without masking the error.
-      await Promise.allSettled([Promise.resolve().then(() => options.machine.close?.())]);
-      throw error;
-    },
-  );
+  const { machine: stateMachine, commands, results, ...rest } = options;
+  const prepared = await prepare(createTransport, rest, (members) => ({
+    regions: [{ stateMachine, commands, results, members, join: !(rest.id in rest.members) }],
+  })).catch(async (error) => {
+    // Close the state machine as `Node.open` would, without masking the error.
+    await Promise.allSettled([Promise.resolve().then(() => stateMachine.close?.())]);
+    throw error;
+  });
+  return await start(prepared);
+}
+
+/**
+ * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. A node that is
+ * not listed joins through them, and the others need its address from `Node.addNode` or a member.
+ */
+export interface OpenMultiRegionOptions<Command = Uint8Array, Result = unknown>
+  extends Omit<OpenNodeOptions, "admin" | "metrics" | "initialNodes"> {
+  /**
+   * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
+   * empty the first time.
+   */
+  readonly machine: (
+    replica: ReplicaId,
+  ) => AnyMachine<Command, Result> | Promise<AnyMachine<Command, Result>>;
+  /** Command codec of in-memory state machines. If omitted, commands are raw bytes. */
+  readonly commands?: Codec<Command> | undefined;
+  /** Result codec of in-memory state machines. If omitted, sessions are disabled. */
+  readonly results?: Codec<Result> | undefined;
+  /**
+   * Deletes a destroyed replica's data, for state machines that persist their own state. Called
+   * again at each start, so it must be idempotent.
+   */
+  readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
+}
+
+/** A state machine that is in memory or persists its own state. */
+export type AnyMachine<Command, Result> =
+  | StateMachine<Command, Result>
+  | DurableStateMachine<Result, Command>;
+
+/**
+ * Opens a node that hosts many regions (Raft groups), at first none. Add them with
+ * `Node.createRegion`, and pass `regionId` with each request. Idle regions send no messages. See
+ * `docs/guides/regions.md`, and `open` for errors and warnings.
+ *
+ * @example
+ * ```ts
+ * import { openMultiRegion } from "@flaredb/raft";
+ *
+ * await using node = await openMultiRegion({
+ *   id: 1,
+ *   cluster: "tenants",
+ *   data: Deno.makeTempDirSync(),
+ *   members: { 1: "127.0.0.1:17391" },
+ *   machine: ({ regionId }) => ({
+ *     apply: () => regionId,
+ *     snapshot: () => new Uint8Array(),
+ *     restore() {},
+ *   }),
+ * });
+ * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
+ * const { result } = await node.propose(Uint8Array.of(5), { regionId: 7 });
+ * if (result !== 7) throw new Error(`found ${result}`);
+ * ```
+ */
+export async function openMultiRegion<Command = Uint8Array, Result = unknown>(
+  options: OpenMultiRegionOptions<Command, Result>,
+): Promise<Node<Command, Result>> {
+  const { machine, commands, results, destroy, ...rest } = options;
+  if (typeof machine !== "function") {
+    throw new ConfigError("machine must be a function that returns a replica's state machine");
+  }
+  for (const name of ["admin", "metrics"].filter((name) => name in rest)) {
+    throw new ConfigError(`${name} describes a single region: remove it, or use open()`);
+  }
+  const open = async (replica: ReplicaId) => ({
+    stateMachine: await machine(replica),
+    commands,
+    results,
+  });
+  const prepared = await prepare((transport) => new GrpcTransport(transport), rest, (members) => ({
+    regions: [],
+    replicas: { open, destroy },
+    nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
+    initialNodes: Object.keys(rest.members).map(Number),
+  }));
+  return await start(prepared) as unknown as Node<Command, Result>;
+}
+
+/** Opens the node and starts its monitoring. */
+async function start(
+  { monitoring, nodeOptions }: Awaited<ReturnType<typeof prepare>>,
+): Promise<Node> {
   const { storage, transport } = nodeOptions;
   const node = await Node.open(nodeOptions);
   try {
@@ -177,9 +273,19 @@ export async function openWith(
   return node;
 }
 
-/** Validates the options, creates the transport and opens the storage. */
-async function prepare(createTransport: TransportFactory, options: AnyOpenOptions) {
-  const { id, cluster, data, machine, commands, results, tls, insecure, listen, ...rest } = options;
+/**
+ * Validates the options, creates the transport and opens the storage.
+ *
+ * @param hosted Returns the options for the node's regions.
+ */
+async function prepare(
+  createTransport: TransportFactory,
+  options: OpenNodeOptions,
+  hosted: (
+    members: Member[],
+  ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
+) {
+  const { id, cluster, data, tls, insecure, listen, ...rest } = options;
   checkInteger("id", id, 1);
   const { commandBytesMax = COMMAND_BYTES_BOUND } = rest.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
@@ -206,14 +312,13 @@ async function prepare(createTransport: TransportFactory, options: AnyOpenOption
     logger,
   });
   const storage = await SqliteNodeStorage.open({ directory: data, identity, writer, logger });
-  const join = !(id in options.members);
   const nodeOptions = {
     ...rest,
     ...identity,
     localOnly,
     storage,
     transport,
-    regions: [{ stateMachine: machine, commands, results, members, join }],
+    ...hosted(members),
     onStop: async () => {
       await monitoring.stop();
       await rest.onStop?.();

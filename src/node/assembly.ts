@@ -1,5 +1,5 @@
 /**
- * Node lifecycle: wires the components together, opens regions, runs the tick timer and shuts down.
+ * Node lifecycle: wires the components together, runs the tick timer and shuts down.
  *
  * @module
  */
@@ -17,7 +17,9 @@ import { MemberForwarding } from "./membership/forwarding.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { NodeMembers } from "./region/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
-import { hostRegion } from "./region/open.ts";
+import { Random } from "./common/random.ts";
+import { RegionLifecycle } from "./region/lifecycle.ts";
+import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
 import type { Region } from "./region/region.ts";
 import { Router } from "./region/routing.ts";
@@ -35,7 +37,7 @@ const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionC
 
 /** All components of a running node. */
 export interface NodeComponents extends NodeContext {
-  /** Regions by ID, in the order of `NodeOptions.regions`. */
+  /** Hosted regions by ID. */
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
   readonly options: NodeOptions;
@@ -52,6 +54,8 @@ export interface NodeComponents extends NodeContext {
   readonly router: Router;
   readonly eventLoop: EventLoop;
   readonly tasks: LeaderTasks;
+  readonly scheduler: Scheduler;
+  readonly lifecycle: RegionLifecycle;
 }
 
 /**
@@ -67,7 +71,8 @@ export function createComponents(
   fail: (error: RaftError) => void,
 ): NodeComponents {
   const { nodeId, logger, clock, snapshots } = checked;
-  const { transport, electionTick = ELECTION_TICK_DEFAULT } = options;
+  const { transport, replicas, nodes = {} } = options;
+  const { electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
   const directory = new PeerDirectory();
   const counters = new NodeCounters();
   const shared = {
@@ -88,7 +93,21 @@ export function createComponents(
   const receiver = new SnapshotReceiver(snapshots, logger);
   const forwarding = new MemberForwarding(shared);
   const change = forwarding.change.bind(forwarding);
-  const monitor = new MemberMonitor({ ...shared, change, electionTick });
+  const destroy = replicas &&
+    (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
+  const monitor = new MemberMonitor({ ...shared, change, electionTick, destroy });
+  const scheduler = new Scheduler({
+    ...shared,
+    monitor,
+    sender,
+    incarnation: checked.quiesce ? 1 + checked.entropy() : undefined,
+    electionTick,
+    heartbeatTick,
+    electionsMax: checked.electionsMax,
+    random: new Random(checked.seed),
+  });
+  shared.members.onLeft = (regionId, peerId, nodeId) =>
+    scheduler.wakeRemote(shared.regions.get(regionId)!, peerId, nodeId);
   const bootstrap = new BootstrapCoordinator({
     ...shared,
     options,
@@ -96,7 +115,7 @@ export function createComponents(
     roundTicks: electionTick,
     begin,
   });
-  const requests = new ApplicationRequests(shared);
+  const requests = new ApplicationRequests({ ...shared, nodes });
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
     const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
@@ -108,11 +127,23 @@ export function createComponents(
   };
   const refreshMembers = monitor.refreshMembers.bind(monitor);
   const { requestTimeoutMs, regions } = checked;
-  const servesSessions = regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
+  const servesSessions = replicas !== undefined ||
+    regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
-  const calls = new Calls({ ...shared, bootstrap, change, requestTimeoutMs, handshakeWaitMs });
+  const calls = new Calls({
+    ...shared,
+    bootstrap,
+    change,
+    defaultRegionId: regions[0]?.regionId,
+    prioritize: (region) => scheduler.prioritize(region),
+    requestTimeoutMs,
+    handshakeWaitMs,
+  });
+  // The members of a region are created and destroyed at different times.
+  const mayBeAbsent = (regionId: number): boolean =>
+    replicas !== undefined || options.storage.tombstones().has(regionId);
   const tasks = new LeaderTasks(clock, options.logger);
-  return {
+  const components = {
     ...shared,
     options,
     checked,
@@ -125,34 +156,28 @@ export function createComponents(
     snapshots,
     receiver,
     sender,
-    router: new Router({ ...shared, refreshMembers, bootstrap, receiver, respond, servesSessions }),
-    eventLoop: new EventLoop({ ...shared, sender, tasks }),
+    router: new Router({
+      ...shared,
+      refreshMembers,
+      bootstrap,
+      receiver,
+      scheduler,
+      respond,
+      mayBeAbsent,
+      servesSessions,
+    }),
+    eventLoop: new EventLoop({ ...shared, sender, tasks, scheduler }),
     tasks,
+    scheduler,
   };
-}
-
-/** Opens all regions and deletes unused snapshot files. See `hostRegion` for errors. */
-export async function openRegions(
-  components: NodeComponents,
-  isBootstrapped: boolean,
-): Promise<void> {
-  const wake = (): void => components.eventLoop.wake();
-  for (const checked of components.checked.regions) {
-    components.members.configure(checked.regionId, checked.members);
-    const region = await hostRegion(checked, isBootstrapped, { ...components, wake });
-    components.regions.set(checked.regionId, region);
-    components.members.refresh(region.peer);
-  }
-  await components.snapshots.clean(
-    [...components.regions.values()].flatMap((region) => region.retention?.newest ?? []),
-  );
+  const lifecycle: RegionLifecycle = new RegionLifecycle(components);
+  return { ...components, lifecycle };
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
-  const { options, checked, router, regions, sender, forwarding, monitor, eventLoop, sessions } =
-    components;
-  const { bootstrap } = components;
+  const { options, checked, router, regions, sender, forwarding, sessions } = components;
+  const { bootstrap, scheduler, transfers } = components;
   await options.transport.start(router);
   bootstrap.start();
   for (const region of regions.values()) {
@@ -161,19 +186,15 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     const isAlone = voters.length === 1 && voters[0] === peerId;
     if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
-  const stop = checked.clock.every(checked.tickMs, () => {
+  return checked.clock.every(checked.tickMs, () => {
     if (!bootstrap.isComplete) return bootstrap.tick();
     const now = checked.clock.now();
-    for (const region of regions.values()) {
-      region.tick(now, sender.lowestIndex(region.regionId));
-      monitor.tick(region);
-    }
+    scheduler.tick(now);
+    transfers.expire(now);
     sender.tick();
     forwarding.tick();
     sessions.tick();
   });
-  eventLoop.wake();
-  return stop;
 }
 
 /**
@@ -224,7 +245,7 @@ export async function stopComponents(
   components: NodeComponents,
   error: RaftError | undefined,
 ): Promise<void> {
-  const { options, checked, regions, notifier, tasks } = components;
+  const { options, checked, regions, notifier, tasks, lifecycle } = components;
   components.calls.stop(error);
   components.eventLoop.stop();
   components.router.stop();
@@ -250,7 +271,7 @@ export async function stopComponents(
   }
   await closeOrWarn("a dependent service", () => options.onStop?.());
   for (const region of regions.values()) await region.idle;
-  for (const { stateMachine } of checked.regions) {
+  for (const stateMachine of await lifecycle.drain()) {
     await closeOrWarn("a state machine", () => stateMachine.close?.());
   }
   // Closing the storage unlocks the data directory, so snapshot deletions must finish first.

@@ -12,12 +12,13 @@ import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
 import type { LeaderTasks } from "./region/leader_tasks.ts";
 import type { Region } from "./region/region.ts";
+import type { Scheduler } from "./scheduling/scheduler.ts";
 import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
 import type { NodeMembers } from "./region/node_members.ts";
 import type { NodeContext } from "./region/node_context.ts";
 
-/** Maximum passes over the regions per event-loop tick, when work completes synchronously. */
+/** Maximum passes over the regions with input per event-loop tick, when work completes synchronously. */
 const ROUNDS_PER_TICK_MAX = 4;
 
 /** Time after which the loop yields instead of starting another pass. */
@@ -25,10 +26,10 @@ const TICK_MS = 10;
 
 /** Dependencies of an `EventLoop`. */
 export interface EventLoopDeps extends NodeContext {
-  readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly sender: SnapshotSender;
   readonly tasks: LeaderTasks;
+  readonly scheduler: Scheduler;
 }
 
 /** Processes the queued events of all regions, one batch per event-loop tick. */
@@ -36,6 +37,8 @@ export class EventLoop {
   readonly #deps: EventLoopDeps;
   /** Outgoing messages of the current event-loop tick, by node ID. */
   #outbox = new Map<number, RegionMessage[]>();
+  /** Regions whose inbox is not empty. */
+  #pending: Region[] = [];
   #scheduled = false;
   #stopped = false;
 
@@ -43,9 +46,11 @@ export class EventLoop {
     this.#deps = deps;
   }
 
-  /** Schedules processing after the current I/O event, so that its inputs form one batch. */
-  wake(): void {
-    if (this.#scheduled || this.#stopped) return;
+  /** Schedules a region after the current I/O event, so that its inputs form one batch. */
+  readonly wake = (region: Region): void => {
+    if (this.#stopped) return;
+    this.#pending.push(region);
+    if (this.#scheduled) return;
     this.#scheduled = true;
     this.#deps.clock.after(0, () => {
       this.#scheduled = false;
@@ -57,7 +62,7 @@ export class EventLoop {
         );
       }
     });
-  }
+  };
 
   /** Stops processing, including the rest of the current event-loop tick. */
   stop(): void {
@@ -67,21 +72,25 @@ export class EventLoop {
 
   /** Processes queued events and any synchronous completions they cause. */
   #work(): void {
-    const { counters, clock, transfers } = this.#deps;
+    const { counters, clock } = this.#deps;
     counters.eventLoopTicks++;
     const now = clock.now();
     for (let round = 0; round < ROUNDS_PER_TICK_MAX && !this.#stopped; round++) {
       if (!this.#handleRegions(now) || clock.now() - now > TICK_MS) break;
     }
-    transfers.expire(now);
   }
 
   #handleRegions(now: number): boolean {
-    const { regions } = this.#deps;
+    const regions = this.#pending;
+    this.#pending = [];
     const handled: { region: Region; effects: PeerEffects }[] = [];
-    for (const region of regions.values()) {
-      if (region.inbox.isEmpty) continue;
+    for (const region of regions) {
+      if (region.isStopped) {
+        rejectEnded(region.destroy(now));
+        continue;
+      }
       const effects = region.handle(now);
+      this.#deps.scheduler.handled(region, effects);
       handled.push({ region, effects });
       for (const message of effects.messages) this.#post(region, message);
     }

@@ -48,7 +48,7 @@ export { Node } from "./node.ts";
 export * from "./contract/observer.ts";
 export * from "./contract/options.ts";
 export { Peer } from "./peer/peer.ts";
-export type { PeerOptions, PeerStorage } from "./contract/peer_options.ts";
+export type { NodeLiveness, NodeState, PeerOptions, PeerStorage } from "./contract/peer_options.ts";
 export { Random, unpredictableSeed } from "./common/random.ts";
 export {
   INITIAL_INDEX,

@@ -11,14 +11,19 @@
  * @module
  */
 
-import type { RaftError, RaftLogEntry } from "../raft/mod.ts";
-import { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
+import { checkInteger, type RaftError, type RaftLogEntry } from "../raft/mod.ts";
+import {
+  type CheckedNodeOptions,
+  checkMemberAddresses,
+  checkNodeOptions,
+} from "./region/resolved_options.ts";
 import type { ProposalResult, ReadResult } from "./contract/events.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { Membership } from "./membership/membership.ts";
 import { streamBackup } from "./backup/stream.ts";
 import type {
   BackupOptions,
+  CreateRegionOptions,
   NodeOptions,
   ProposalOptions,
   ReadOptions,
@@ -32,7 +37,6 @@ import {
   createComponents,
   handOver,
   type NodeComponents,
-  openRegions,
   startTicking,
   statusOf,
   stopComponents,
@@ -108,7 +112,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
       await closeResources(options);
       throw error;
     }
-    const begin = (): Promise<void> => openRegions(components, true);
+    const begin = (): Promise<void> => components.lifecycle.openAll(true);
     const components = createComponents(
       options,
       checked,
@@ -117,8 +121,11 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     );
     const node = new Node<Command, Result>(components);
     try {
+      for (const [id, address] of Object.entries(options.nodes ?? {})) {
+        node.addNode(Number(id), address);
+      }
       await components.bootstrap.open();
-      await openRegions(components, components.bootstrap.isComplete);
+      await components.lifecycle.openAll(components.bootstrap.isComplete);
       await components.bootstrap.recordMachine();
       node.#stopTicks = await startTicking(components);
     } catch (error) {
@@ -310,7 +317,74 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   }
 
   /**
-   * Returns the status of the local replica of a region, by default the first region.
+   * Creates this node's replica of a region. Resolves once it is durable, after which every start
+   * reopens it. Call it on each initial member with the same `members`, or with `join` on a node
+   * that is to be added to a running region. Does nothing if the replica exists, so a failed call
+   * can be repeated. See `docs/guides/regions.md`.
+   *
+   * @throws ConfigError if an option is invalid, `NodeOptions.replicas` is not set, the node hosts
+   * another replica of the region, or `peerId` is not above that of a destroyed one.
+   * @throws RecoveryError if the state machine is not empty, or this node is not in `members`.
+   * @throws StorageError, StoppedError, or TimedOutError while the cluster is not bootstrapped.
+   *
+   * @example
+   * ```ts
+   * import { openMultiRegion } from "@flaredb/raft";
+   *
+   * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
+   * await node.propose(Uint8Array.of(5), { regionId: 7 });
+   * ```
+   */
+  createRegion(options: CreateRegionOptions): Promise<void> {
+    return this.#components.lifecycle.create(options);
+  }
+
+  /**
+   * Permanently deletes this node's replica of a region, if it has one. Pending requests fail with
+   * `UnknownRegionError`. Call it on every member to delete a region. To the other members it
+   * looks like a lost disk, so use `replace` or `remove` to take one replica out of a region.
+   *
+   * @throws StorageError or StoppedError. After a restart the replica is either intact or gone.
+   * @throws StateMachineError if `ReplicaFactory.destroy` throws. The replica is gone.
+   *
+   * @example
+   * ```ts
+   * import { openMultiRegion } from "@flaredb/raft";
+   *
+   * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
+   * await node.destroyRegion(7);
+   * if (node.regionIds().length > 0) throw new Error("the region still exists");
+   * ```
+   */
+  destroyRegion(regionId: number): Promise<void> {
+    return this.#components.lifecycle.destroy(regionId);
+  }
+
+  /**
+   * Returns the IDs of the regions that this node hosts, in ascending order.
+   *
+   * @example
+   * ```ts
+   * import { open } from "@flaredb/raft";
+   *
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * if (`${node.regionIds()}` !== "1") throw new Error(`found ${node.regionIds()}`);
+   * ```
+   */
+  regionIds(): number[] {
+    return [...this.#components.regions.keys()].sort((a, b) => a - b);
+  }
+
+  /**
+   * Returns the status of the local replica of a region, by default the first configured one.
    *
    * @throws UnknownRegionError if this node does not host the region.
    * @throws StoppedError if the node has stopped.
@@ -391,8 +465,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   }
 
   /**
-   * Registers or updates a node's address (`host:port`) in the transport. Members are registered
-   * automatically, so this is needed only for `initialNodes` that share no region with this node.
+   * Registers or updates a node's address (`host:port`) until this node stops, like an entry of
+   * `NodeOptions.nodes`. Members are registered automatically.
    *
    * @example
    * ```ts
@@ -405,7 +479,10 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * ```
    */
   addNode(nodeId: number, address: string): void {
-    if (nodeId !== this.nodeId) this.#components.options.transport.addNode(nodeId, address);
+    const { members, options } = this.#components;
+    checkInteger("nodeId", nodeId, 1);
+    checkMemberAddresses("", { address }, options.localOnly);
+    members.addNode(nodeId, address);
   }
 
   /**

@@ -32,6 +32,8 @@ export type Invariant =
   | "overlapping-quorums"
   /** The id of a member that was removed is never used again. */
   | "unique-peers"
+  /** A destroyed replica never runs again. */
+  | "tombstone"
   /** Replicas at the same applied index have the same state. */
   | "equal-state"
   /** A command is applied at most once, and never if it was reported as dropped. */

@@ -8,6 +8,7 @@ import { checkInteger, ConfigError } from "../raft/mod.ts";
 import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
 import { converge } from "./checks/convergence.ts";
+import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
 import { drawEnvironment } from "./world/random_environment.ts";
 import { InvariantViolation, violated } from "./errors.ts";
@@ -39,7 +40,8 @@ export interface SimulationOptions {
    */
   readonly nodes?: number;
   /**
-   * Number of regions (Raft groups), 1 or 2. Each has a replica on every node.
+   * Number of regions (Raft groups), 1 or 2. Each starts with a replica on every node. With two,
+   * idle regions quiesce, and replicas are created and destroyed on running nodes.
    *
    * @default 1
    */
@@ -150,13 +152,18 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     createMachine: () => stateMachine(context),
     createWorkload,
   });
-  const faults = new Faults(cluster, new Membership(cluster), seed, options.faults?.only);
+  const membership = new Membership(cluster);
+  const faults = new Faults(cluster, membership, seed, options.faults?.only);
   const run = { violation: undefined as InvariantViolation | undefined, isUndecided: false };
   try {
     const steps = options.steps ?? STEPS_DEFAULT;
     await world.run(() => world.steps >= steps);
     faults.end();
     for (const region of cluster.regions) region.clients.end();
+    if (cluster.isMultiRegion) {
+      const command = workload.encode(lastWrite.input);
+      await checkQuiescence(cluster, membership, command, new RandomStream(seed, STREAMS.drills));
+    }
     await converge(cluster, workload, lastWrite);
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);
   } catch (error) {

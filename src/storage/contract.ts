@@ -157,9 +157,20 @@ export interface NodeStorage {
   /**
    * Creates a region. Resolves once it is durable and available through `region()`.
    *
-   * @throws StorageError (as a rejection) `STORAGE_REGION_EXISTS`. The storage remains usable.
+   * @throws StorageError (as a rejection) `STORAGE_REGION_EXISTS`, or `STORAGE_REGION_DESTROYED` if
+   * the peer ID is not above the region's tombstone. The storage remains usable.
    */
   createRegion(init: RegionInit): Promise<RaftStorage>;
+  /**
+   * Atomically deletes a region's log, state and snapshot, and stores its peer ID as the region's
+   * tombstone. Resolves once that and all earlier writes are durable. From the call on, the
+   * region's `RaftStorage` behaves as if closed. Changes nothing if the region does not exist.
+   *
+   * @throws StorageError (as a rejection) if the disk fails. The failure is permanent.
+   */
+  destroyRegion(regionId: number): Promise<void>;
+  /** Returns the peer ID of the last destroyed replica, by region ID. Tombstones are permanent. */
+  tombstones(): ReadonlyMap<number, PeerId>;
   /**
    * Waits for in-flight writes, closes the database and releases its lock. Idempotent; never
    * rejects.

@@ -30,7 +30,8 @@ import { RaftError } from "../raft/mod.ts";
  *
  * Other errors:
  * - `STORAGE_REGION_EXISTS`: the region to create already exists.
- * - `STORAGE_CLOSED`: the storage is closed.
+ * - `STORAGE_REGION_DESTROYED`: the replica to create, or a later one, was destroyed.
+ * - `STORAGE_CLOSED`: the storage is closed, or the region was destroyed.
  */
 export type StorageErrorCode =
   | "STORAGE_IO"
@@ -47,6 +48,7 @@ export type StorageErrorCode =
   | "STORAGE_RANGE"
   | "STORAGE_LIMIT"
   | "STORAGE_REGION_EXISTS"
+  | "STORAGE_REGION_DESTROYED"
   | "STORAGE_CLOSED";
 
 /** A failed or rejected storage operation. `cause` holds the driver's error, if any. */
@@ -58,6 +60,11 @@ export class StorageError extends RaftError {
   constructor(code: StorageErrorCode, message: string, options?: { cause?: unknown }) {
     super(code, message, options);
   }
+}
+
+/** Creates the error for calls to a destroyed region. */
+export function destroyedError(regionId: number): StorageError {
+  return new StorageError("STORAGE_CLOSED", `Cannot use region ${regionId}: it was destroyed`);
 }
 
 /** Creates the error for calls made after `close`. */

@@ -15,11 +15,12 @@ import type {
 } from "../raft/mod.ts";
 import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
 import { LogImage } from "./log_image.ts";
-import { closedError, StorageError } from "./errors.ts";
+import { closedError, destroyedError, StorageError } from "./errors.ts";
 import {
   checkBootstrapRecord,
   checkIdentity,
   checkRegionInit,
+  checkTombstone,
   snapshotMetadata,
 } from "./region_state.ts";
 
@@ -31,6 +32,7 @@ interface MemoryRegion {
   readonly peerId: PeerId;
   readonly log: LogImage;
   snapshotData: Uint8Array;
+  isDestroyed: boolean;
 }
 
 /** Backing data of a {@linkcode MemoryNodeStorage}, retained across close and reopen. */
@@ -45,6 +47,8 @@ export class MemoryDisk {
   failNextWrite: StorageError | undefined = undefined;
   /** @internal */
   readonly regions: Map<number, MemoryRegion> = new Map();
+  /** Peer ID of the last destroyed replica, by region ID. */
+  readonly tombstones: Map<number, PeerId> = new Map();
 }
 
 /**
@@ -149,6 +153,7 @@ export class MemoryStorage implements RaftStorage {
     return new Promise((resolve) => {
       const failure = this.#owner?.failureOfNextWrite() ?? this.#failure;
       if (failure !== undefined) throw failure;
+      if (this.#region.isDestroyed) throw destroyedError(this.regionId);
       try {
         resolve(change(this.#region));
       } catch (error) {
@@ -161,6 +166,7 @@ export class MemoryStorage implements RaftStorage {
   /** The log, for reads. Throws if the storage is closed. */
   get #log(): LogImage {
     if (this.#owner?.isClosed()) throw closedError();
+    if (this.#region.isDestroyed) throw destroyedError(this.regionId);
     return this.#region.log;
   }
 }
@@ -242,12 +248,31 @@ export class MemoryNodeStorage implements NodeStorage {
           `Cannot create region ${regionId}: it already exists`,
         );
       }
+      checkTombstone(init, this.#disk.tombstones);
       const region = createMemoryRegion(init);
       this.#disk.regions.set(regionId, region);
       const storage = new MemoryStorage(init, this, region);
       this.#regions.set(regionId, storage);
       return storage;
     });
+  }
+
+  /** Deletes a region, if it exists, and stores its tombstone. */
+  destroyRegion(regionId: number): Promise<void> {
+    return this.#write(() => {
+      const region = this.#disk.regions.get(regionId);
+      if (region === undefined) return;
+      region.isDestroyed = true;
+      this.#disk.tombstones.set(regionId, region.peerId);
+      this.#disk.regions.delete(regionId);
+      this.#regions.delete(regionId);
+    });
+  }
+
+  /** Returns the peer ID of the last destroyed replica, by region ID. */
+  tombstones(): ReadonlyMap<number, PeerId> {
+    if (this.#closed) throw closedError();
+    return this.#disk.tombstones;
   }
 
   #write<Result>(change: () => Result): Promise<Result> {
@@ -292,5 +317,6 @@ function createMemoryRegion(init: RegionInit): MemoryRegion {
     peerId: init.peerId,
     log: new LogImage(init.initial),
     snapshotData: NO_BYTES,
+    isDestroyed: false,
   };
 }

@@ -317,6 +317,20 @@ export function checkRegionInit(init: RegionInit): void {
   if (init.initial !== undefined) checkMetadata(init.initial);
 }
 
+/** Throws `STORAGE_REGION_DESTROYED` unless the new replica's peer ID is above its tombstone. */
+export function checkTombstone(
+  { regionId, peerId }: RegionInit,
+  tombstones: ReadonlyMap<number, number>,
+): void {
+  const destroyed = tombstones.get(regionId) ?? 0;
+  if (peerId > destroyed) return;
+  fail(
+    "STORAGE_REGION_DESTROYED",
+    `Cannot create peer ${peerId} of region ${regionId} as peer ${destroyed} was destroyed on ` +
+      `this node: use an unused peer ID above ${destroyed}`,
+  );
+}
+
 function checkMetadata(metadata: SnapshotMetadata): void {
   checkInteger("The index of a snapshot", metadata.index, 0);
   checkInteger("The term of a snapshot", metadata.term, 0);

@@ -101,7 +101,9 @@ export class BootstrapCoordinator {
    * @throws StorageError if the storage fails.
    */
   async open(): Promise<void> {
-    const { nodeId, options: { storage, initialNodes: others = [] }, checked } = this.#deps;
+    const { nodeId, options: { storage, nodes = {} }, checked } = this.#deps;
+    const others = this.#deps.options.initialNodes ??
+      (checked.regions.length > 0 ? [] : Object.keys(nodes).map(Number));
     const text = storage.bootstrapRecord();
     const record = text === undefined ? undefined : decodeBootstrapRecord(text);
     const states = await this.#checkMachines(record);
@@ -112,7 +114,10 @@ export class BootstrapCoordinator {
         (region.join ? members : initialNodes).add(member.nodeId);
       }
     }
-    if (initialNodes.size > 0) { for (const id of others) initialNodes.add(id); }
+    const isInitial = checked.regions.length > 0
+      ? initialNodes.size > 0
+      : others.length === 0 || others.includes(nodeId);
+    for (const id of [nodeId, ...others]) (isInitial ? initialNodes : members).add(id);
     this.#bootstrap = new Bootstrap({
       nodeId,
       initialNodes: [...initialNodes].sort((a, b) => a - b),
@@ -132,9 +137,11 @@ export class BootstrapCoordinator {
 
   /** Checks the state machines, and returns the states to compare with the other members. */
   async #checkMachines(record: StoredBootstrap | undefined): Promise<InitialState[]> {
-    const { options: { storage }, checked: { regions } } = this.#deps;
+    const { options: { storage, replicas }, checked: { regions } } = this.#deps;
     const { directory } = storage;
-    if (directory !== undefined) this.#local = { machine: describeMachine(regions, directory) };
+    if (directory !== undefined) {
+      this.#local = { machine: describeMachine(regions, directory, replicas !== undefined) };
+    }
     if (record?.isBootstrapped) return [];
     if (record?.origin) {
       // A restored node needs no hash: the backup's identity determines its initial state.

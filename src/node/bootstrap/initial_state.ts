@@ -23,8 +23,9 @@ export function formatOf(machine: DurableStateMachine): string {
 export function describeMachine(
   regions: readonly CheckedRegion[],
   directory: string,
+  createsRegions: boolean,
 ): MachineDescriptor {
-  if (regions.length !== 1) return { format: "multi-region" };
+  if (regions.length !== 1 || createsRegions) return { format: "multi-region" };
   const [{ stateMachine }] = regions;
   const format = formatOf(stateMachine);
   const path = stateMachine.descriptor?.path;

@@ -90,6 +90,12 @@ export class Notifier {
     this.#notify(() => this.#observer.removed?.(observed(peer)));
   }
 
+  /** Forgets a destroyed region. */
+  release(regionId: number): void {
+    this.#roles.delete(regionId);
+    this.#leaders.delete(regionId);
+  }
+
   failed(error: RaftError): void {
     const text = `node ${this.#nodeId} is stopping: ${error.code}: ${error.message}`;
     // Removal is a deliberate operator action, so it is only a warning.

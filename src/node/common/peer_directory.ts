@@ -9,9 +9,15 @@ import { NO_PEER, type PeerId } from "../../raft/mod.ts";
 /** Maps a region ID and peer ID to a node ID. */
 export class PeerDirectory {
   readonly #nodes = new Map<number, Map<PeerId, number>>();
+  /** Number of known peers by node ID. */
+  readonly #counts = new Map<number, number>();
 
   /** Records the node that hosts a peer. */
   set(regionId: number, peerId: PeerId, nodeId: number): void {
+    const before = this.nodeOf(regionId, peerId);
+    if (before === nodeId) return;
+    this.#count(before, -1);
+    this.#count(nodeId, 1);
     let region = this.#nodes.get(regionId);
     if (region === undefined) {
       region = new Map();
@@ -34,11 +40,19 @@ export class PeerDirectory {
 
   /** Returns whether a node hosts any known peer. */
   hosts(nodeId: number): boolean {
-    return [...this.#nodes.values()].some((region) => [...region.values()].includes(nodeId));
+    return this.#counts.has(nodeId);
+  }
+
+  /** Returns the nodes that host any known peer. */
+  nodes(): Iterable<number> {
+    return this.#counts.keys();
   }
 
   delete(regionId: number, peerId: PeerId): void {
-    this.#nodes.get(regionId)?.delete(peerId);
+    this.#count(this.nodeOf(regionId, peerId), -1);
+    const region = this.#nodes.get(regionId);
+    region?.delete(peerId);
+    if (region?.size === 0) this.#nodes.delete(regionId);
   }
 
   /** Returns the node that hosts a peer, or 0 if unknown. */
@@ -53,5 +67,12 @@ export class PeerDirectory {
       if (node === nodeId) peers.push(peerId);
     }
     return peers;
+  }
+
+  #count(nodeId: number, change: number): void {
+    if (nodeId === 0) return;
+    const count = (this.#counts.get(nodeId) ?? 0) + change;
+    if (count === 0) this.#counts.delete(nodeId);
+    else this.#counts.set(nodeId, count);
   }
 }

@@ -187,11 +187,14 @@ export type SessionErrorCode =
  */
 export class SessionError extends RequestError<SessionErrorCode> {}
 
-/** The requested region is not hosted by this node. */
+/** The requested region is not hosted by this node, or was destroyed during the request. */
 export class UnknownRegionError extends RequestError {
   /** Creates an error with code `UNKNOWN_REGION`. */
-  constructor(regionId: number) {
-    super("UNKNOWN_REGION", `region ${regionId} is not hosted by this node`, false);
+  constructor(regionId: number | undefined, mayHaveTakenEffect = false) {
+    const text = regionId === undefined
+      ? "this node has no default region: set regionId"
+      : `region ${regionId} is not hosted by this node`;
+    super("UNKNOWN_REGION", text, mayHaveTakenEffect);
   }
 }
 

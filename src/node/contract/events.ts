@@ -197,6 +197,10 @@ export type PeerEvent =
   | { readonly type: "change-members"; readonly request: MemberChangeRequest }
   /** Proposes the session clock advance from `SessionMachine.tick`, if still leader in `term`. */
   | { readonly type: "session-clock"; readonly term: number; readonly session: Uint8Array }
+  /** Makes a quiesced replica tick its core again. */
+  | { readonly type: "unquiesce" }
+  /** The node of `Peer.quiescedLeader` went down or restarted. */
+  | { readonly type: "leader-lost" }
   /** Starts an election immediately. */
   | { readonly type: "campaign" }
   /** Stops the peer. Pending requests are rejected and later events are ignored. */

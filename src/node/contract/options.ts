@@ -63,7 +63,7 @@ export interface MemberStatus {
 /** Options for a node's replica of one region (Raft group). */
 export interface RegionOptions {
   /**
-   * Region ID, a positive integer.
+   * Region ID, from 1 to 2^53-2.
    * @default 1
    */
   readonly regionId?: number;
@@ -96,6 +96,38 @@ export interface RegionOptions {
   readonly join?: boolean;
 }
 
+/** Identifies a replica. */
+export interface ReplicaId {
+  /** ID of the region. */
+  readonly regionId: number;
+  /** ID of the replica within its region. */
+  readonly peerId: PeerId;
+}
+
+/** A replica's state machine and codecs. */
+export type ReplicaMachine = Pick<RegionOptions, "stateMachine" | "commands" | "results">;
+
+/** Supplies the state machines of regions that are created at run time. */
+export interface ReplicaFactory {
+  /**
+   * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
+   * empty the first time. An exception fails that call or the start.
+   */
+  open(replica: ReplicaId): ReplicaMachine | Promise<ReplicaMachine>;
+  /**
+   * Deletes a destroyed replica's data, after its state machine was closed. Needed only for state
+   * machines that persist their own state. Called again at each start, so it must be idempotent.
+   */
+  destroy?(replica: ReplicaId): void | Promise<void>;
+}
+
+/** Options for `Node.createRegion`. `deadlineMs` and `signal` limit only the wait for bootstrap. */
+export interface CreateRegionOptions
+  extends Pick<RegionOptions, "peerId" | "members" | "join">, RequestOptions {
+  /** Region ID, from 1 to 2^53-2. */
+  readonly regionId: number;
+}
+
 /** The options of `Node.open`. */
 export interface NodeOptions {
   /** Node ID, a positive integer. Must match the ID in the storage. */
@@ -119,12 +151,29 @@ export interface NodeOptions {
   /**
    * IDs of the nodes that bootstrap the cluster. The list must be the same on all of them, and all
    * must be running at the first start. Required if some nodes share no region; supply their
-   * addresses with `Node.addNode`.
-   * @default the nodes of the initial members of `regions`
+   * addresses in `nodes`. A node that is not listed and has no regions joins through these nodes.
+   * @default the nodes of the initial members of `regions` or, without regions, the keys of `nodes`
    */
   readonly initialNodes?: readonly number[];
-  /** Regions to host. At least one is required. */
+  /**
+   * Peer addresses (`host:port`) by node ID. They are the default for members without an address,
+   * and stay known while no region is shared with the node.
+   * @default {}
+   */
+  readonly nodes?: Readonly<Record<number, string>>;
+  /** Regions to host. At least one is required, unless `replicas` is set. */
   readonly regions: readonly RegionOptions[];
+  /**
+   * Enables `Node.createRegion`, and reopens the regions created earlier. The node then destroys
+   * replicas that were removed from their region, and keeps running without any.
+   */
+  readonly replicas?: ReplicaFactory | undefined;
+  /**
+   * Whether idle regions stop their timers and heartbeats, and elections are paced. A region
+   * quiesces only if the nodes of all its members enable this.
+   * @default true with `replicas` or several `regions`
+   */
+  readonly quiesce?: boolean | undefined;
   /**
    * Tick interval in milliseconds.
    * @default 100
@@ -180,7 +229,7 @@ export interface NodeOptions {
 export interface RequestOptions {
   /**
    * Target region.
-   * @default the node's first region
+   * @default the first of `NodeOptions.regions`
    */
   readonly regionId?: number;
   /** Fails the request with `CancelledError` when aborted. */

@@ -17,6 +17,22 @@ export interface PeerStorage extends LogStorage {
   lostTerm(): number;
 }
 
+/**
+ * What a node knows of another: `up` if it supports quiescence and was heard from within an
+ * election timeout, `down` if it was not heard from, and `unsupported` otherwise.
+ */
+export type NodeState = "up" | "down" | "unsupported";
+
+/** The liveness of other nodes, which replaces the heartbeats of quiesced regions. */
+export interface NodeLiveness {
+  /** A positive integer that is different on each start of this node. */
+  readonly incarnation: number;
+  /** Returns the state of another node. */
+  stateOf(nodeId: number): NodeState;
+  /** Returns the incarnation of a node that is up, otherwise 0. */
+  incarnationOf(nodeId: number): number;
+}
+
 /** Options for a `Peer`. */
 export interface PeerOptions {
   /** ID of the replica within its region. */
@@ -65,10 +81,15 @@ export interface PeerOptions {
   /** Backpressure and batching limits. */
   readonly limits?: PeerLimits;
   /**
-   * Returns the node that hosts a peer, or 0. Used only for leader hints and status.
+   * Returns the node that hosts a peer, or 0. Used for leader hints, status and `liveness`.
    * @default () => 0
    */
   readonly nodeOf?: (peerId: PeerId) => number;
+  /**
+   * Enables quiescence. The driver must then send `leader-lost` and `unquiesce` events; see
+   * `docs/internals/regions.md`.
+   */
+  readonly liveness?: NodeLiveness | undefined;
   /** Log destination. If omitted, nothing is logged. */
   readonly logger?: Logger;
 }

@@ -116,6 +116,8 @@ export interface PeerStatus {
   readonly pendingAppends: number;
   /** Whether a log write has been in flight for at least an election timeout. */
   readonly isDiskStalled: boolean;
+  /** Whether the replica is idle and has stopped its Raft timers. See `NodeOptions.quiesce`. */
+  readonly isQuiesced: boolean;
   /** If the replica can never catch up with its leader, the reason and the fix. */
   readonly problem: string | undefined;
   /** Replica counters since startup. */

@@ -31,6 +31,9 @@ const ALIVE_TIMEOUTS = 120;
 /** Minimum ticks between flush requests to the state machine. */
 const FLUSH_TICKS = 20;
 
+/** Ticks without a write after which a compaction that is still blocked waits for the next one. */
+const PATIENCE_TICKS = 5 * FLUSH_TICKS;
+
 /** The subset of `Peer` that log compaction needs. */
 export interface LogOwner {
   /** ID of the replica within its region. */
@@ -68,6 +71,7 @@ export class Compactor {
   readonly #meter: LogMeter;
   #busy = false;
   #flushTicks = 0;
+  #ticksSinceWrite = 0;
 
   /** Samples the existing log to estimate its size. */
   constructor(
@@ -86,8 +90,16 @@ export class Compactor {
     this.#meter = new LogMeter(first, last, averageBytes(storage, first, last));
   }
 
+  /** Whether further ticks may compact the log, even if nothing else happens. */
+  get needsTicks(): boolean {
+    if (this.#ticksSinceWrite >= PATIENCE_TICKS) return false;
+    const [firstIndex, { lastApplied }] = [this.#storage.firstIndex(), this.#peer];
+    return isCompactionDue({ firstIndex, lastApplied, meter: this.#meter }, this.#options);
+  }
+
   /** Updates the log size estimate for a write issued to the storage. */
   written({ snapshot, entries }: LogWrite): void {
+    this.#ticksSinceWrite = 0;
     if (snapshot !== undefined) this.#meter.reset(snapshot.metadata.index);
     if (entries !== undefined) this.#meter.append(entries);
   }
@@ -99,6 +111,7 @@ export class Compactor {
    * @returns The index to compact up to, if due. The caller must then call `compacted`.
    */
   tick(outgoingIndex: number): number | undefined {
+    this.#ticksSinceWrite++;
     if (this.#flushTicks > 0) this.#flushTicks--;
     if (this.#busy) return undefined;
     const firstIndex = this.#storage.firstIndex();

@@ -13,6 +13,7 @@ import {
   RequestError,
   StoppedError,
   TimedOutError,
+  UnknownRegionError,
 } from "../contract/errors.ts";
 import {
   type MemberChange,
@@ -128,6 +129,9 @@ export class MemberForwarding {
     change: MemberChange,
     deadline: number,
   ): Promise<MemberChangeResult> {
+    if (this.#deps.regions.get(region.regionId) !== region) {
+      throw new UnknownRegionError(region.regionId);
+    }
     const { leader, state } = region.peer;
     if (state === "leader") return await this.#changeLocally(region, change, deadline);
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);

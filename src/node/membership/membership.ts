@@ -104,7 +104,8 @@ export abstract class Membership {
     if (replaces !== undefined) checkInteger("replaces", replaces, 1);
     const goal = becomesVoter || replaces !== undefined ? { becomesVoter: true, replaces } : {};
     const record = { peerId, nodeId, address, clientAddress, ...goal };
-    return await this.#deps.calls.changeMembers({ kind: "add-learner", member: record }, options);
+    const change = { kind: "add-learner", member: this.#deps.members.withAddress(record) } as const;
+    return await this.#deps.calls.changeMembers(change, options);
   }
 
   /**

@@ -40,6 +40,8 @@ export interface MemberMonitorDeps extends NodeContext {
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
   /** Election timeout, in ticks. */
   readonly electionTick: number;
+  /** Destroys a removed replica. If undefined, the node stops once all its replicas are removed. */
+  readonly destroy: ((region: Region) => Promise<void>) | undefined;
 }
 
 interface MonitorState {
@@ -54,7 +56,7 @@ interface MonitorState {
   busy: boolean;
   /** Number of queries sent, for choosing nodes round-robin. */
   queryCount: number;
-  /** Earliest tick at which an unknown sender may trigger another query. */
+  /** Earliest tick of the node at which an unknown sender may trigger another query. */
   nextRefreshTick: number;
 }
 
@@ -62,9 +64,33 @@ interface MonitorState {
 export class MemberMonitor {
   readonly #deps: MemberMonitorDeps;
   readonly #monitored = new Map<number, MonitorState>();
+  /** Ticks of the node. A quiesced region receives none. */
+  #ticks = 0;
 
   constructor(deps: MemberMonitorDeps) {
     this.#deps = deps;
+  }
+
+  /** Counts a tick of the node. */
+  countTick(): void {
+    this.#ticks++;
+  }
+
+  /** Returns whether a region has a background task, which needs ticks even if it is quiesced. */
+  hasWork(region: Region): boolean {
+    const { peer } = region;
+    return peer.isRemoved(peer.id) || this.#deps.members.ownUpdate(peer) !== undefined ||
+      (peer.state === "leader" && promotionOf(region, 0) !== undefined);
+  }
+
+  /** Returns whether another member has confirmed that the local replica was removed. */
+  isRemovalConfirmed({ regionId }: Region): boolean {
+    return this.#monitored.get(regionId)?.removalReported ?? false;
+  }
+
+  /** Forgets a destroyed region. */
+  release(regionId: number): void {
+    this.#monitored.delete(regionId);
   }
 
   /** Runs the tasks that are due for a region. */
@@ -107,8 +133,8 @@ export class MemberMonitor {
    */
   refreshMembers(region: Region, unknownNodeId: number): void {
     const monitored = this.#of(region);
-    if (monitored.busy || monitored.ticks < monitored.nextRefreshTick) return;
-    monitored.nextRefreshTick = monitored.ticks + REFRESH_TICKS;
+    if (monitored.busy || this.#ticks < monitored.nextRefreshTick) return;
+    monitored.nextRefreshTick = this.#ticks + REFRESH_TICKS;
     this.#queryRole(region, monitored, unknownNodeId);
   }
 
@@ -133,8 +159,12 @@ export class MemberMonitor {
   #reportRemoval(region: Region, monitored: MonitorState): void {
     if (monitored.removalReported) return;
     monitored.removalReported = true;
-    const { regions, notifier, nodeId, fail } = this.#deps;
+    const { regions, notifier, nodeId, fail, destroy, logger } = this.#deps;
     notifier.removed(region.peer);
+    if (destroy !== undefined) {
+      destroy(region).catch((error) => logger.warn(`region ${region.regionId}: ${error.message}`));
+      return;
+    }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
     const text = `node ${nodeId} was removed from its cluster: ` +
       "its ID and data cannot be used again";
@@ -164,11 +194,14 @@ export class MemberMonitor {
     const address = members.ownAddress(region.peer);
     const response = requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS, address);
     response.then(({ role, members: known }) => {
+      if (region.isStopped) return;
       members.learn(region.peer, known);
       if (role === "removed") this.#reportRemoval(region, monitored);
       if (role === "voter" && region.peer.status().lastIndex === 0) {
         const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
-        this.#deps.fail(new BootstrapError("DISK_LOST", message));
+        // One replica that was created by mistake must not stop all other regions.
+        if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
+        else this.#deps.fail(new BootstrapError("DISK_LOST", message));
       }
       if (role === "none" && region.peer.lastApplied === 0) {
         this.#logWaiting(region, monitored, nodeId);

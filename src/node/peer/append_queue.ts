@@ -51,6 +51,11 @@ export class AppendQueue {
     return this.#pending.length;
   }
 
+  /** Whether nothing is being written or waits to be. */
+  get isIdle(): boolean {
+    return this.#pending.length === 0 && this.#deferred === undefined;
+  }
+
   /**
    * Age in ticks of the oldest in-flight write. 0 if there is none or it installs a snapshot, since
    * a slow install does not indicate a disk stall.

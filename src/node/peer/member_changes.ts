@@ -75,6 +75,11 @@ export class MemberChanges {
     this.#peers = peers;
   }
 
+  /** Whether a caller waits for a change. */
+  get isPending(): boolean {
+    return this.#pending !== undefined;
+  }
+
   /** Validates a change, then proposes or rejects it. */
   add(request: MemberChangeRequest, effects: PeerEffects): void {
     const status = this.#core().status();

@@ -49,9 +49,22 @@ import { LogLossDetector } from "./log_loss.ts";
 import { MemberChanges } from "./member_changes.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
+import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
 import { SnapshotRequester } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
+
+/** Events that wake a quiesced replica, apart from messages. */
+const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>([
+  "proposals",
+  "reads",
+  "change-members",
+  "transfer-leader",
+  "session-clock",
+  "campaign",
+  "snapshot-received",
+  "unquiesce",
+]);
 
 /** One replica of one region. */
 export class Peer {
@@ -81,6 +94,7 @@ export class Peer {
   readonly #activity: FollowerActivity;
   readonly #stateRequest: SnapshotRequester;
   readonly #changes: MemberChanges;
+  readonly #quiescence: Quiescence | undefined;
   #basic: BasicStatus;
   #reported: LeaderState | undefined;
   /** The highest term among applied entries. */
@@ -165,6 +179,15 @@ export class Peer {
       isSilent: () => this.#isSilent(),
       step: (message, effects) => this.#input.step(message, effects),
     });
+    this.#quiescence = options.liveness && new Quiescence({
+      core: this.#core,
+      liveness: options.liveness,
+      nodeOf: this.#nodeOf,
+      electionTick,
+      heartbeatTick: options.heartbeatTick ?? 1,
+      isUnused: () => !this.hasCallers && !this.lacksState,
+      isSettled: () => this.isSettled,
+    });
     this.#basic = this.#core.basicStatus();
   }
 
@@ -208,6 +231,31 @@ export class Peer {
   /** Peer ID of the leader, or 0 if unknown. */
   get leader(): PeerId {
     return this.#basic.softState.leader;
+  }
+
+  /** Whether a local proposal, read or membership change is pending. */
+  get hasCallers(): boolean {
+    return this.#proposals.count > 0 || this.#reads.count > 0 || this.#changes.isPending;
+  }
+
+  /** Whether the commit index is durable and applied, and no write is in flight. */
+  get isSettled(): boolean {
+    return this.#appends.isIdle && this.lastApplied === this.commitIndex;
+  }
+
+  /** Whether ticks no longer reach the Raft core. Once `isSettled` too, they can be omitted. */
+  get isQuiesced(): boolean {
+    return this.#quiescence?.isQuiesced ?? false;
+  }
+
+  /** The leader, if it sends this follower no heartbeats because it has quiesced. Otherwise 0. */
+  get quiescedLeader(): PeerId {
+    return this.#quiescence?.quiescedLeader ?? NO_PEER;
+  }
+
+  /** False if `PeerOptions.liveness` reports too many voters' nodes as down for a quorum. */
+  get hasLiveQuorum(): boolean {
+    return this.#quiescence?.hasQuorum ?? true;
   }
 
   /**
@@ -314,6 +362,8 @@ export class Peer {
 
   /** Returns whether a follower was active within the last `timeouts` election timeouts. */
   isAlive(peerId: PeerId, timeouts = 1): boolean {
+    // A quiesced leader does not observe that a follower has gone silent.
+    if (timeouts === 1 && this.#quiescence?.isDown(peerId)) return false;
     return this.#activity.isAlive(peerId, timeouts);
   }
 
@@ -351,6 +401,7 @@ export class Peer {
       pendingReads: this.#reads.count,
       pendingAppends: this.#appends.count,
       isDiskStalled: this.#disk.isStalled,
+      isQuiesced: this.isQuiesced,
       problem: this.#lostLog.problem,
       counters: { ...this.#counters },
     };
@@ -361,6 +412,7 @@ export class Peer {
   }
 
   #handleEvent(event: PeerEvent, now: number, effects: PeerEffects): void {
+    if (this.#quiescence !== undefined && WAKING_EVENTS.has(event.type)) this.#quiescence.wake();
     switch (event.type) {
       case "proposals":
         for (const proposal of event.proposals) this.#proposals.add(proposal, effects);
@@ -381,12 +433,17 @@ export class Peer {
       case "tick":
         return this.#tick(now, effects);
       case "wake":
+      case "unquiesce":
         return;
+      case "leader-lost":
+        return this.#quiescence?.leaderLost();
       case "messages":
         for (const message of event.messages) {
+          if (this.#quiescence?.admits(message) === false) continue;
           if (!this.lacksState || this.#stateRequest.admits(message)) {
             this.#input.receive(message, effects);
           }
+          this.#quiescence?.received(message);
         }
         return;
       case "appended":
@@ -421,6 +478,8 @@ export class Peer {
     const write = this.#appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#watchDisk();
+    if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
+    if (this.isQuiesced) return;
     this.#activity.tick(this.progress);
     if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);

@@ -16,6 +16,8 @@ export interface ApplicationRequestDeps {
   readonly transport: Pick<Transport, "request">;
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
+  /** `NodeOptions.nodes`, which count as members. */
+  readonly nodes: Readonly<Record<number, string>>;
 }
 
 /** Implements `Node.request` and `Node.serveRequests`. */
@@ -40,10 +42,11 @@ export class ApplicationRequests {
   respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> | undefined {
     const { application } = decodePayload(PeerRequest, request);
     if (application === undefined) return undefined;
-    const { regions, members } = this.#deps;
-    const isMember = [...regions.values()].some(({ peer }) =>
-      members.list(peer).some(({ nodeId }) => nodeId === fromNodeId)
-    );
+    const { regions, members, nodes } = this.#deps;
+    const isMember = fromNodeId in nodes ||
+      [...regions.values()].some(({ peer }) =>
+        members.list(peer).some(({ nodeId }) => nodeId === fromNodeId)
+      );
     if (!isMember) throw new NodeRequestError(`node ${fromNodeId} is not a member`);
     if (this.handler === undefined) throw new NodeRequestError("no request handler is set");
     return this.handler(application);

@@ -44,6 +44,10 @@ export interface CallDeps extends NodeContext {
     readonly isComplete: boolean;
     wait(name: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
   };
+  /** The region of requests that name none. */
+  readonly defaultRegionId: number | undefined;
+  /** Lets a region without a leader campaign ahead of others. */
+  readonly prioritize: (region: Region) => void;
   /** Default request timeout. */
   readonly requestTimeoutMs: number;
   /** Maximum wait for the members' features before a region's first session, in milliseconds. */
@@ -92,15 +96,15 @@ export class Calls {
   }
 
   /**
-   * Returns a region by ID, or the first region.
+   * Returns a region by ID, or the default region.
    *
    * @throws UnknownRegionError or StoppedError.
    */
   region(regionId: number | undefined): Region {
     if (this.#ended !== undefined) throw new StoppedError(false, this.#ended);
-    const { regions } = this.#deps;
-    const region = regionId === undefined ? regions.values().next().value : regions.get(regionId);
-    if (region === undefined) throw new UnknownRegionError(regionId ?? 0);
+    const id = regionId ?? this.#deps.defaultRegionId;
+    const region = id === undefined ? undefined : this.#deps.regions.get(id);
+    if (region === undefined) throw new UnknownRegionError(id);
     return region;
   }
 
@@ -147,6 +151,7 @@ export class Calls {
     return this.#run("leadership transfer", options, (region, deadline) => {
       if (region.peer.leader === to) return Promise.resolve();
       region.inbox.push({ type: "transfer-leader", to });
+      this.#deps.prioritize(region);
       return this.#deps.transfers.wait(region.regionId, to, deadline);
     });
   }
@@ -163,12 +168,10 @@ export class Calls {
     options: RequestOptions,
     retryTransient = false,
   ): Promise<MemberChangeResult> {
-    const { change: begin } = this.#deps;
-    return this.#run(
-      "membership change",
-      options,
-      (region, deadline) => begin(region, change, deadline, retryTransient),
-    );
+    return this.#run("membership change", options, (region, deadline) => {
+      this.#deps.prioritize(region);
+      return this.#deps.change(region, change, deadline, retryTransient);
+    });
   }
 
   /** Rejects all future requests with `StoppedError`. */

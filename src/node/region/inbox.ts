@@ -18,7 +18,7 @@ export class Inbox {
   #proposals: ProposalRequest[] = [];
   #reads: ReadRequest[] = [];
 
-  /** `wake` is called after each addition, to schedule processing. */
+  /** `wake` is called when the inbox stops being empty, to schedule processing. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
@@ -29,26 +29,26 @@ export class Inbox {
   }
 
   push(event: PeerEvent): void {
+    if (this.isEmpty) this.#wake();
     this.#events.push(event);
-    this.#wake();
   }
 
   /** Buffers a message. Returns false if the inbox is full. */
   receive(message: Message): boolean {
     if (this.#messages.length >= INBOX_MESSAGES_MAX) return false;
+    if (this.isEmpty) this.#wake();
     this.#messages.push(message);
-    this.#wake();
     return true;
   }
 
   propose(proposal: ProposalRequest): void {
+    if (this.isEmpty) this.#wake();
     this.#proposals.push(proposal);
-    this.#wake();
   }
 
   read(read: ReadRequest): void {
+    if (this.isEmpty) this.#wake();
     this.#reads.push(read);
-    this.#wake();
   }
 
   /**

@@ -8,7 +8,7 @@ import process from "node:process";
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
 import type { Clock } from "../contract/clock.ts";
-import { CancelledError, StoppedError } from "../contract/errors.ts";
+import { CancelledError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
 
 const RETRY_MS_DEFAULT = 1_000;
@@ -21,7 +21,9 @@ type Work = (leadership: Leadership) => unknown;
 export class LeaderTasks {
   readonly #clock: Clock;
   readonly #logger: Logger | undefined;
-  readonly #runners = new Map<Runner, number>();
+  /** All tasks, including stopped ones whose last run has not ended. */
+  readonly #runners = new Set<Runner>();
+  readonly #byRegion = new Map<number, Set<Runner>>();
   #isStopped = false;
 
   /** @param logger The application's logger. Without one, failures become process warnings. */
@@ -32,7 +34,7 @@ export class LeaderTasks {
 
   /** Whether any task has a run in progress. */
   get isRunning(): boolean {
-    return [...this.#runners.keys()].some(({ running }) => running !== undefined);
+    return [...this.#runners].some(({ running }) => running !== undefined);
   }
 
   /** Registers a task. `term` is the region's current `Peer.establishedTerm`. */
@@ -50,34 +52,42 @@ export class LeaderTasks {
     });
     if (this.#isStopped) runner.stop();
     runner.setTerm(term);
-    this.#runners.set(runner, regionId);
-    return {
-      stop: async () => {
-        runner.stop();
-        await runner.running;
-        this.#runners.delete(runner);
-      },
-    };
+    this.#runners.add(runner);
+    this.#byRegion.set(regionId, (this.#byRegion.get(regionId) ?? new Set<Runner>()).add(runner));
+    return { stop: () => this.#remove(runner, regionId) };
+  }
+
+  /** Stops the tasks of a destroyed region. */
+  release(regionId: number): void {
+    for (const runner of this.#byRegion.get(regionId) ?? []) void this.#remove(runner, regionId);
+  }
+
+  async #remove(runner: Runner, regionId: number): Promise<void> {
+    const runners = this.#byRegion.get(regionId);
+    if (runners?.delete(runner) && runners.size === 0) this.#byRegion.delete(regionId);
+    runner.stop();
+    await runner.running;
+    this.#runners.delete(runner);
   }
 
   /** Starts or aborts the tasks of a region, given its `Peer.establishedTerm`. */
   update(peer: { readonly regionId: number; readonly establishedTerm: number }): void {
-    for (const [runner, regionId] of this.#runners) {
-      if (regionId === peer.regionId) runner.setTerm(peer.establishedTerm);
-    }
+    const runners = this.#byRegion.get(peer.regionId);
+    if (runners === undefined) return;
+    for (const runner of runners) runner.setTerm(peer.establishedTerm);
   }
 
   /** Aborts all runs and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
-    for (const runner of this.#runners.keys()) runner.stop();
+    for (const runner of this.#runners) runner.stop();
   }
 
   /** Waits up to `timeoutMs` for the runs in progress. Returns whether they have all ended. */
   drain(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(Math.min(timeoutMs, RETRY_MS_MAX), () => resolve(false));
-      void Promise.all([...this.#runners.keys()].map(({ running }) => running)).then(() => {
+      void Promise.all([...this.#runners].map(({ running }) => running)).then(() => {
         cancel();
         resolve(true);
       });
@@ -164,8 +174,9 @@ class Runner {
   }
 }
 
-/** Whether an error is the expected result of an abort or of the node's shutdown. */
+/** Whether an error is the expected result of an abort, a shutdown or a region's end. */
 function isCancellation(error: unknown): boolean {
   return error instanceof CancelledError || error instanceof StoppedError ||
+    error instanceof UnknownRegionError ||
     (error as { name?: unknown } | null | undefined)?.name === "AbortError";
 }

@@ -62,6 +62,12 @@ export class LeaderTransfers {
     });
   }
 
+  /** Rejects the pending transfers of a region. */
+  cancel(regionId: number, error: RaftError): void {
+    for (const waiter of this.#waiting) if (waiter.regionId === regionId) waiter.reject(error);
+    this.#waiting = this.#waiting.filter((waiter) => waiter.regionId !== regionId);
+  }
+
   /** Rejects all pending transfers with `StoppedError`. */
   stop(cause: RaftError | undefined): void {
     for (const { reject } of this.#waiting) reject(new StoppedError(true, { cause }));

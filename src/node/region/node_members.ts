@@ -19,8 +19,10 @@ export class NodeMembers {
   readonly #transport: Transport;
   /** Addresses from the options, by region ID and peer ID. */
   readonly #configured = new Map<number, Map<PeerId, MemberRecord>>();
-  /** Each peer's replicated record at the last refresh. */
-  readonly #seen = new Map<string, MemberRecord>();
+  /** Addresses from `NodeOptions.nodes` and `Node.addNode`, by node ID. */
+  readonly #nodes = new Map<number, string>();
+  /** Called before a removed member is forgotten. */
+  onLeft: (regionId: number, peerId: PeerId, nodeId: number) => void = () => {};
   /** Regions in which a removed member still votes in a joint configuration. */
   readonly #leaving = new Set<number>();
   /** Each region's member list at the last refresh. */
@@ -32,10 +34,33 @@ export class NodeMembers {
     this.#transport = transport;
   }
 
+  /** Registers a node's address, which stays in the transport while no region is shared. */
+  addNode(nodeId: number, address: string): void {
+    this.#connect(nodeId, address);
+    this.#nodes.set(nodeId, address);
+  }
+
+  /** Fills in a member's address from its node's, if it has none. */
+  withAddress<Given extends CheckedMember>(member: Given): Given {
+    const { address = this.#nodes.get(member.nodeId) } = member;
+    return address === member.address ? member : { ...member, address };
+  }
+
   /** Registers the members from the node's options. */
   configure(regionId: number, members: readonly CheckedMember[]): void {
-    this.#configured.set(regionId, new Map(members.map((member) => [member.peerId, member])));
+    const byId = members.map((member) => [member.peerId, this.withAddress(member)] as const);
+    this.#configured.set(regionId, new Map(byId));
     for (const { peerId, nodeId } of members) this.#directory.set(regionId, peerId, nodeId);
+  }
+
+  /** Forgets the members of a destroyed region. */
+  release(regionId: number): void {
+    for (const peerId of this.#directory.peers(regionId)) {
+      this.#forget(regionId, peerId, this.#directory.nodeOf(regionId, peerId));
+    }
+    for (const byRegion of [this.#configured, this.#lists, this.#leaving]) {
+      byRegion.delete(regionId);
+    }
   }
 
   /**
@@ -44,16 +69,18 @@ export class NodeMembers {
    */
   refresh(peer: Peer): void {
     const { regionId } = peer;
-    if (this.#lists.get(regionId) === peer.members && !this.#leaving.has(regionId)) return;
+    const before = this.#lists.get(regionId);
+    if (before === peer.members && !this.#leaving.has(regionId)) return;
     this.#lists.set(regionId, peer.members);
     for (const record of peer.members.records) {
       this.#directory.set(regionId, record.peerId, record.nodeId);
-      this.#dropStaleOverride(regionId, record);
+      this.#dropStaleOverride(regionId, record, before);
     }
     this.#leaving.delete(regionId);
     for (const peerId of this.#directory.peers(regionId)) {
       const nodeId = this.#directory.nodeOf(regionId, peerId);
       if (peer.hasLeft(peerId)) {
+        this.onLeft(regionId, peerId, nodeId);
         this.#forget(regionId, peerId, nodeId);
         continue;
       }
@@ -197,9 +224,8 @@ export class NodeMembers {
   }
 
   /** Drops a configured address when the replicated one changes, since the latter is newer. */
-  #dropStaleOverride(regionId: number, record: MemberRecord): void {
-    const before = this.#seen.get(`${regionId}/${record.peerId}`);
-    this.#seen.set(`${regionId}/${record.peerId}`, record);
+  #dropStaleOverride(regionId: number, record: MemberRecord, list: MemberList | undefined): void {
+    const before = list?.records.find(({ peerId }) => peerId === record.peerId);
     const region = this.#configured.get(regionId);
     const configured = region?.get(record.peerId);
     if (before === undefined || configured === undefined) return;
@@ -230,6 +256,7 @@ export class NodeMembers {
   #forget(regionId: number, peerId: PeerId, nodeId: number): void {
     this.#directory.delete(regionId, peerId);
     this.#configured.get(regionId)?.delete(peerId);
-    if (nodeId !== 0 && !this.#directory.hosts(nodeId)) this.#transport.removeNode(nodeId);
+    const isNeeded = this.#directory.hosts(nodeId) || this.#nodes.has(nodeId);
+    if (nodeId !== 0 && !isNeeded) this.#transport.removeNode(nodeId);
   }
 }

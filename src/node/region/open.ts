@@ -10,6 +10,7 @@ import type { CheckedNodeOptions, CheckedRegion } from "./resolved_options.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";
+import type { NodeLiveness } from "../contract/peer_options.ts";
 import { Peer } from "../peer/peer.ts";
 import { Random } from "../common/random.ts";
 import { MemoryMachine } from "./memory_machine.ts";
@@ -32,7 +33,8 @@ interface HostRegionOptions {
   readonly checked: CheckedNodeOptions;
   readonly directory: PeerDirectory;
   readonly snapshots: SnapshotStore;
-  readonly wake: () => void;
+  readonly eventLoop: { readonly wake: (region: Region) => void };
+  readonly scheduler: { readonly liveness: NodeLiveness | undefined };
   readonly fail: (error: RaftError) => void;
 }
 
@@ -47,7 +49,7 @@ export async function hostRegion(
   isBootstrapped: boolean,
   deps: HostRegionOptions,
 ): Promise<Region> {
-  const { options, checked, directory, snapshots, wake, fail } = deps;
+  const { options, checked, directory, snapshots, eventLoop: { wake }, fail } = deps;
   const { regionId, peerId, stateMachine, commands } = region;
   const storage = isBootstrapped
     ? await openRegion(options.storage, region)
@@ -78,6 +80,7 @@ export async function hostRegion(
     wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
     nodeOf: (peer) => directory.nodeOf(regionId, peer),
+    liveness: deps.scheduler.liveness,
     logger,
   });
   const { compaction, clock } = checked;

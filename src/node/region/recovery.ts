@@ -8,7 +8,7 @@
  * @module
  */
 
-import { createConfState, type Logger, type PeerId } from "../../raft/mod.ts";
+import { createConfState, type Logger, type MemberList, type PeerId } from "../../raft/mod.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contract/errors.ts";
 import type { Member } from "../contract/options.ts";
@@ -60,10 +60,20 @@ export async function openRegion(
 /**
  * Returns the initial state of a new region.
  *
+ * @param storesMembers Whether to include the members, for a region that no configuration lists.
  * @throws RecoveryError if this peer is neither joining nor an initial member.
  */
-export function regionInitOf({ regionId, peerId, members, join }: RegionRecovery): RegionInit {
-  if (join) return { regionId, peerId };
+export function regionInitOf(region: RegionRecovery, storesMembers = false): RegionInit {
+  const { regionId, peerId, members, join } = region;
+  const stored = storesMembers && { members: memberListOf(members) };
+  if (join && !stored) return { regionId, peerId };
+  if (join) {
+    return {
+      regionId,
+      peerId,
+      initial: { index: 0, term: 0, confState: createConfState(), ...stored },
+    };
+  }
   if (!members.some((member) => member.peerId === peerId)) {
     throw new RecoveryError(
       `peer ${peerId} is not an initial member of region ${regionId}: ` +
@@ -71,8 +81,18 @@ export function regionInitOf({ regionId, peerId, members, join }: RegionRecovery
     );
   }
   const confState = createConfState({ voters: members.map((member) => member.peerId) });
-  const initial = { index: INITIAL_INDEX, term: INITIAL_TERM, confState };
+  const initial = { index: INITIAL_INDEX, term: INITIAL_TERM, confState, ...stored };
   return { regionId, peerId, initial };
+}
+
+function memberListOf(members: readonly Member[]): MemberList {
+  const records = members.map(({ peerId, nodeId = peerId, address, clientAddress }) => ({
+    peerId,
+    nodeId,
+    ...(address !== undefined && { address }),
+    ...(clientAddress !== undefined && { clientAddress }),
+  }));
+  return { records: records.sort((a, b) => a.peerId - b.peerId), removed: [] };
 }
 
 /** Raises the current term to that of the initial snapshot, so the first election is in term 2. */

@@ -17,7 +17,12 @@ import type { RaftStorage } from "../../storage/contract.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";
 import { Compactor } from "../log_compaction/compactor.ts";
-import { SnapshotStoreError, StateMachineError, StorageFailedError } from "../contract/errors.ts";
+import {
+  SnapshotStoreError,
+  StateMachineError,
+  StorageFailedError,
+  UnknownRegionError,
+} from "../contract/errors.ts";
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -51,7 +56,7 @@ export interface RegionDeps {
   readonly logger: Logger;
   readonly clock: Clock;
   /** Schedules processing of the inbox. */
-  readonly wake: () => void;
+  readonly wake: (region: Region) => void;
   /** Reports a fatal storage or state machine error. */
   readonly fail: (error: RaftError) => void;
 }
@@ -91,7 +96,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   constructor(deps: RegionDeps) {
     this.peer = deps.peer;
-    this.inbox = new Inbox(deps.wake);
+    this.inbox = new Inbox(deps.wake.bind(undefined, this));
     this.stateMachine = deps.stateMachine;
     this.sessions = deps.sessions;
     this.retention = deps.retention;
@@ -119,6 +124,23 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Resolves when in-progress applies, snapshot installs and snapshot writes have finished. */
   get idle(): Promise<unknown> {
     return Promise.allSettled([this.#applying, this.#installing, this.#retentionStopped]);
+  }
+
+  /** Whether the region has stopped or was destroyed. */
+  get isStopped(): boolean {
+    return this.#stopped;
+  }
+
+  /** Whether the region needs no tick before its next input or `nextTickAt`. */
+  get isIdle(): boolean {
+    const { peer } = this;
+    return peer.isQuiesced && peer.isSettled && !this.installing && !this.#compactor.needsTicks;
+  }
+
+  /** Monotonic time at which an idle region needs a tick for its session clock, or `Infinity`. */
+  get nextTickAt(): number {
+    const { state, term } = this.peer;
+    return this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
   }
 
   get commitIndex(): number {
@@ -218,9 +240,25 @@ export class Region implements ReceivingRegion, SendingRegion {
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
     this.#cancelWake?.();
-    this.#retentionStopped = this.retention?.stop();
+    this.#retentionStopped ??= this.retention?.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
     return this.peer.handle([{ type: "stop", cause }, ...requests], now);
+  }
+
+  /** Stops the peer before its data is deleted. Can be repeated to reject later requests. */
+  destroy(now: number): PeerEffects {
+    const effects = this.stop(undefined, now);
+    const rejected = effects.rejected.map(({ request, error }) => ({
+      request,
+      error: new UnknownRegionError(this.regionId, error.mayHaveTakenEffect),
+    }));
+    return { ...effects, rejected };
+  }
+
+  /** Deletes the stored snapshots of a stopped region that is `idle`. */
+  async removeSnapshots(): Promise<void> {
+    const snapshots = [this.#received, this.#install?.stored, this.retention?.newest];
+    await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
 
   /**

@@ -16,8 +16,10 @@ import { checkReachable, isLocal } from "../../transport/address.ts";
 import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { MemoryMachine } from "./memory_machine.ts";
-import type { Member, NodeOptions, RegionOptions } from "../contract/options.ts";
+import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
 import { unpredictableSeed } from "../common/random.ts";
+import { NODE_REGION_ID } from "../scheduling/liveness.ts";
+import { ELECTIONS_MAX } from "../scheduling/scheduler.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
 import { FileSnapshotStore } from "../snapshots/file_store.ts";
 import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
@@ -28,16 +30,23 @@ import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 /** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };
 
-/** Options for a region with defaults applied. */
-export interface CheckedRegion {
+/** A replica's IDs and its region's members, with defaults applied. */
+export interface Placement {
   readonly regionId: number;
   readonly peerId: PeerId;
-  readonly stateMachine: DurableStateMachine;
-  /** Command codec, or undefined if commands are raw bytes. */
-  readonly commands: Codec | undefined;
   readonly members: readonly CheckedMember[];
   readonly join: boolean;
 }
+
+/** A replica's state machine, adapted to the durable interface. */
+export interface CheckedMachine {
+  readonly stateMachine: DurableStateMachine;
+  /** Command codec, or undefined if commands are raw bytes. */
+  readonly commands: Codec | undefined;
+}
+
+/** Options for a region with defaults applied. */
+export interface CheckedRegion extends Placement, CheckedMachine {}
 
 /** Options for a node with defaults applied. */
 export interface CheckedNodeOptions {
@@ -45,6 +54,9 @@ export interface CheckedNodeOptions {
   readonly snapshotSendsMax: number;
   readonly compaction: CheckedCompaction;
   readonly regions: readonly CheckedRegion[];
+  readonly quiesce: boolean;
+  /** `ELECTIONS_MAX`, except in simulations. */
+  readonly electionsMax: number;
   readonly tickMs: number;
   readonly requestTimeoutMs: number;
   readonly logger: Logger;
@@ -89,11 +101,22 @@ export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
   if (options.sessionClockMs !== undefined) {
     checkInteger("sessionClockMs", options.sessionClockMs, 1);
   }
+  for (const [id, address] of Object.entries(options.nodes ?? {})) {
+    checkInteger("each key of nodes", Number(id), 1);
+    checkMemberAddresses(`nodes[${id}] `, { address }, options.localOnly);
+  }
+  const { replicas } = options;
+  if (replicas !== undefined && typeof replicas?.open !== "function") {
+    throw new ConfigError("replicas.open must be a function that returns a state machine");
+  }
+  const regions = checkRegions(options);
   return {
     nodeId,
     snapshotSendsMax,
     compaction: checkCompaction(options.compaction),
-    regions: checkRegions(options.regions, nodeId, options.localOnly),
+    regions,
+    quiesce: options.quiesce ?? (replicas !== undefined || regions.length > 1),
+    electionsMax: ELECTIONS_MAX,
     tickMs,
     requestTimeoutMs,
     logger: options.logger ?? SILENT_LOGGER,
@@ -107,27 +130,37 @@ export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
   };
 }
 
-function checkRegions(
-  regions: readonly RegionOptions[],
-  nodeId: number,
-  localOnly: boolean | undefined,
-): CheckedRegion[] {
-  if (!Array.isArray(regions) || regions.length === 0) {
-    throw new ConfigError("regions must contain at least one region");
+function checkRegions({ regions, replicas, nodeId, localOnly }: NodeOptions): CheckedRegion[] {
+  if (!Array.isArray(regions) || (regions.length === 0 && replicas === undefined)) {
+    throw new ConfigError("regions must contain at least one region, unless replicas is set");
   }
-  const checked = regions.map((region) => checkRegion(region, nodeId, localOnly));
+  const checked = regions.map((region) => ({
+    ...checkPlacement(region, nodeId, localOnly),
+    ...checkMachine(region),
+  }));
   const ids = checked.map((region) => region.regionId);
   checkDistinct("regions[].regionId", ids);
   return checked;
 }
 
-function checkRegion(
-  region: RegionOptions,
+/**
+ * Validates a replica's IDs and members, and fills in defaults.
+ *
+ * @throws ConfigError if one is invalid.
+ */
+export function checkPlacement(
+  region: Omit<RegionOptions, keyof ReplicaMachine>,
   nodeId: number,
   localOnly: boolean | undefined,
-): CheckedRegion {
+): Placement {
   const regionId = region.regionId ?? 1;
   checkInteger("regionId", regionId, 1);
+  if (regionId === NODE_REGION_ID) {
+    throw new ConfigError(`regionId ${regionId} is reserved: choose a lower ID`);
+  }
+  if (!Array.isArray(region.members)) {
+    throw new ConfigError(`members must be an array: current value is ${String(region.members)}`);
+  }
   const members = region.members.map((member) => ({
     ...member,
     nodeId: member.nodeId ?? member.peerId,
@@ -153,7 +186,19 @@ function checkRegion(
         `current value is ${peerId}`,
     );
   }
-  const { stateMachine, commands, results, join = false } = region;
+  return { regionId, peerId, members, join: region.join ?? false };
+}
+
+/**
+ * Adapts an in-memory state machine to the durable interface.
+ *
+ * @throws ConfigError if the state machine is missing, or a durable one has codecs.
+ */
+export function checkMachine(machine: ReplicaMachine): CheckedMachine {
+  if (typeof machine?.stateMachine?.apply !== "function") {
+    throw new ConfigError("stateMachine must be an object with an apply method");
+  }
+  const { stateMachine, commands, results } = machine;
   const isDurable = "durableIndex" in stateMachine;
   if (isDurable && (commands ?? results) !== undefined) {
     throw new ConfigError(
@@ -161,12 +206,8 @@ function checkRegion(
     );
   }
   return {
-    regionId,
-    peerId,
     stateMachine: isDurable ? stateMachine : new MemoryMachine(stateMachine, commands, results),
     commands: isDurable ? stateMachine.commandCodec : commands,
-    members,
-    join,
   };
 }
 
@@ -190,7 +231,8 @@ export function checkMemberAddresses(
 }
 
 function checkDistinct(name: string, values: readonly number[]): void {
-  const repeated = values.find((value, position) => values.indexOf(value) !== position);
+  const seen = new Set<number>();
+  const repeated = values.find((value) => seen.size === seen.add(value).size);
   if (repeated !== undefined) {
     throw new ConfigError(`${name} must be distinct: ${repeated} appears twice`);
   }

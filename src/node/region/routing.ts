@@ -19,6 +19,8 @@ import type {
 } from "../../transport/contract.ts";
 import type { Region } from "./region.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
+import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "../scheduling/liveness.ts";
+import type { Scheduler } from "../scheduling/scheduler.ts";
 import { SESSIONS_FEATURE } from "../sessions/operation.ts";
 import type { NodeContext } from "./node_context.ts";
 
@@ -38,6 +40,9 @@ export interface RouterDeps extends NodeContext {
   /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
+  readonly scheduler: Scheduler;
+  /** Returns whether messages for a region are expected although this node does not host it. */
+  readonly mayBeAbsent: (regionId: number) => boolean;
   /** Whether any local state machine supports client sessions. */
   readonly servesSessions: boolean;
   /** Handles an RPC from another node. */
@@ -46,24 +51,33 @@ export interface RouterDeps extends NodeContext {
 
 /** Authorizes and routes everything that the transport receives. */
 export class Router implements TransportHandler {
-  /** Advertises session support, because a session entry stops a member that lacks it. */
+  /** Optional parts of the protocol. A session entry stops a member that lacks support. */
   readonly features: readonly string[];
   readonly #deps: RouterDeps;
   #stopped = false;
 
   constructor(deps: RouterDeps) {
     this.#deps = deps;
-    this.features = deps.servesSessions ? [SESSIONS_FEATURE] : [];
+    this.features = [
+      ...deps.servesSessions ? [SESSIONS_FEATURE] : [],
+      ...deps.scheduler.liveness ? [QUIESCENCE_FEATURE] : [],
+    ];
   }
 
   /** Delivers a batch of messages to the inboxes of their regions. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
     if (this.#stopped || !this.#deps.bootstrap.isComplete) return;
-    const { regions, notifier, counters } = this.#deps;
+    const { regions, notifier, counters, scheduler: { liveness }, mayBeAbsent } = this.#deps;
+    liveness?.heard(fromNodeId);
     for (const { regionId, message } of batch) {
+      if (regionId === NODE_REGION_ID) {
+        liveness?.receive(fromNodeId, message);
+        continue;
+      }
       const region = regions.get(regionId);
       if (region === undefined || region.peerId !== message.to) {
         counters.messagesMisrouted++;
+        if (mayBeAbsent(regionId)) continue;
         notifier.warnOnce(
           `misrouted ${regionId}/${message.to}`,
           `node ${fromNodeId} sent a ${message.type} for peer ${message.to} of region ${regionId}, ` +
@@ -113,10 +127,10 @@ export class Router implements TransportHandler {
     this.#deps.regions.get(regionId)?.inbox.push({ type: "proposals-unsent", entries });
   }
 
-  /** Reports all peers on a node as unreachable. */
+  /** Reports the peers on a node as unreachable, in regions that may have sent them messages. */
   unreachable(nodeId: number): void {
-    const { regions, directory, transfers } = this.#deps;
-    for (const region of regions.values()) {
+    const { scheduler, directory, transfers } = this.#deps;
+    for (const region of scheduler.ticking) {
       for (const peerId of directory.peersOn(region.regionId, nodeId)) {
         region.inbox.push({ type: "unreachable", peerId });
         transfers.unreachable(region.regionId, peerId);

@@ -131,6 +131,13 @@ export class SessionMachine {
     return encodeSessionEntry({ kind: "clock", elapsedMs: cappedMs });
   }
 
+  /** Returns the monotonic time at which `tick` next has an effect. `term` is as for `tick`. */
+  nextTickAt(term: number): number {
+    const measuredTerm = this.#table.size === 0 ? 0 : term;
+    if (measuredTerm !== this.#term) return 0;
+    return measuredTerm === 0 ? Infinity : this.#since + this.#clockMs;
+  }
+
   #applyOnce({ commands, lastApplied }: ApplyBatch): unknown[] | Promise<unknown[]> {
     const outcomes = commands.map((command): SessionOutcome => {
       if (command.session === undefined) return { type: "apply" };

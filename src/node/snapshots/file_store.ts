@@ -59,6 +59,7 @@ export class FileSnapshotStore implements SnapshotStore {
   readonly #directory: string;
   readonly #changes = new DirectoryChanges();
   #serial = 0;
+  #listing: Promise<string[]> | undefined;
   /** Whether the directory's creation has been synced. */
   #directoryIsDurable = false;
 
@@ -90,7 +91,7 @@ export class FileSnapshotStore implements SnapshotStore {
   async list(regionId: number): Promise<StoredSnapshots> {
     const valid: StoredSnapshot[] = [];
     const corrupt: { index: number; location: string }[] = [];
-    for (const name of sealedNames(await this.#names(), regionId)) {
+    for (const name of sealedNames(await this.#sharedNames(), regionId)) {
       const location = join(this.#directory, name);
       const footer = footerOf(location);
       if (footer === "gone") continue;
@@ -111,6 +112,11 @@ export class FileSnapshotStore implements SnapshotStore {
 
   close(): Promise<void> {
     return this.#changes.close();
+  }
+
+  /** Lists the directory once for all regions that are being opened concurrently. */
+  #sharedNames(): Promise<string[]> {
+    return this.#listing ??= this.#names().finally(() => this.#listing = undefined);
   }
 
   async #names(): Promise<string[]> {

@@ -69,6 +69,12 @@ export class SnapshotReceiver {
     return this.#incoming.get(regionId)?.status();
   }
 
+  /** Cancels the incoming snapshot of a destroyed region. */
+  release(regionId: number): void {
+    this.#incoming.get(regionId)?.supersede("the region was destroyed");
+    this.#incoming.delete(regionId);
+  }
+
   /** Cancels all incoming snapshots. */
   stop(): void {
     for (const received of this.#incoming.values()) received.supersede("the node is stopping");

@@ -157,6 +157,19 @@ export class SnapshotSender {
       }));
   }
 
+  /** Cancels the outgoing snapshots of a destroyed region. */
+  release(regionId: number): void {
+    for (const [key, { region, transfer }] of this.#queue) {
+      if (region.regionId !== regionId) continue;
+      this.#queue.delete(key);
+      transfer?.abort("the region was destroyed");
+    }
+    for (const key of this.#failures.keys()) {
+      if (key.startsWith(`${regionId}/`)) this.#failures.delete(key);
+    }
+    this.#reports = this.#reports.filter(({ region }) => region.regionId !== regionId);
+  }
+
   /** Cancels all outgoing snapshots. */
   stop(): void {
     this.#stopped = true;

@@ -26,7 +26,7 @@ export async function converge(
 ): Promise<void> {
   const { world } = cluster;
   const { electionTick, tickUs } = world.environment;
-  const end = world.now + 2 * electionTick * tickUs * ELECTION_TIMEOUTS_MAX;
+  const end = convergenceDeadline(cluster);
   for (const region of cluster.regions) {
     const attempts: Attempt[] = [];
     let nextAttempt = 0;
@@ -41,6 +41,12 @@ export async function converge(
     });
     await serveReads(cluster, region, end);
   }
+}
+
+/** Returns the virtual time by which a cluster without faults must have converged. */
+export function convergenceDeadline({ world }: Cluster): number {
+  const { electionTick, tickUs } = world.environment;
+  return world.now + 2 * electionTick * tickUs * ELECTION_TIMEOUTS_MAX;
 }
 
 /** Checks that every member serves a linearizable read, even if a ReadIndex request is lost. */
@@ -78,7 +84,8 @@ function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Atte
   return attempt;
 }
 
-async function waitFor(
+/** Runs the world until `pendingReason` returns undefined. Fails the run after time `end`. */
+export async function waitFor(
   cluster: Cluster,
   end: number,
   pendingReason: () => string | undefined,
@@ -94,7 +101,7 @@ async function waitFor(
 }
 
 /** Returns the reason a region has not converged, or undefined if it has. */
-function divergence(cluster: Cluster, region: SimRegion): string | undefined {
+export function divergence(cluster: Cluster, region: SimRegion): string | undefined {
   const members = membersOf(region);
   const down = members.find((replica) => !cluster.isLive(replica));
   if (down !== undefined) return `${down.name} is not running`;
@@ -129,7 +136,7 @@ function difference(leader: Replica, replica: Replica): string | undefined {
 }
 
 /** Returns the members that still have their disks. */
-function membersOf({ oracle, replicas }: SimRegion): Replica[] {
+export function membersOf({ oracle, replicas }: SimRegion): Replica[] {
   const { voters, learners, votersOutgoing } = oracle.configuration;
   const ids = new Set([...voters, ...learners, ...votersOutgoing]);
   const members = [...ids].map((id) => replicas.get(id));

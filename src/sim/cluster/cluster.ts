@@ -19,8 +19,11 @@ import { Replica } from "./replica.ts";
 import { SessionOracle } from "../checks/session_oracle.ts";
 import type { World } from "../world/world.ts";
 
-/** A replica's peer ID is `nodeId + (regionId - 1) * PEER_ID_STRIDE`. */
+/** The peer ID of a region's first replica on a node is `nodeId + (regionId - 1) * PEER_ID_STRIDE`. */
 const PEER_ID_STRIDE = 1000;
+
+/** Difference between the peer IDs of a destroyed replica and its successor on the same node. */
+const SUCCESSOR_STRIDE = 2 * PEER_ID_STRIDE;
 
 const PROBE_TIMEOUT_MS = 2_000;
 
@@ -31,6 +34,8 @@ export const STREAMS = {
   hosts: 2,
   clients: 3,
   bootstrap: 4,
+  lifecycle: 5,
+  drills: 6,
   faults: 1000,
 } as const;
 
@@ -62,6 +67,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   readonly network: Network;
   readonly hosts = new Map<number, Host>();
   readonly regions: SimRegion[] = [];
+  readonly isMultiRegion: boolean;
   readonly #options: ClusterOptions;
   readonly #initialMembers: readonly number[];
   #nextHostId = 1;
@@ -69,6 +75,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   constructor(options: ClusterOptions) {
     this.#options = options;
     this.world = options.world;
+    this.isMultiRegion = options.regions > 1;
     this.network = new Network(
       options.world,
       new RandomStream(options.seed, STREAMS.network),
@@ -93,13 +100,14 @@ export class Cluster implements HostHandler, NetworkHandler {
     return this.region(regionId).allReplicas;
   }
 
-  /** Returns the peer ID of a region's replica on a node. */
-  peerOn(regionId: number, nodeId: number): PeerId {
-    return nodeId + (regionId - 1) * PEER_ID_STRIDE;
+  /** Returns the peer ID of a region's first or latest replica on a node. */
+  peerOn(regionId: number, nodeId: number, isFirst = true): PeerId {
+    const latest = isFirst ? undefined : this.hosts.get(nodeId)?.replicas.get(regionId);
+    return latest?.peerId ?? nodeId + (regionId - 1) * PEER_ID_STRIDE;
   }
 
   nodeOf(regionId: number, peerId: PeerId): number {
-    const nodeId = peerId - (regionId - 1) * PEER_ID_STRIDE;
+    const nodeId = peerId % SUCCESSOR_STRIDE - (regionId - 1) * PEER_ID_STRIDE;
     return this.hosts.has(nodeId) ? nodeId : 0;
   }
 
@@ -108,9 +116,9 @@ export class Cluster implements HostHandler, NetworkHandler {
     return this.hosts.get(replica.nodeId)!;
   }
 
-  /** Whether a replica's node is up and the replica has not been removed. */
+  /** Whether a replica is running and has not been removed. */
   isLive(replica: Replica): boolean {
-    return this.hostOf(replica).isUp && !replica.isRetired;
+    return this.hostOf(replica).isUp && replica.peer !== undefined && !replica.isRetired;
   }
 
   /**
@@ -136,12 +144,36 @@ export class Cluster implements HostHandler, NetworkHandler {
     return probe;
   }
 
-  /** Starts a new node with an empty replica that waits to be added to the region. */
+  /**
+   * Creates an empty replica that waits to be added to the region: on a running node that has none,
+   * or else on a new node.
+   */
   join(region: SimRegion): Replica {
+    const free = this.isMultiRegion ? this.#freeHost(region) : undefined;
+    if (free !== undefined) {
+      const replica = this.#createReplica(region, free, 0, createConfState(), false);
+      free.reconcile();
+      return replica;
+    }
     const host = this.#createHost([]);
-    const replica = this.#createReplica(region, host, 0, createConfState());
+    const replica = this.#createReplica(region, host, 0, createConfState(), true);
     host.start();
     return replica;
+  }
+
+  /** Destroys a member's replica. The operator repeats the request if the node crashes. */
+  doom(replica: Replica): void {
+    replica.isDoomed = true;
+    this.region(replica.regionId).replicas.delete(replica.peerId);
+    this.hostOf(replica).reconcile();
+  }
+
+  #freeHost({ regionId, oracle }: SimRegion): Host | undefined {
+    return [...this.hosts.values()].find((host) => {
+      if (!host.isUp || host.isCorrupted || host.isWiped || host.isChanging) return false;
+      const replica = host.replicas.get(regionId);
+      return replica === undefined || (replica.isDestroyed && oracle.isRemoved(replica.peerId));
+    });
   }
 
   /** Permanently destroys a node and its disk. */
@@ -163,6 +195,8 @@ export class Cluster implements HostHandler, NetworkHandler {
     this.diskLost(host);
     host.contents.bootstrap = undefined;
     host.contents.snapshots.clear();
+    host.contents.tombstones.clear();
+    host.isWiped = true;
     for (const replica of host.replicas.values()) replica.forget();
   }
 
@@ -194,7 +228,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   started(host: Host): void {
     if (!this.#initialMembers.includes(host.id)) return;
     for (const replica of host.replicas.values()) {
-      this.region(replica.regionId).replicas.set(replica.peerId, replica);
+      if (!replica.isDoomed) this.region(replica.regionId).replicas.set(replica.peerId, replica);
     }
   }
 
@@ -246,6 +280,7 @@ export class Cluster implements HostHandler, NetworkHandler {
       random: new RandomStream(seed, STREAMS.clients + 16 * regionId),
       workload: createWorkload(),
       count,
+      pauses: this.isMultiRegion,
       hosts: () => this.#awakeHosts(regionId),
     });
     const region = {
@@ -257,7 +292,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     };
     this.regions.push(region);
     for (const host of this.hosts.values()) {
-      this.#createReplica(region, host, INITIAL_INDEX, confState);
+      this.#createReplica(region, host, INITIAL_INDEX, confState, regionId === 1);
     }
   }
 
@@ -265,15 +300,24 @@ export class Cluster implements HostHandler, NetworkHandler {
     const hosts: Host[] = [];
     for (const host of this.hosts.values()) {
       const replica = host.replicas.get(regionId);
-      if (host.isUp && replica !== undefined && !replica.isRetired) hosts.push(host);
+      if (replica !== undefined && this.isLive(replica)) hosts.push(host);
     }
     return hosts;
   }
 
-  #createReplica(region: SimRegion, host: Host, index: number, confState: ConfState): Replica {
+  #createReplica(
+    region: SimRegion,
+    host: Host,
+    index: number,
+    confState: ConfState,
+    isConfigured: boolean,
+  ): Replica {
     const { regionId, oracle } = region;
     const term = index === 0 ? 0 : INITIAL_TERM;
-    const peerId = this.peerOn(regionId, host.id);
+    const previous = host.replicas.get(regionId)?.peerId;
+    const peerId = previous === undefined
+      ? this.peerOn(regionId, host.id)
+      : previous + SUCCESSOR_STRIDE;
     const replica = new Replica({
       world: this.world,
       random: new RandomStream(this.#options.seed, STREAMS.hosts + 16 * peerId + 1),
@@ -282,6 +326,7 @@ export class Cluster implements HostHandler, NetworkHandler {
       nodeId: host.id,
       peerId,
       image: new LogImage({ index, term, confState }),
+      isConfigured,
       createMachine: this.#options.createMachine,
     });
     host.replicas.set(regionId, replica);

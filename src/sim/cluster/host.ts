@@ -11,16 +11,18 @@ import {
   type Clock,
   createPeerEffects,
   type NodeOptions,
+  type Peer,
   type PeerEffects,
   type PeerEvent,
   type ProposalRequest,
   type ReadRequest,
+  type RegionOptions,
+  type ReplicaFactory,
 } from "../../node/mod.ts";
 import {
   checkNodeOptions,
   createComponents,
   type NodeComponents,
-  openRegions,
   startTicking,
   stopComponents,
 } from "../../node/simulation.ts";
@@ -42,11 +44,13 @@ import type { World } from "../world/world.ts";
 /** Cluster services and callbacks used by a simulated node. */
 export interface HostHandler {
   readonly network: Network;
+  /** Whether nodes quiesce, and create and destroy replicas while they run. */
+  readonly isMultiRegion: boolean;
   /** All simulated nodes, by ID. */
   readonly hosts: ReadonlyMap<number, Host>;
   /** Returns all past and present replicas of a region. */
   replicasOf(regionId: number): Replicas;
-  peerOn(regionId: number, nodeId: number): PeerId;
+  peerOn(regionId: number, nodeId: number, isFirst: boolean): PeerId;
   /** Called when the process stops. Its pending requests get no response. */
   stopped(host: Host): void;
   /**
@@ -68,7 +72,11 @@ export class Host {
   readonly id: number;
   readonly disk: Disk;
   /** Durable state other than the Raft logs. */
-  readonly contents: DiskContents = { bootstrap: undefined, snapshots: new Set() };
+  readonly contents: DiskContents = {
+    bootstrap: undefined,
+    snapshots: new Set(),
+    tombstones: new Map(),
+  };
   readonly clock: HostClock;
   readonly replicas = new Map<number, Replica>();
   /** Transport of the running process. */
@@ -81,6 +89,8 @@ export class Host {
   isLost = false;
   /** Whether the disk is corrupt. The node will be marked lost at its next start. */
   isCorrupted = false;
+  /** Whether the node has ever been restarted with an empty disk. */
+  isWiped = false;
   /** Process generation, incremented on each start and crash. */
   incarnation = 0;
   /** If set, the process crashes at this point of its next event loop turn. */
@@ -90,6 +100,8 @@ export class Host {
   readonly #handler: HostHandler;
   readonly #initialMembers: readonly number[];
   #components: NodeComponents | undefined;
+  /** Regions whose replica this process is creating or destroying on request. */
+  readonly #changing = new Set<number>();
   /** Whether the process crashes at the end of the current event loop turn. */
   #isCrashing = false;
   #pausedUntil = 0;
@@ -149,7 +161,7 @@ export class Host {
     const { incarnation } = this;
     const options = this.#options(enter);
     const begin = async (): Promise<void> => {
-      await openRegions(components, true);
+      await components.lifecycle.openAll(true);
       this.#begin(components);
     };
     const write = this.#writer(enter);
@@ -157,6 +169,7 @@ export class Host {
       options,
       {
         ...checkNodeOptions(options),
+        electionsMax: 1,
         entropy: () => this.#random.epoch(),
         sessionLimits: this.#world.environment.sessionLimits ?? undefined,
         snapshots: new HostSnapshots(this.contents, write),
@@ -167,22 +180,21 @@ export class Host {
     this.#components = components;
     await components.bootstrap.open();
     if (components.bootstrap.isComplete) await begin();
-    else await openRegions(components, false);
+    else await components.lifecycle.openAll(false);
     if (this.incarnation === incarnation) await startTicking(components);
   }
 
   #options(enter: Enter): NodeOptions {
     const { environment } = this.#world;
-    const { hosts, network, peerOn } = this.#handler;
-    const isInitialMember = this.#initialMembers.length > 0;
-    // Give a restarting node the current node list, since all members it knew may have been
-    // replaced.
-    const bootstraps = isInitialMember &&
-      !(this.hasBootstrapped && [...this.replicas.values()].every(({ isCreated }) => isCreated));
-    const others = bootstraps
-      ? this.#initialMembers
-      : [...hosts.keys()].filter((id) => id !== this.id);
+    const { hosts, network, isMultiRegion } = this.#handler;
+    const others = [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
+    const machineOf = (replica: Replica) => ({
+      stateMachine: createMachine({ replica, write, idle: () => this.#idle(enter) }),
+    });
+    const replicas: ReplicaFactory = {
+      open: ({ regionId }) => machineOf(this.replicas.get(regionId)!),
+    };
     this.transport = new HostTransport({
       nodeId: this.id,
       world: this.#world,
@@ -196,18 +208,67 @@ export class Host {
       nodeId: this.id,
       storage: new HostStorage(this.id, this.contents, this.replicas, write),
       transport: this.transport,
-      regions: [...this.replicas.values()].map((replica) => ({
-        regionId: replica.regionId,
-        peerId: replica.peerId,
-        join: !isInitialMember,
-        members: others.map((nodeId) => ({ peerId: peerOn(replica.regionId, nodeId), nodeId })),
-        stateMachine: createMachine({ replica, write, idle: () => this.#idle(enter) }),
-      })),
+      regions: [...this.replicas.values()].filter(({ isConfigured }) => isConfigured)
+        .map((replica) => ({ ...this.#placementOf(replica), ...machineOf(replica) })),
+      ...isMultiRegion && {
+        replicas,
+        initialNodes: this.#initialMembers.length > 0 ? this.#initialMembers : others,
+      },
       tickMs: environment.tickUs / 1_000,
       observer: { removed: ({ regionId }) => this.replicas.get(regionId)!.isRetired = true },
       seed: this.#random.epoch(),
       clock: this.#clockOf(enter),
     };
+  }
+
+  #placementOf(
+    replica: Replica,
+  ): Required<Pick<RegionOptions, "regionId" | "peerId" | "join" | "members">> {
+    const { regionId, peerId, joins, isCreated } = replica;
+    // Give a restarting node the current node list, since all members it knew may have been
+    // replaced.
+    const nodes = joins || (isCreated && this.hasBootstrapped)
+      ? [...this.#handler.hosts.keys()].filter((id) => id !== this.id)
+      : this.#initialMembers;
+    const members = nodes.map((nodeId) => {
+      // All initial members must be created with the same list.
+      const isInitial = !joins && !isCreated;
+      return { peerId: this.#handler.peerOn(regionId, nodeId, isInitial), nodeId };
+    });
+    return { regionId, peerId, join: joins, members };
+  }
+
+  /** Creates the replicas that this node should have, and destroys the doomed ones. */
+  reconcile(): void {
+    if (!this.isAwake) return;
+    const { lifecycle, regions } = this.#components!;
+    for (const replica of this.replicas.values()) {
+      const { regionId, isDoomed, isDestroyed } = replica;
+      if (this.#changing.has(regionId) || isDoomed !== regions.has(regionId)) continue;
+      if (isDestroyed || (replica.isCreated && !isDoomed)) continue;
+      const { incarnation } = this;
+      this.#changing.add(regionId);
+      this.#world.requestFlush();
+      if (this.#world.trace.verbose) {
+        this.#world.line(`operator ${isDoomed ? "destroys" : "creates"} ${replica.name}`);
+      }
+      const change = isDoomed
+        ? lifecycle.destroy(regionId)
+        : lifecycle.create(this.#placementOf(replica));
+      change.then(() => this.#changing.delete(regionId), (error) => {
+        if (this.incarnation === incarnation) this.#world.fail(error);
+      });
+    }
+  }
+
+  /** Whether a replica is being created or destroyed on request. */
+  get isChanging(): boolean {
+    return this.#changing.size > 0;
+  }
+
+  /** Returns the number of open client sessions in a region. */
+  sessionsOf(regionId: number): number {
+    return this.#components?.regions.get(regionId)?.sessions?.status().sessions ?? 0;
   }
 
   #clockOf(enter: Enter): Clock {
@@ -277,14 +338,36 @@ export class Host {
 
   /** Marks the node as up and wraps each peer so that all its effects are checked. */
   #begin(components: NodeComponents): void {
-    for (const replica of this.replicas.values()) {
-      const { peer } = components.regions.get(replica.regionId)!;
-      const handle = peer.handle.bind(peer);
-      replica.begin(peer);
-      peer.handle = (events, now) => this.#inspected(replica, events, () => handle(events, now));
-    }
+    if (this.#components !== components) return;
+    const { regions, scheduler } = components;
+    for (const { peer } of regions.values()) this.#attach(peer);
+    const [add, remove] = [scheduler.add.bind(scheduler), regions.delete.bind(regions)];
+    scheduler.add = (region) => {
+      if (this.#components === components) {
+        this.#world.coverage.add("replicas created on running nodes");
+        if (this.contents.tombstones.has(region.regionId)) {
+          this.#world.coverage.add("replicas created over a tombstone");
+        }
+        this.#attach(region.peer);
+      }
+      return add(region);
+    };
+    regions.delete = (regionId) => {
+      if (this.#components === components) this.replicas.get(regionId)!.crash(false);
+      return remove(regionId);
+    };
     this.isUp = true;
     this.#handler.started(this);
+  }
+
+  #attach(peer: Peer): void {
+    const replica = this.replicas.get(peer.regionId)!;
+    const handle = peer.handle.bind(peer);
+    replica.begin(peer);
+    peer.handle = (events, now) =>
+      replica.peer === peer
+        ? this.#inspected(replica, events, () => handle(events, now))
+        : handle(events, now);
   }
 
   #inspected(
@@ -294,8 +377,13 @@ export class Host {
   ): PeerEffects {
     if (this.#isCrashing) return createPeerEffects();
     try {
+      const { isQuiesced, quiescedLeader } = replica.peer!;
       const effects = handle();
-      const { trace } = this.#world;
+      const { trace, coverage } = this.#world;
+      if (isQuiesced !== replica.peer!.isQuiesced) {
+        coverage.add(isQuiesced ? "quiesced replicas woken" : "replicas quiesced");
+      }
+      if (quiescedLeader !== 0 && replica.peer!.leader === 0) coverage.add("quiesced leaders lost");
       traceTurn(trace, replica, events.length, effects);
       if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
@@ -365,6 +453,10 @@ export class Host {
     this.#components?.eventLoop.stop();
     this.#components = undefined;
     this.#backlog = [];
+    if (this.isChanging) {
+      this.#world.coverage.add("crashes while a replica is created or destroyed");
+    }
+    this.#changing.clear();
     for (const replica of this.replicas.values()) replica.crash(writesSurvive);
     this.disk.crash();
     this.#handler.stopped(this);
@@ -393,6 +485,7 @@ export class Host {
     if (!this.isUp || this.replicas.get(regionId)!.isRetired) return;
     this.#enter(() => {
       const { regions, directory } = this.#components!;
+      if (!regions.has(regionId)) return;
       if (event.type === "change-members" && event.request.change.kind === "add-learner") {
         const { peerId, nodeId } = event.request.change.member;
         directory.learn(regionId, peerId, nodeId);
@@ -404,13 +497,13 @@ export class Host {
   /** Submits a proposal to the region's peer on this node. */
   propose(regionId: number, proposal: ProposalRequest): void {
     if (this.isUp) {
-      this.#enter(() => this.#components!.regions.get(regionId)!.inbox.propose(proposal));
+      this.#enter(() => this.#components!.regions.get(regionId)?.inbox.propose(proposal));
     }
   }
 
   /** Submits a linearizable read to the region's peer on this node. */
   read(regionId: number, read: ReadRequest): void {
-    if (this.isUp) this.#enter(() => this.#components!.regions.get(regionId)!.inbox.read(read));
+    if (this.isUp) this.#enter(() => this.#components!.regions.get(regionId)?.inbox.read(read));
   }
 
   #enter(action: () => void): void {

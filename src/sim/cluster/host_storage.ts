@@ -13,6 +13,8 @@ import {
 } from "../../node/simulation.ts";
 import { type SnapshotMetadata, SnapshotTemporarilyUnavailableError } from "../../raft/mod.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/mod.ts";
+import type { LogImage } from "../../storage/log_image.ts";
+import { violated } from "../errors.ts";
 import type { Replica } from "./replica.ts";
 
 /** Submits a write to the virtual disk, which calls `commit` when the write becomes durable. */
@@ -22,6 +24,7 @@ export type Write = (commit: () => void) => Promise<void>;
 export interface DiskContents {
   bootstrap: string | undefined;
   readonly snapshots: Set<StoredSnapshot>;
+  readonly tombstones: Map<number, number>;
 }
 
 /** `NodeStorage` backed by the virtual disk. */
@@ -61,10 +64,37 @@ export class HostStorage implements NodeStorage {
     return this.#regions.get(regionId);
   }
 
-  async createRegion({ regionId }: RegionInit): Promise<RaftStorage> {
+  async createRegion({ regionId, initial }: RegionInit): Promise<RaftStorage> {
     const replica = this.#replicas.get(regionId)!;
-    await this.#write(() => replica.isCreated = true);
+    if (replica.isDestroyed) {
+      violated("tombstone", `destroyed replica ${replica.name} is created again`);
+    }
+    const saveMembers = (log: LogImage): void => {
+      if (initial?.members) log.saveConfState(initial.confState, initial.index, initial.members);
+    };
+    saveMembers(replica.written);
+    await this.#write(() => {
+      saveMembers(replica.durable);
+      replica.isCreated = true;
+    });
     return this.#open(replica);
+  }
+
+  destroyRegion(regionId: number): Promise<void> {
+    const replica = this.#replicas.get(regionId)!;
+    this.#regions.delete(regionId);
+    return this.#write(() => {
+      this.#contents.tombstones.set(regionId, replica.peerId);
+      replica.isCreated = false;
+      replica.isDestroyed = true;
+      replica.world.coverage.add(
+        replica.isDoomed ? "members destroyed" : "removed replicas destroyed",
+      );
+    });
+  }
+
+  tombstones(): ReadonlyMap<number, number> {
+    return this.#contents.tombstones;
   }
 
   close(): Promise<void> {

@@ -41,6 +41,8 @@ export class HostTransport implements Transport {
   /** Cluster identity. Empty until bootstrap completes. */
   identity = "";
   readonly #options: HostTransportOptions;
+  /** Features of the nodes that this process has been able to reach. */
+  readonly #features = new Map<number, readonly string[] | undefined>();
   #handler: TransportHandler | undefined;
 
   constructor(options: HostTransportOptions) {
@@ -62,7 +64,14 @@ export class HostTransport implements Transport {
 
   removeNode(): void {}
 
-  featuresOf(): undefined {}
+  featuresOf(nodeId: number): readonly string[] | undefined {
+    const other = this.#options.transportOf(nodeId);
+    const isConnected = this.#options.network.link(this.#options.nodeId, nodeId).cuts === 0;
+    if (other !== undefined && other.#handler !== undefined && isConnected) {
+      this.#features.set(nodeId, other.#handler.features);
+    }
+    return this.#features.get(nodeId);
+  }
 
   counters(): never {
     throw new Error("the simulated transport does not support counters");

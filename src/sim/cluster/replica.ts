@@ -24,6 +24,8 @@ export interface ReplicaOptions {
   readonly nodeId: number;
   readonly peerId: PeerId;
   readonly image: LogImage;
+  /** Whether the node's options list the replica. Otherwise it is created on the running node. */
+  readonly isConfigured: boolean;
   readonly createMachine: () => SimStateMachine;
 }
 
@@ -47,6 +49,14 @@ export class Replica {
   peer: Peer | undefined;
   /** Whether the replica's region has been created on disk. */
   isCreated = false;
+  /** Whether the replica's tombstone is on disk. */
+  isDestroyed = false;
+  /** Whether the operator has decided to destroy the replica although it is a member. */
+  isDoomed = false;
+  /** Whether the node's options list the replica. */
+  isConfigured: boolean;
+  /** Whether the replica joins a running region. */
+  readonly joins: boolean;
   /** Applied state: the state machine and client sessions. */
   state: ReplicatedState;
   /** The configuration most recently applied by the peer. */
@@ -78,6 +88,8 @@ export class Replica {
     this.nodeId = options.nodeId;
     this.peerId = options.peerId;
     this.#image = options.image;
+    this.isConfigured = options.isConfigured;
+    this.joins = options.image.lastIndex === 0;
     this.durable = options.image.clone();
     this.written = options.image.clone();
     this.confState = this.confBefore = options.image.state.confState;
@@ -166,6 +178,7 @@ export class Replica {
     this.durable = this.#image.clone();
     this.isIntact = true;
     this.isCreated = false;
+    this.isDestroyed = false;
     this.#checkpoint = undefined;
   }
 

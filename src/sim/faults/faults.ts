@@ -116,8 +116,12 @@ export class Faults {
       flipBit(host, random);
       this.#restartLater(host, random.between(5_000, 50_000));
     },
-    "wipe": ({ host }) => {
+    "wipe": ({ host, region, random }) => {
       if (!this.#mayLose(host)) return;
+      const replica = host.replicas.get(region.regionId);
+      if (this.#cluster.isMultiRegion && replica?.isCreated && random.hits(700)) {
+        return this.#cluster.doom(replica);
+      }
       this.#world.coverage.add("disks wiped");
       this.#cluster.lose(host);
     },
@@ -197,6 +201,9 @@ export class Faults {
     this.#operator = new RandomStream(seed, STREAMS.faults - 1);
     this.#scheduleNext(0);
     this.#scheduleRepair();
+    if (cluster.isMultiRegion) {
+      this.#scheduleReconciliation(new RandomStream(seed, STREAMS.lifecycle));
+    }
   }
 
   get #world(): World {
@@ -235,6 +242,24 @@ export class Faults {
     this.#world.schedule(REPAIR_INTERVAL_US, () => {
       for (const region of this.#cluster.regions) this.#membership.repair(region, this.#operator);
       this.#scheduleRepair();
+    });
+  }
+
+  /** Schedules the operator's requests to create and destroy replicas. Some end in a crash. */
+  #scheduleReconciliation(random: RandomStream): void {
+    this.#world.schedule(random.below(REPAIR_INTERVAL_US), () => {
+      for (const host of this.#cluster.hosts.values()) {
+        if (random.hits(500)) continue;
+        host.reconcile();
+        const mayCrash = this.injected.some(({ kind }) => kind === "crash");
+        if (!host.isChanging || !mayCrash || !random.hits(300)) continue;
+        const downUs = random.between(1_000, 50_000);
+        this.#later(
+          random.below(this.#world.environment.diskMaxUs),
+          () => this.#crash(host, false, downUs),
+        );
+      }
+      this.#scheduleReconciliation(random);
     });
   }
 

@@ -130,6 +130,7 @@ export class Membership {
       }
       // A restart supplies the current member list, like the `--members` flag.
       host.crash(true);
+      replica.isConfigured = true;
       host.start();
     }
     if (configuration.votersOutgoing.length > 0) {
@@ -154,7 +155,8 @@ export class Membership {
       const known = this.#cluster.hostOf(each).peersKnown(each.regionId);
       for (const id of [...voters, ...learners, ...votersOutgoing, ...known]) {
         const other = allReplicas.get(id);
-        if (other !== undefined && !this.#cluster.hostOf(other).isLost) found.add(other);
+        if (other === undefined || other.isDestroyed) continue;
+        if (!this.#cluster.hostOf(other).isLost) found.add(other);
       }
     }
     return !isQuorum(oracle.configuration, (id) => found.has(allReplicas.get(id)!));

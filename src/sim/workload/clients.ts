@@ -37,6 +37,9 @@ const RETRY_PER_MILLE = 850;
 const ATTEMPTS_MAX = 12;
 /** Per-mille probability that a client cancels a request or disconnects. */
 const INTERRUPT_PER_MILLE = 60;
+/** Per-mille probability that a client starts a pause of all clients, and its maximum length. */
+const PAUSE_PER_MILLE = 60;
+const PAUSE_US_MAX = 500_000;
 const NO_COMMAND = new Uint8Array(0);
 
 /** Options for a region's simulated clients. */
@@ -47,6 +50,8 @@ export interface ClientsOptions {
   readonly regionId: number;
   readonly workload: Workload;
   readonly count: number;
+  /** Whether all clients pause at times, so that the region can quiesce. */
+  readonly pauses: boolean;
   /** Returns the running nodes that host the region. */
   readonly hosts: () => readonly Host[];
 }
@@ -87,6 +92,7 @@ export class Clients {
   /** Operations with an unknown outcome that are waiting to be retried. */
   readonly #retrying = new Set<PendingOperation>();
   #logicalTime = 0;
+  #pausedUntil = 0;
   #isOver = false;
 
   constructor(options: ClientsOptions) {
@@ -126,8 +132,12 @@ export class Clients {
   }
 
   #think(action: () => void): void {
-    const { world, random } = this.#options;
-    world.schedule(random.between(100, world.environment.thinkMaxUs), () => {
+    const { world, random, pauses } = this.#options;
+    if (pauses && this.#pausedUntil < world.now && random.hits(PAUSE_PER_MILLE)) {
+      this.#pausedUntil = world.now + random.below(PAUSE_US_MAX);
+    }
+    const pauseUs = Math.max(0, this.#pausedUntil - world.now);
+    world.schedule(pauseUs + random.between(100, world.environment.thinkMaxUs), () => {
       if (!this.#isOver) action();
     });
   }

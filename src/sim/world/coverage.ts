@@ -89,6 +89,15 @@ export const RARE_EVENTS = [
   "reads pending across a leader's re-election",
   "wiped voters needed for a majority",
   "crashes while a snapshot is installed",
+  "replicas quiesced",
+  "quiesced replicas woken",
+  "quiesced leaders lost",
+  "replicas created on running nodes",
+  "replicas created over a tombstone",
+  "removed replicas destroyed",
+  "members destroyed",
+  "crashes while a replica is created or destroyed",
+  "quiescence drills",
 ] as const;
 
 /** Name of a coverage event. */

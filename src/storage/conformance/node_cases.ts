@@ -98,6 +98,55 @@ export const NODE_CASES: Cases = {
     const node = await scenario.reopen();
     for (const id of [1, ...ids]) expectContents(node.region(id), { entries });
   },
+  "a destroyed region leaves only its tombstone, and other regions intact": async (
+    one,
+    scenario,
+  ) => {
+    const two = await scenario.create({ regionId: 2, peerId: 5 });
+    await one.append({ entries: entriesOf(1, 3, 1) });
+    await two.append({ snapshot: snapshotOf(4, 1, voters(5)), entries: entriesOf(5, 3_000, 1) });
+    await Promise.all([
+      two.compact(2_900),
+      two.append({ entries: [entry(3_001, 1)] }),
+      scenario.node.destroyRegion(2),
+      scenario.node.destroyRegion(2),
+      scenario.node.destroyRegion(7),
+    ]);
+    await expectRejects(two.append({ entries: [entry(3_002, 1)] }), "STORAGE_CLOSED", "a write");
+    expectThrows(() => two.lastIndex(), "STORAGE_CLOSED", "lastIndex");
+    await scenario.expectDurable(one, () => {
+      const { node } = scenario;
+      expectEqual(node.regionIds(), [1], "the regions");
+      expectEqual(node.region(2), undefined, "the destroyed region");
+      expectEqual([...node.tombstones()], [[2, 5]], "the tombstones");
+      expectContents(node.region(1), { entries: entriesOf(1, 3, 1) });
+    });
+  },
+  "a destroyed region is created again only with a higher peer ID, and empty": async (
+    _,
+    scenario,
+  ) => {
+    const old = await scenario.create({ regionId: 2, peerId: 5 });
+    await old.append({ entries: entriesOf(1, 9, 1), hardState: hardState(3, 5, 9) });
+    await Promise.all([
+      old.append({ entries: [entry(10, 1)] }),
+      scenario.node.destroyRegion(2),
+      scenario.create({ regionId: 3 }),
+    ]);
+    await scenario.reopen();
+    for (const peerId of [4, 5]) {
+      const again = scenario.create({ regionId: 2, peerId });
+      await expectRejects(again, "STORAGE_REGION_DESTROYED", `creating peer ${peerId}`);
+    }
+    await scenario.create({ regionId: 2, peerId: 6 });
+    const node = await scenario.reopen();
+    for (const regionId of [2, 3]) {
+      expectContents(node.region(regionId), { log: "0:0", hardState: hardState(0, 0, 0) });
+    }
+    expectEqual([...node.tombstones()], [[2, 5]], "the tombstones");
+    await node.destroyRegion(2);
+    expectEqual([...(await scenario.reopen()).tombstones()], [[2, 6]], "the later tombstones");
+  },
   "an open storage cannot be opened a second time": async (region, scenario) => {
     await expectRejects(scenario.open(IDENTITY), "STORAGE_LOCKED", "opening it again");
     await region.append({ entries: entriesOf(1, 3, 1) });
@@ -123,6 +172,7 @@ export const NODE_CASES: Cases = {
       region.compact(0),
       region.saveConfState(voters(1), 0),
       node.createRegion({ regionId: 9, peerId: 1 }),
+      node.destroyRegion(1),
       node.saveBootstrapRecord("late"),
     ];
     for (const write of writes) await expectRejects(write, "STORAGE_CLOSED", "a write");
@@ -153,6 +203,7 @@ export const DISK_CASES: Cases = {
       other.compact(0),
       other.saveConfState(voters(1), 0),
       scenario.create({ regionId: 3 }),
+      scenario.node.destroyRegion(2),
       scenario.node.saveBootstrapRecord("late"),
     ];
     for (const write of later) {

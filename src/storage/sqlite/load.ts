@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { RaftLogEntry } from "../../raft/mod.ts";
+import type { PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import type { RegionState } from "../region_state.ts";
 import { changedTables, type Connection, type SqlValue } from "../../base/sqlite.ts";
 import { corruptError } from "./disk_errors.ts";
@@ -18,6 +18,7 @@ import {
   REGION_COLUMNS,
   type RegionRow,
   snapshotChecksum,
+  tombstoneChecksum,
 } from "./rows.ts";
 import { RowPager, type RowPosition } from "./row_pager.ts";
 import { INDEX_MAX, SLOT_MAX, TABLES } from "./schema.ts";
@@ -94,6 +95,23 @@ export function checkRegions(
   checkSnapshots(database, regions, report);
   for (const region of regions.values()) checkEnd(region, report);
   return [...regions.values()];
+}
+
+/**
+ * Loads the tombstones: the peer ID of the last destroyed replica, by region ID.
+ *
+ * @throws StorageError `STORAGE_CORRUPT`, naming the first invalid row.
+ */
+export function loadTombstones(database: Connection, path: string): Map<number, PeerId> {
+  const rows = database.prepare("SELECT region_id, peer_id, checksum FROM raft_tombstone").all();
+  return new Map(rows.map(([regionId, peerId, checksum]) => {
+    if (checksum === tombstoneChecksum(regionId, peerId)) {
+      return [regionId, peerId] as [number, PeerId];
+    }
+    throw corruptError(
+      `In ${path}, the row of region ${regionId} in raft_tombstone fails its checksum`,
+    );
+  }));
 }
 
 function checkRegion(row: SqlValue[], report: ReportCorruption): LoadingRegion | undefined {

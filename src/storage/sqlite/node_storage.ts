@@ -8,7 +8,7 @@
 import { errorMessage } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
 import type { Histogram } from "../../base/histogram.ts";
-import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
+import { type Logger, type PeerId, SILENT_LOGGER } from "../../raft/mod.ts";
 import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
 import { closedError, StorageError } from "../errors.ts";
 import {
@@ -16,6 +16,7 @@ import {
   checkIdentity,
   checkInteger,
   checkRegionInit,
+  checkTombstone,
   createRegionState,
 } from "../region_state.ts";
 import { type Connection, PAGE_BYTES, sizeLimit } from "../../base/sqlite.ts";
@@ -33,7 +34,7 @@ import { LogCache } from "./log_cache.ts";
 import { LogReader } from "./reader.ts";
 import { type SharedDatabase, SqliteRaftStorage } from "./region_storage.ts";
 import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
-import { loadRegions } from "./load.ts";
+import { loadRegions, loadTombstones } from "./load.ts";
 import type { WalScan } from "./wal.ts";
 import { WorkerWriter } from "./writer/worker_writer.ts";
 import { DirectWriter, type LogWriter } from "./writer/writer.ts";
@@ -119,6 +120,9 @@ export class SqliteNodeStorage implements NodeStorage {
   readonly #shared: SharedDatabase;
   readonly #regions = new Map<number, SqliteRaftStorage>();
   readonly #slots = new Set<number>();
+  /** All lower slots are in use. */
+  #lowestFreeSlot = 1;
+  readonly #tombstones: Map<number, PeerId>;
   /** Regions being created. */
   readonly #reserved = new Set<number>();
   #bootstrapRecord: string | undefined;
@@ -150,6 +154,7 @@ export class SqliteNodeStorage implements NodeStorage {
       `read ${path}`,
       () => loadRegions(database, cacheBytesMax, path),
     );
+    this.#tombstones = withStorageErrors(`read ${path}`, () => loadTombstones(database, path));
     for (const region of regions) {
       this.#slots.add(region.slot);
       this.#regions.set(region.regionId, new SqliteRaftStorage(region, this.#shared));
@@ -244,6 +249,7 @@ export class SqliteNodeStorage implements NodeStorage {
         `Cannot create region ${regionId} in ${this.directory}: it already exists`,
       );
     }
+    checkTombstone(init, this.#tombstones);
     if (initial !== undefined) checkInteger("The index of a snapshot", initial.index, 0, INDEX_MAX);
     const slot = this.#takeSlot();
     this.#reserved.add(regionId);
@@ -263,6 +269,28 @@ export class SqliteNodeStorage implements NodeStorage {
     return storage;
   }
 
+  /** Deletes a region, if it exists, and stores its tombstone in the same transaction. */
+  async destroyRegion(regionId: number): Promise<void> {
+    if (this.#committer.failure !== undefined) throw this.#committer.failure;
+    const group = this.#committer.group();
+    const region = this.#regions.get(regionId);
+    if (region !== undefined) {
+      // Operations run in order, so the slot can be reused immediately.
+      const slot = region.destroy(group);
+      this.#slots.delete(slot);
+      this.#lowestFreeSlot = Math.min(this.#lowestFreeSlot, slot);
+      this.#regions.delete(regionId);
+      this.#tombstones.set(regionId, region.peerId);
+    }
+    await group.promise;
+  }
+
+  /** Returns the peer ID of the last destroyed replica, by region ID. */
+  tombstones(): ReadonlyMap<number, PeerId> {
+    this.#checkOpen();
+    return this.#tombstones;
+  }
+
   /** Waits for in-flight writes, then closes the files. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#closeOnce();
@@ -275,9 +303,10 @@ export class SqliteNodeStorage implements NodeStorage {
   }
 
   #takeSlot(): number {
-    for (let slot = this.#slots.size + 1; slot <= SLOT_MAX; slot++) {
+    for (let slot = this.#lowestFreeSlot; slot <= SLOT_MAX; slot++) {
       if (this.#slots.has(slot)) continue;
       this.#slots.add(slot);
+      this.#lowestFreeSlot = slot + 1;
       return slot;
     }
     throw new StorageError(

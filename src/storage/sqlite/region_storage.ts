@@ -17,7 +17,7 @@ import {
   UnavailableError,
 } from "../../raft/mod.ts";
 import type { LogWrite, RaftStorage } from "../contract.ts";
-import { closedError, StorageError } from "../errors.ts";
+import { closedError, destroyedError, StorageError } from "../errors.ts";
 import {
   afterAppend,
   afterCompact,
@@ -76,6 +76,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   #sweepTo: number;
   readonly #leftover: LeftoverRows;
   #failure: StorageError | undefined = undefined;
+  #isDestroyed = false;
   readonly #termAt = (index: number): number => this.#lookUpTerm(index);
 
   /** Wraps a region that has been loaded and validated. */
@@ -226,6 +227,22 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#sweep();
   }
 
+  /**
+   * Adds the deletion of all rows to `group`, and returns the slot that it frees. Applications must
+   * not call this method.
+   */
+  destroy(group: WriteGroup): number {
+    const { regionId, peerId } = this;
+    this.#isDestroyed = true;
+    this.#failure = destroyedError(regionId);
+    // A group saves its regions' rows last, when this one no longer exists.
+    group.regions.delete(this);
+    group.operations.push({ kind: "destroy-region", slot: this.#slot, regionId, peerId });
+    group.bytes += (this.#state.lastIndex - this.#state.truncatedIndex) * SWEPT_ROW_BYTES;
+    group.frees = true;
+    return this.#slot;
+  }
+
   /** Runs `change`, which validates and queues a write, and returns its group commit's promise. */
   #write(change: () => WriteGroup): Promise<void> {
     const failure = this.#committer.failure ?? this.#failure;
@@ -299,7 +316,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
    * Queues deletion of the next batch of rows made obsolete by a durable compaction or snapshot.
    */
   #sweep(): void {
-    if (this.#committer.closing) return;
+    if (this.#committer.closing || this.#isDestroyed) return;
     const rows = this.#leftover.take(this.#sweepTo, SWEEP_ROWS);
     if (rows === undefined) return;
     const { low, high } = rows;
@@ -330,6 +347,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
 
   #checkOpen(): void {
     if (this.#committer.closing) throw closedError();
+    if (this.#isDestroyed) throw destroyedError(this.regionId);
   }
 }
 

@@ -216,3 +216,8 @@ export function identityChecksum(identity: NodeIdentity, formatVersion: number):
 export function bootstrapChecksum(record: string): number {
   return isBytes(record) ? NaN : crc32(record);
 }
+
+/** The checksum of a row of `raft_tombstone`. */
+export function tombstoneChecksum(regionId: SqlValue, peerId: SqlValue): number {
+  return crc32(`${regionId}\n${peerId}`);
+}

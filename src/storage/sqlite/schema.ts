@@ -34,7 +34,7 @@ export const APPLICATION_ID = 0x666c7264;
  * On-disk format version. Databases with any other version are rejected. Increment it when the
  * tables or the encoding of log entries change.
  */
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 
 /** The statements that create the tables. */
 export const TABLES: readonly string[] = [
@@ -75,6 +75,11 @@ export const TABLES: readonly string[] = [
     slot INTEGER PRIMARY KEY,
     "index" INTEGER NOT NULL,
     data BLOB NOT NULL,
+    checksum INTEGER NOT NULL
+  ) STRICT`,
+  `CREATE TABLE raft_tombstone (
+    region_id INTEGER PRIMARY KEY,
+    peer_id INTEGER NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT`,
   `CREATE TABLE node_bootstrap (

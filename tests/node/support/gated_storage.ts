@@ -67,6 +67,12 @@ export function gated(
   return {
     identity: inner.identity,
     bootstrapRecord: () => inner.bootstrapRecord(),
+    destroyRegion: async (regionId) => {
+      await gate.pass();
+      regions.delete(regionId);
+      await inner.destroyRegion(regionId);
+    },
+    tombstones: () => inner.tombstones(),
     saveBootstrapRecord: (bootstrap) => inner.saveBootstrapRecord(bootstrap),
     regionIds: () => inner.regionIds(),
     region: (regionId) => {

@@ -26,7 +26,7 @@ import {
   readIdentity,
   readVersion,
 } from "../files.ts";
-import { checkRegions, type LoadedRegion } from "../load.ts";
+import { checkRegions, type LoadedRegion, loadTombstones } from "../load.ts";
 import { withDirectoryLock } from "../lock.ts";
 import { withReadOnlyConnection } from "./read_only.ts";
 import type { WalScan } from "../wal.ts";
@@ -248,6 +248,7 @@ function inspect(
     const record = readBootstrapRecord(database, path);
     options.onBootstrapRecord?.(record);
   });
+  attempt(report, path, () => loadTombstones(database, path));
   const regions = attempt(
     report,
     path,

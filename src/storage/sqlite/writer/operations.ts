@@ -37,6 +37,14 @@ export interface SaveRegionOperation {
   readonly state: RegionState;
 }
 
+/** Deletes all rows of a region and stores its tombstone. */
+export interface DestroyRegionOperation {
+  readonly kind: "destroy-region";
+  readonly slot: number;
+  readonly regionId: number;
+  readonly peerId: PeerId;
+}
+
 /** Replaces a region's snapshot, or deletes it if `data` is undefined. */
 export interface SaveSnapshotOperation {
   readonly kind: "save-snapshot";
@@ -63,6 +71,7 @@ export type WriteOperation =
   | AppendOperation
   | DeleteOperation
   | SaveRegionOperation
+  | DestroyRegionOperation
   | SaveSnapshotOperation
   | SaveBootstrapOperation
   | VacuumOperation;

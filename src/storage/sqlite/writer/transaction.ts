@@ -13,8 +13,9 @@ import {
   entryTypeNumber,
   REGION_COLUMNS,
   snapshotChecksum,
+  tombstoneChecksum,
 } from "../rows.ts";
-import { KEY_SQL } from "../schema.ts";
+import { INDEX_MAX, KEY_SQL } from "../schema.ts";
 import type { AppendOperation, WriteOperation } from "./operations.ts";
 
 /** A prepared statement. Execution may be deferred, so results are not available. */
@@ -50,6 +51,8 @@ export class Transaction {
   readonly #delete: TransactionStatement;
   readonly #createRegion: TransactionStatement;
   readonly #saveRegion: TransactionStatement;
+  readonly #deleteRegion: TransactionStatement;
+  readonly #saveTombstone: TransactionStatement;
   readonly #saveSnapshot: TransactionStatement;
   readonly #deleteSnapshot: TransactionStatement;
   readonly #saveBootstrapRecord: TransactionStatement;
@@ -74,6 +77,8 @@ export class Transaction {
     this.#saveRegion = target.prepare(
       `UPDATE raft_state SET ${columns.map((name) => `${name} = ?`).join(", ")} WHERE slot = ?`,
     );
+    this.#deleteRegion = target.prepare("DELETE FROM raft_state WHERE slot = ?");
+    this.#saveTombstone = target.prepare("REPLACE INTO raft_tombstone VALUES (?, ?, ?)");
     this.#saveSnapshot = target.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
     this.#deleteSnapshot = target.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
     this.#saveBootstrapRecord = target.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
@@ -116,6 +121,13 @@ export class Transaction {
         const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
         const row = `The row of region ${regionId} in raft_state`;
         return void this.#saveRegion.runOne(row, ...values, slot);
+      }
+      case "destroy-region": {
+        const { slot, regionId, peerId } = operation;
+        this.#delete.run(slot, 0, slot, INDEX_MAX);
+        this.#deleteSnapshot.run(slot);
+        this.#deleteRegion.runOne(`The row of region ${regionId} in raft_state`, slot);
+        return void this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
       }
       case "save-snapshot": {
         const { slot, regionId, index, data } = operation;

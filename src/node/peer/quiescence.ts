@@ -1,0 +1,169 @@
+/**
+ * Decides when a replica stops ticking its Raft core, and when it resumes. Two variants of existing
+ * messages carry the protocol; see `docs/internals/regions.md`.
+ *
+ * - A *quiesce* message is a heartbeat whose `index` is the incarnation of the leader's node.
+ * - A *wake-up* is a heartbeat response with `reject` set. It never reaches the core.
+ *
+ * @module
+ */
+
+import {
+  createMessage,
+  type Message,
+  NO_PEER,
+  type PeerId,
+  type RawNode,
+  type Status,
+} from "../../raft/mod.ts";
+import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
+
+/** Idle ticks beyond a heartbeat interval before a leader quiesces or a follower wakes it. */
+const GRACE_TICKS = 2;
+
+/** Dependencies of `Quiescence`. */
+export interface QuiescenceDeps {
+  readonly core: RawNode;
+  readonly liveness: NodeLiveness;
+  readonly nodeOf: (peerId: PeerId) => number;
+  readonly electionTick: number;
+  readonly heartbeatTick: number;
+  /** Returns whether the replica has a state, and no pending request. */
+  readonly isUnused: () => boolean;
+  /** Returns whether all writes are durable and all committed entries applied. */
+  readonly isSettled: () => boolean;
+}
+
+/** Creates a message that wakes a quiesced replica. */
+export function wakeUp(from: PeerId, to: PeerId): Message {
+  return createMessage({ type: "heartbeat-response", from, to, reject: true });
+}
+
+/** The quiescence state of one replica. */
+export class Quiescence {
+  readonly #deps: QuiescenceDeps;
+  #isQuiesced = false;
+  /** On a leader: ticks since the last activity. */
+  #idleTicks = 0;
+  /** On a follower: ticks since the last message from a leader. */
+  #silentTicks = 0;
+  /** The leader whose latest message was a quiesce message, or 0. */
+  #quiescedLeader = NO_PEER;
+
+  constructor(deps: QuiescenceDeps) {
+    this.#deps = deps;
+  }
+
+  get isQuiesced(): boolean {
+    return this.#isQuiesced;
+  }
+
+  /** The leader, if it sends this follower no heartbeats because it has quiesced. Otherwise 0. */
+  get quiescedLeader(): PeerId {
+    const leader = this.#quiescedLeader;
+    if (leader === NO_PEER) return NO_PEER;
+    return this.#deps.core.basicStatus().softState.leader === leader ? leader : NO_PEER;
+  }
+
+  /** Whether the voters on nodes that are not down form a quorum. */
+  get hasQuorum(): boolean {
+    const { voters, votersOutgoing } = this.#deps.core.status().confState;
+    return [voters, votersOutgoing].every((ids) =>
+      ids.length === 0 || 2 * ids.filter((id) => !this.isDown(id)).length > ids.length
+    );
+  }
+
+  /** Returns whether a peer's node has been silent for an election timeout. */
+  isDown(peerId: PeerId): boolean {
+    return this.#stateOf(peerId) === "down";
+  }
+
+  wake(): void {
+    this.#isQuiesced = false;
+    this.#idleTicks = 0;
+  }
+
+  /** Wakes the replica for a message, if needed. Returns whether the core must process it. */
+  admits({ type, reject }: Message): boolean {
+    // Responses to the last heartbeats arrive after the leader has quiesced.
+    if (type === "heartbeat-response" && !reject) return true;
+    this.wake();
+    return type !== "heartbeat-response";
+  }
+
+  /** Follows a leader's message that the core has processed, and quiesces if it says so. */
+  received({ type, from, term, index, commit }: Message): void {
+    if (type !== "heartbeat" && type !== "append") return;
+    const { core, liveness, nodeOf, isUnused } = this.#deps;
+    const { softState, hardState, lastIndex } = core.basicStatus();
+    if (softState.leader !== from || hardState.currentTerm !== term) return;
+    this.#silentTicks = 0;
+    this.#quiescedLeader = type === "heartbeat" && index !== 0 ? from : NO_PEER;
+    this.#isQuiesced = this.#quiescedLeader !== NO_PEER && commit === lastIndex && isUnused() &&
+      index === liveness.incarnationOf(nodeOf(from));
+  }
+
+  /** Makes a follower forget a quiesced leader whose node is gone, so that it can vote at once. */
+  leaderLost(): void {
+    if (this.quiescedLeader === NO_PEER) return;
+    this.wake();
+    this.#deps.core.forgetLeader();
+  }
+
+  /** Counts a tick, and adds any quiesce or wake-up messages to `messages`. */
+  tick(messages: Message[]): void {
+    if (this.#isQuiesced) return;
+    const { core, heartbeatTick } = this.#deps;
+    const { role, leader } = core.basicStatus().softState;
+    if (role === "follower") this.#tickFollower(leader, messages);
+    if (role !== "leader" || ++this.#idleTicks < heartbeatTick + GRACE_TICKS) return;
+    const status = core.status();
+    if (this.#mayQuiesce(status)) this.#quiesce(status, messages);
+  }
+
+  #tickFollower(leader: PeerId, messages: Message[]): void {
+    const { core, heartbeatTick, electionTick } = this.#deps;
+    const ticks = this.#silentTicks++;
+    let targets: readonly PeerId[] = [];
+    if (leader !== NO_PEER) {
+      const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + GRACE_TICKS;
+      if (isSilent) targets = [leader];
+    } else if (ticks % electionTick === 0) {
+      // Not every replica can campaign, which would wake the leader too.
+      const { voters, votersOutgoing } = core.status().confState;
+      targets = [...voters, ...votersOutgoing];
+    }
+    for (const to of targets) {
+      if (to !== core.id && this.#stateOf(to) !== "unsupported") messages.push(wakeUp(core.id, to));
+    }
+  }
+
+  #mayQuiesce({ id, hardState, lastIndex, leadTransferee, progress }: Status): boolean {
+    const { isUnused, isSettled } = this.#deps;
+    if (hardState.commitIndex < lastIndex || leadTransferee !== NO_PEER) return false;
+    if (!isUnused() || !isSettled()) return false;
+    for (const [peerId, { state, matchIndex }] of progress!) {
+      if (peerId === id || this.isDown(peerId)) continue;
+      const isCaughtUp = state === "replicate" && matchIndex === lastIndex;
+      if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
+    }
+    return this.hasQuorum;
+  }
+
+  #quiesce(
+    { id: from, hardState, lastIndex: commit, progress }: Status,
+    messages: Message[],
+  ): void {
+    this.#isQuiesced = true;
+    const [term, index] = [hardState.currentTerm, this.#deps.liveness.incarnation];
+    for (const [to, { matchIndex }] of progress!) {
+      if (to === from || matchIndex < commit) continue;
+      messages.push(createMessage({ type: "heartbeat", from, to, term, commit, index }));
+    }
+  }
+
+  #stateOf(peerId: PeerId): NodeState {
+    const { core, liveness, nodeOf } = this.#deps;
+    return peerId === core.id ? "up" : liveness.stateOf(nodeOf(peerId));
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Tracks which other nodes are alive, with one heartbeat per pair of nodes however many regions
+ * they share. Quiesced regions rely on it instead of their own heartbeats.
+ *
+ * A node heartbeat is a `heartbeat` message in a reserved region. Its `index` is the sender's
+ * incarnation, and its `commit` counts how often the sender has considered the receiver down.
+ *
+ * @module
+ */
+
+import { createMessage, type Message } from "../../raft/mod.ts";
+import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
+import type { NodeContext } from "../region/node_context.ts";
+
+/** Handshake feature of a node that sends node heartbeats and understands quiescence. */
+export const QUIESCENCE_FEATURE = "quiescence";
+
+/** The reserved region ID of node heartbeats. */
+export const NODE_REGION_ID: number = Number.MAX_SAFE_INTEGER;
+
+/** Receives changes in the liveness of other nodes. */
+export interface LivenessListener {
+  /** The node went down or restarted, so its quiesced leaders may be gone. */
+  lost(nodeId: number): void;
+  /** Contact with the node was interrupted, so it may have missed entries or voted for others. */
+  recovered(nodeId: number): void;
+}
+
+/** Dependencies of `Liveness`. */
+export interface LivenessDeps
+  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "counters"> {
+  /** Positive, and different on each start. */
+  readonly incarnation: number;
+  readonly electionTick: number;
+  readonly heartbeatTick: number;
+  readonly listener: LivenessListener;
+}
+
+interface RemoteNode {
+  state: NodeState;
+  silentTicks: number;
+  /** 0 until its first heartbeat. */
+  incarnation: number;
+  /** Times that this node considered it down. */
+  outagesSeen: number;
+  /** Times that it considered this node down. */
+  outagesReported: number;
+}
+
+/** The liveness of the nodes that share a region with this one. */
+export class Liveness implements NodeLiveness {
+  readonly incarnation: number;
+  readonly #deps: LivenessDeps;
+  readonly #nodes = new Map<number, RemoteNode>();
+  #ticks = 0;
+
+  constructor(deps: LivenessDeps) {
+    this.#deps = deps;
+    this.incarnation = deps.incarnation;
+  }
+
+  stateOf(nodeId: number): NodeState {
+    return this.#nodes.get(nodeId)?.state ?? "unsupported";
+  }
+
+  incarnationOf(nodeId: number): number {
+    const node = this.#nodes.get(nodeId);
+    return node?.state === "up" ? node.incarnation : 0;
+  }
+
+  /** Records traffic from a node. Any message counts, since heartbeats may queue behind others. */
+  heard(nodeId: number): void {
+    const node = this.#nodes.get(nodeId);
+    if (node !== undefined) node.silentTicks = 0;
+  }
+
+  /** Handles a node heartbeat. */
+  receive(nodeId: number, { index: incarnation, commit: outages }: Message): void {
+    const node = this.#nodes.get(nodeId);
+    if (node === undefined) return;
+    const hasRestarted = node.incarnation !== incarnation;
+    const hasMissedUs = outages !== node.outagesReported;
+    if (!hasRestarted && !hasMissedUs) return;
+    node.incarnation = incarnation;
+    node.outagesReported = outages;
+    if (hasRestarted) this.#deps.listener.lost(nodeId);
+    this.#deps.listener.recovered(nodeId);
+  }
+
+  /** Updates each node's state, and sends heartbeats when they are due. */
+  tick(): void {
+    const { nodeId: self, directory, transport, heartbeatTick } = this.#deps;
+    const isDue = this.#ticks++ % heartbeatTick === 0;
+    for (const nodeId of this.#nodes.keys()) {
+      if (!directory.hosts(nodeId)) this.#nodes.delete(nodeId);
+    }
+    for (const nodeId of directory.nodes()) {
+      if (nodeId === self) continue;
+      const isSupported = transport.featuresOf(nodeId)?.includes(QUIESCENCE_FEATURE);
+      const node = this.#track(nodeId);
+      this.#update(nodeId, node, isSupported);
+      if (isDue && isSupported) this.#sendHeartbeat(nodeId, node);
+    }
+  }
+
+  #track(nodeId: number): RemoteNode {
+    let node = this.#nodes.get(nodeId);
+    if (node === undefined) {
+      node = {
+        state: "unsupported",
+        silentTicks: 0,
+        incarnation: 0,
+        outagesSeen: 0,
+        outagesReported: 0,
+      };
+      this.#nodes.set(nodeId, node);
+    }
+    return node;
+  }
+
+  /** `isSupported` is undefined until a handshake with the node has succeeded. */
+  #update(nodeId: number, node: RemoteNode, isSupported: boolean | undefined): void {
+    const { electionTick, listener } = this.#deps;
+    const isDown = ++node.silentTicks > electionTick && isSupported !== false;
+    const state = isDown ? "down" : isSupported ? "up" : "unsupported";
+    if (state === node.state) return;
+    node.state = state;
+    if (isDown) node.outagesSeen++;
+    if (state !== "up") listener.lost(nodeId);
+    if (!isDown) listener.recovered(nodeId);
+  }
+
+  #sendHeartbeat(to: number, { outagesSeen: commit }: RemoteNode): void {
+    const { nodeId: from, transport, counters } = this.#deps;
+    const message = createMessage({ type: "heartbeat", from, to, index: this.incarnation, commit });
+    counters.transportBatches++;
+    counters.messagesSent++;
+    transport.send(to, [{ regionId: NODE_REGION_ID, message }]);
+  }
+}

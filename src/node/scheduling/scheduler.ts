@@ -1,0 +1,282 @@
+/**
+ * Decides which regions are ticked. Without quiescence, all are. With it, a region is in one of
+ * three states; see `docs/internals/regions.md`.
+ *
+ * - *Ticking*: it has work, or holds one of the slots for elections.
+ * - *Queued*: it has no leader and waits for a slot. It still handles messages.
+ * - *Idle*: it costs nothing until its next input.
+ *
+ * @module
+ */
+
+import { type Message, NO_PEER, type PeerId } from "../../raft/mod.ts";
+import type { Random } from "../common/random.ts";
+import type { PeerEffects } from "../contract/events.ts";
+import type { MemberMonitor } from "../membership/monitor.ts";
+import { wakeUp } from "../peer/quiescence.ts";
+import type { NodeContext } from "../region/node_context.ts";
+import type { Region } from "../region/region.ts";
+import type { SnapshotSender } from "../snapshots/sender.ts";
+import { Liveness, type LivenessListener } from "./liveness.ts";
+
+/** Maximum regions that tick without a leader or a caller, and leaders that are woken per tick. */
+export const ELECTIONS_MAX = 64;
+
+/** Election timeouts after which a region without a leader gives its slot to a queued one. */
+const SLOT_TIMEOUTS = 3;
+
+/** Ticks between losing a leader and campaigning, so that the other followers notice the loss too. */
+const DETECTION_SKEW_TICKS = 2;
+
+/** Election timeouts for which a wake-up that nobody acknowledges is repeated. */
+const REPEAT_TIMEOUTS = 4;
+
+/** Dependencies of a `Scheduler`. */
+export interface SchedulerDeps extends NodeContext {
+  readonly regions: ReadonlyMap<number, Region>;
+  readonly monitor: MemberMonitor;
+  readonly sender: SnapshotSender;
+  /** The node's incarnation, or undefined if regions never quiesce. */
+  readonly incarnation: number | undefined;
+  readonly electionTick: number;
+  readonly heartbeatTick: number;
+  readonly electionsMax: number;
+  readonly random: Random;
+}
+
+/** A region's place in the election queue. */
+interface Queued {
+  readonly region: Region;
+  /** Earliest tick for its campaign if a caller waits. */
+  readonly urgentAt: number;
+  /** Earliest tick for its campaign otherwise. */
+  readonly dueAt: number;
+}
+
+interface RepeatedWakeUp {
+  readonly nodeId: number;
+  readonly regionId: number;
+  readonly message: Message;
+  readonly lastTick: number;
+}
+
+/** Ticks the regions of a node that need it, and paces their elections. */
+export class Scheduler implements LivenessListener {
+  /** Undefined if regions never quiesce. */
+  readonly liveness: Liveness | undefined;
+  readonly #deps: SchedulerDeps;
+  readonly #ticking = new Set<Region>();
+  /** Ticking regions without a leader, with the tick at which they took their slot. */
+  readonly #electing = new Map<Region, number>();
+  readonly #queued = new Map<Region, Queued>();
+  /** The values of `#queued`, for random selection. May contain outdated ones. */
+  #lottery: Queued[] = [];
+  /** Queued regions that need no slot. */
+  readonly #urgent = new Set<Queued>();
+  /** Quiesced leaders that wait to be woken. */
+  readonly #recovering = new Set<Region>();
+  /** Idle regions that need a tick at a monotonic time. */
+  readonly #alarms = new Map<Region, number>();
+  #wakeUps: RepeatedWakeUp[] = [];
+  #ticks = 0;
+
+  constructor(deps: SchedulerDeps) {
+    this.#deps = deps;
+    const { incarnation } = deps;
+    this.liveness = incarnation === undefined
+      ? undefined
+      : new Liveness({ ...deps, incarnation, listener: this });
+  }
+
+  /** The regions that are being ticked. Only they can have messages in flight. */
+  get ticking(): Iterable<Region> {
+    return this.#ticking;
+  }
+
+  /** Schedules a newly opened region. Returns false if it must wait for an election slot. */
+  add(region: Region): boolean {
+    this.#ticking.add(region);
+    return this.liveness === undefined || this.#holdsSlot(region);
+  }
+
+  remove(region: Region): void {
+    this.#ticking.delete(region);
+    this.#electing.delete(region);
+    this.#queued.delete(region);
+    this.#recovering.delete(region);
+    this.#alarms.delete(region);
+  }
+
+  /** Updates a region's state after it has handled input. */
+  handled(region: Region, { messages }: PeerEffects): void {
+    if (this.#ticking.has(region)) return;
+    const { peer } = region;
+    if (!this.#queued.has(region) || peer.leader !== NO_PEER) return this.#resume(region);
+    if (peer.hasCallers || messages.some(deniesVote)) this.prioritize(region);
+  }
+
+  /** Lets a queued region campaign without waiting for a slot. */
+  prioritize(region: Region): void {
+    const queued = this.#queued.get(region);
+    if (queued !== undefined) this.#urgent.add(queued);
+  }
+
+  /** Repeatedly wakes a peer that may never hear from this replica again. */
+  wakeRemote({ regionId, peerId }: Region, to: PeerId, nodeId: number): void {
+    if ((this.liveness?.stateOf(nodeId) ?? "unsupported") === "unsupported") return;
+    const lastTick = this.#ticks + REPEAT_TIMEOUTS * this.#deps.electionTick;
+    this.#wakeUps.push({ nodeId, regionId, message: wakeUp(peerId, to), lastTick });
+  }
+
+  lost(nodeId: number): void {
+    const { regions, directory } = this.#deps;
+    for (const region of regions.values()) {
+      const { peer, regionId, inbox } = region;
+      if (peer.state === "leader") {
+        // Not paced: leader tasks must end soon, and stepping down needs no election.
+        if (peer.isQuiesced && !peer.hasLiveQuorum) inbox.push({ type: "unquiesce" });
+      } else if (directory.nodeOf(regionId, peer.quiescedLeader) === nodeId) {
+        inbox.push({ type: "leader-lost" });
+        this.#enqueue(region);
+      }
+    }
+  }
+
+  recovered(nodeId: number): void {
+    const { regions, directory } = this.#deps;
+    for (const region of regions.values()) {
+      if (region.peer.state !== "leader") continue;
+      if (directory.peersOn(region.regionId, nodeId).length > 0) this.#recovering.add(region);
+    }
+  }
+
+  /** Ticks the regions that need it. `now` is the monotonic time in milliseconds. */
+  tick(now: number): void {
+    const { liveness } = this;
+    const { monitor, sender } = this.#deps;
+    this.#ticks++;
+    monitor.countTick();
+    if (liveness !== undefined) {
+      liveness.tick();
+      this.#sendWakeUps();
+      this.#wakeLeaders(now);
+    }
+    for (const region of this.#ticking) {
+      if (liveness !== undefined && (this.#idles(region, now) || !this.#holdsSlot(region))) {
+        continue;
+      }
+      region.tick(now, sender.lowestIndex(region.regionId));
+      monitor.tick(region);
+    }
+    if (this.#queued.size > 0) this.#startElections();
+    else this.#lottery = [];
+  }
+
+  #resume(region: Region): void {
+    this.#queued.delete(region);
+    this.#alarms.delete(region);
+    this.#ticking.add(region);
+  }
+
+  /** Stops ticking a region that has nothing to do, and returns whether it did. */
+  #idles(region: Region, now: number): boolean {
+    const { monitor } = this.#deps;
+    const isRetired = monitor.isRemovalConfirmed(region) && !region.peer.hasCallers;
+    if (!isRetired && (!region.isIdle || monitor.hasWork(region))) return false;
+    const { nextTickAt } = region;
+    if (nextTickAt <= now) return false;
+    this.#ticking.delete(region);
+    this.#electing.delete(region);
+    if (nextTickAt !== Infinity) this.#alarms.set(region, nextTickAt);
+    return true;
+  }
+
+  /** Returns whether a ticking region has a slot or needs none. Otherwise queues it. */
+  #holdsSlot(region: Region): boolean {
+    const { electionsMax, electionTick } = this.#deps;
+    if (region.peer.leader !== NO_PEER || region.peer.hasCallers) {
+      this.#electing.delete(region);
+      return true;
+    }
+    const since = this.#electing.get(region);
+    if (since === undefined && this.#electing.size < electionsMax) {
+      this.#electing.set(region, this.#ticks);
+      return true;
+    }
+    if (since !== undefined) {
+      if (this.#queued.size === 0 || this.#ticks - since < SLOT_TIMEOUTS * electionTick) {
+        return true;
+      }
+    }
+    this.#enqueue(region);
+    return false;
+  }
+
+  #enqueue(region: Region): void {
+    const { random, electionTick } = this.#deps;
+    this.remove(region);
+    const urgentAt = this.#ticks + DETECTION_SKEW_TICKS;
+    // Randomized like an election timeout, to avoid split votes.
+    const queued = { region, urgentAt, dueAt: urgentAt + 1 + random.below(electionTick) };
+    this.#queued.set(region, queued);
+    this.#lottery.push(queued);
+  }
+
+  /** Admits the urgent regions, then random others while slots are free. */
+  #startElections(): void {
+    const { electionsMax, random } = this.#deps;
+    for (const queued of this.#urgent) {
+      if (queued.urgentAt > this.#ticks) continue;
+      this.#urgent.delete(queued);
+      this.#campaign(queued);
+    }
+    const lottery = this.#lottery;
+    const early: Queued[] = [];
+    while (lottery.length > 0 && this.#electing.size < electionsMax) {
+      const position = random.below(lottery.length);
+      const queued = lottery[position];
+      lottery[position] = lottery[lottery.length - 1];
+      lottery.pop();
+      if (queued.dueAt > this.#ticks) early.push(queued);
+      else this.#campaign(queued);
+    }
+    for (const queued of early) lottery.push(queued);
+  }
+
+  #campaign(queued: Queued): void {
+    const { region } = queued;
+    if (this.#queued.get(region) !== queued) return;
+    this.#resume(region);
+    this.#electing.set(region, this.#ticks);
+    if (region.peer.status().voters.includes(region.peerId)) {
+      region.inbox.push({ type: "campaign" });
+    }
+  }
+
+  #wakeLeaders(now: number): void {
+    for (const [region, time] of this.#alarms) if (time <= now) this.#resume(region);
+    let left = this.#deps.electionsMax;
+    for (const region of this.#recovering) {
+      if (left-- === 0) break;
+      this.#recovering.delete(region);
+      region.inbox.push({ type: "unquiesce" });
+    }
+  }
+
+  #sendWakeUps(): void {
+    if (this.#wakeUps.length === 0) return;
+    const { transport, counters, directory } = this.#deps;
+    this.#wakeUps = this.#wakeUps.filter(({ lastTick }) => lastTick >= this.#ticks);
+    for (const [nodeId, batch] of Map.groupBy(this.#wakeUps, ({ nodeId }) => nodeId)) {
+      // Without a shared region, node heartbeats stop, which wakes the peer as well.
+      if (!directory.hosts(nodeId)) continue;
+      counters.transportBatches++;
+      counters.messagesSent += batch.length;
+      transport.send(nodeId, batch);
+    }
+  }
+}
+
+function deniesVote({ type, reject }: Message): boolean {
+  return reject && (type === "pre-vote-response" || type === "vote-response");
+}

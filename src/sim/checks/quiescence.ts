@@ -1,0 +1,262 @@
+/**
+ * Liveness check for quiescence. After faults stop, every region must converge and quiesce without
+ * any request. A drill then disturbs a quiesced region in a way that only one wake rule repairs.
+ *
+ * @module
+ */
+
+import { ProposalRequest } from "../../node/mod.ts";
+import type { Message } from "../../raft/mod.ts";
+import type { Cluster, SimRegion } from "../cluster/cluster.ts";
+import { operatorRequest } from "../cluster/member_requests.ts";
+import { cutLinks } from "../cluster/network.ts";
+import type { Replica } from "../cluster/replica.ts";
+import type { Membership } from "../faults/membership.ts";
+import type { RandomStream } from "../world/random.ts";
+import { convergenceDeadline, divergence, membersOf, waitFor } from "./convergence.ts";
+
+/** Time for the clients' longest session timeout to pass on the session clock. */
+const SESSION_US_MAX = 5_000_000;
+
+/** Runs the liveness check and one drill. `command` is a write for the regions' state machine. */
+export async function checkQuiescence(
+  cluster: Cluster,
+  membership: Membership,
+  command: Uint8Array,
+  random: RandomStream,
+): Promise<void> {
+  await quiesce(cluster);
+  const region = random.pick(cluster.regions);
+  const { voters } = region.oracle.configuration;
+  if (voters.length < 3 || !voters.every((id) => region.replicas.has(id))) return;
+  const [name, run] = random.pick(Object.entries(DRILLS));
+  if (cluster.world.trace.verbose) {
+    cluster.world.line(`drill in region ${region.regionId}: ${name}`);
+  }
+  cluster.world.coverage.add("quiescence drills");
+  await run(new Drill({ cluster, membership, region, command, random, name }));
+  cluster.network.heal();
+  await quiesce(cluster);
+}
+
+/** Waits until all sessions have expired, and all regions have converged and quiesced. */
+async function quiesce(cluster: Cluster): Promise<void> {
+  await waitFor(
+    cluster,
+    convergenceDeadline(cluster) + SESSION_US_MAX,
+    () => cluster.regions.map((region) => activity(cluster, region)).find(Boolean),
+  );
+}
+
+/** Returns the reason why a region is not at rest, or undefined if it is. */
+function activity(cluster: Cluster, region: SimRegion): string | undefined {
+  const { voters, learners } = region.oracle.configuration;
+  const lost = [...voters, ...learners].find((id) => !region.replicas.has(id));
+  if (lost !== undefined) return `lost peer ${lost} has not been replaced`;
+  const reason = divergence(cluster, region);
+  if (reason !== undefined) return `without requests, ${reason}`;
+  const { regionId } = region;
+  if (membersOf(region).some((replica) => cluster.hostOf(replica).sessionsOf(regionId) > 0)) {
+    return `the client sessions of region ${regionId} do not expire`;
+  }
+  const awake = membersOf(region).find(({ peer }) => !peer!.isQuiesced);
+  return awake && `${awake.name} does not quiesce`;
+}
+
+const isNodeHeartbeat = ({ type, term }: Message): boolean => type === "heartbeat" && term === 0;
+const isQuiesce = ({ type, term, index }: Message): boolean =>
+  type === "heartbeat" && term > 0 && index > 0;
+const isPreVote = ({ type }: Message): boolean => type === "pre-vote";
+
+/** The drills, by what happens to the quiesced region. */
+const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
+  async "the leader's node crashes"(drill) {
+    const host = drill.cluster.hostOf(drill.leader);
+    host.crash(true);
+    await drill.newLeader();
+    host.start();
+  },
+  async "the leader's node restarts, and its replica cannot reach the others"(drill) {
+    const host = drill.cluster.hostOf(drill.leader);
+    drill.filter([drill.leader], drill.followers, isNodeHeartbeat);
+    host.crash(true);
+    host.start();
+    await drill.newLeader();
+  },
+  async "the leader hears from nobody"(drill) {
+    drill.sever(drill.followers, [drill.leader]);
+    await drill.stepsDown();
+  },
+  async "the leader is replaced without noticing"(drill) {
+    const { leader, followers } = drill;
+    drill.filter(
+      followers,
+      [leader],
+      (message) => isNodeHeartbeat(message) || message.type === "append-response",
+    );
+    const heal = drill.sever([leader], followers);
+    await drill.newLeader();
+    heal();
+    await drill.stepsDown();
+  },
+  async "the leader's replica is destroyed"(drill) {
+    if (!drill.membership.canLoseDisk(drill.leader.nodeId)) return;
+    drill.cluster.doom(drill.leader);
+    await drill.newLeader();
+  },
+  async "a write's first messages are lost"(drill) {
+    const { leader, followers } = drill;
+    drill.filter([leader], followers, isNodeHeartbeat);
+    const isCommitted = drill.write();
+    await drill.ticks(1);
+    drill.cluster.network.heal();
+    await drill.until("the write is not committed", isCommitted);
+  },
+  async "a follower misses the quiesce message, and cannot campaign"(drill) {
+    const { leader, follower, followers } = drill;
+    let missed = 0;
+    drill.filter([leader], [follower], (message) => !isQuiesce(message) || missed++ > 0);
+    drill.filter([follower], [leader, ...followers], (message) => !isPreVote(message));
+    drill.write();
+    await drill.until("the follower stays awake", () => missed > 0 && follower.peer!.isQuiesced);
+  },
+  async "a learner restarts, and misses the leader's heartbeats"(drill) {
+    const learner = drill.followers.find(({ confState, peerId }) =>
+      confState.learners.includes(peerId)
+    );
+    if (learner === undefined) return;
+    drill.filter([drill.leader], [learner], isNodeHeartbeat);
+    drill.cluster.hostOf(learner).crash(true);
+    drill.cluster.hostOf(learner).start();
+    await drill.ticks(3 * drill.electionTick);
+  },
+  async "a paused follower misses a write"(drill) {
+    const { leader } = drill;
+    drill.pauseAndIsolate(4 * drill.electionTick);
+    const isCommitted = drill.write();
+    await drill.until(
+      "a dead follower keeps the leader awake",
+      () => leader.peer!.term > drill.term || (isCommitted() && leader.peer!.isQuiesced),
+    );
+  },
+  async "a paused follower misses its removal"(drill) {
+    const { follower, region, cluster } = drill;
+    drill.pauseAndIsolate(2 * drill.electionTick);
+    drill.remove(follower);
+    await drill.ticks(2 * drill.electionTick - 1);
+    cluster.network.heal();
+    if (!region.oracle.isRemoved(follower.peerId)) return;
+    await drill.until("the removed replica is not destroyed", () => follower.isDestroyed);
+  },
+};
+
+interface DrillOptions {
+  readonly cluster: Cluster;
+  readonly membership: Membership;
+  readonly region: SimRegion;
+  readonly command: Uint8Array;
+  readonly random: RandomStream;
+  readonly name: string;
+}
+
+/** The actors and operations of a drill in one quiesced region. */
+class Drill {
+  readonly cluster: Cluster;
+  readonly membership: Membership;
+  readonly region: SimRegion;
+  readonly leader: Replica;
+  readonly term: number;
+  /** All other members, including learners. */
+  readonly followers: readonly Replica[];
+  /** One voter among the followers. */
+  readonly follower: Replica;
+  readonly electionTick: number;
+  readonly #options: DrillOptions;
+
+  constructor(options: DrillOptions) {
+    const { cluster, region, random } = this.#options = options;
+    this.cluster = cluster;
+    this.membership = options.membership;
+    this.region = region;
+    this.leader = membersOf(region).find(({ peer }) => peer!.state === "leader")!;
+    this.term = this.leader.peer!.term;
+    this.followers = membersOf(region).filter((replica) => replica !== this.leader);
+    const { voters } = region.oracle.configuration;
+    this.follower = random.pick(this.followers.filter(({ peerId }) => voters.includes(peerId)));
+    this.electionTick = cluster.world.environment.electionTick;
+  }
+
+  /** Drops the messages from one group to another that `allows` rejects. */
+  filter(
+    from: readonly Replica[],
+    to: readonly Replica[],
+    allows: (message: Message) => boolean,
+  ): void {
+    for (const [a, b] of linksOf(from, to)) this.cluster.network.link(a, b).allows = allows;
+  }
+
+  /** Cuts the links from one group to another. Returns a function that heals them. */
+  sever(from: readonly Replica[], to: readonly Replica[]): () => void {
+    return this.cluster.network.sever(linksOf(from, to));
+  }
+
+  /** Cuts `follower` off while it is paused, so that it does not notice the partition. */
+  pauseAndIsolate(ticks: number): void {
+    const { follower, leader, followers, cluster } = this;
+    cluster.hostOf(follower).pause(ticks * cluster.world.environment.tickUs);
+    this.sever([leader, ...followers], [follower]);
+  }
+
+  /** Proposes a command on the leader. Returns a function that tells whether it has committed. */
+  write(): () => boolean {
+    const attempt = this.region.oracle.propose(this.#options.command);
+    const proposal = new ProposalRequest(attempt.command, Infinity);
+    this.cluster.hostOf(this.leader).propose(this.region.regionId, proposal);
+    return () => attempt.committedIndex > 0;
+  }
+
+  /** Asks the leader to remove a member. */
+  remove({ peerId }: Replica): void {
+    const { cluster, region: { regionId, oracle } } = this;
+    const host = cluster.hostOf(this.leader);
+    const change = { kind: "remove", peerId, force: true } as const;
+    const nodeOf = (id: number): number => cluster.nodeOf(regionId, id);
+    const request = operatorRequest(change, oracle, cluster.world.coverage, nodeOf, Infinity);
+    host.push(regionId, { type: "change-members", request });
+  }
+
+  newLeader(): Promise<void> {
+    const leads = ({ peer }: Replica): boolean => peer?.state === "leader" && peer.term > this.term;
+    return this.until(
+      "no new leader is elected",
+      () => [this.leader, ...this.followers].some(leads),
+    );
+  }
+
+  stepsDown(): Promise<void> {
+    const { leader, term } = this;
+    return this.until(
+      "it does not step down",
+      () => leader.peer!.state !== "leader" || leader.peer!.term > term,
+    );
+  }
+
+  until(problem: string, holds: () => boolean): Promise<void> {
+    const reason = `${this.#options.name}: ${problem}`;
+    return waitFor(
+      this.cluster,
+      convergenceDeadline(this.cluster),
+      () => holds() ? undefined : reason,
+    );
+  }
+
+  ticks(count: number): Promise<void> {
+    const { world } = this.cluster;
+    const end = world.now + count * world.environment.tickUs;
+    return world.run(() => world.now >= end);
+  }
+}
+
+function linksOf(from: readonly Replica[], to: readonly Replica[]) {
+  return cutLinks(from.map(({ nodeId }) => nodeId), to.map(({ nodeId }) => nodeId), "out");
+}
