@@ -74,6 +74,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       micro: [run("scripts/bench/micro/main.ts")],
       cluster: [run("scripts/bench/cluster/main.ts")],
       loads: [run("scripts/bench/loads/main.ts")],
+      regions: [run("scripts/bench/regions/main.ts")],
       loop: [run("scripts/bench/loop/main.ts")],
       "noisy-clients": [run("scripts/bench/noisy_clients/main.ts")],
     },

@@ -45,6 +45,8 @@ export class Quiescence {
   #isQuiesced = false;
   /** On a leader: ticks since the last activity. */
   #idleTicks = 0;
+  /** On a leader: the followers that answered a heartbeat since it was last active. */
+  #confirmedBy: PeerId[] = [];
   /** On a follower: ticks since the last message from a leader. */
   #silentTicks = 0;
   /** The leader whose latest message was a quiesce message, or 0. */
@@ -67,10 +69,7 @@ export class Quiescence {
 
   /** Whether the voters on nodes that are not down form a quorum. */
   get hasQuorum(): boolean {
-    const { voters, votersOutgoing } = this.#deps.core.status().confState;
-    return [voters, votersOutgoing].every((ids) =>
-      ids.length === 0 || 2 * ids.filter((id) => !this.isDown(id)).length > ids.length
-    );
+    return this.#isQuorum((id) => !this.isDown(id));
   }
 
   /** Returns whether a peer's node has been silent for an election timeout. */
@@ -84,9 +83,12 @@ export class Quiescence {
   }
 
   /** Wakes the replica for a message, if needed. Returns whether the core must process it. */
-  admits({ type, reject }: Message): boolean {
+  admits({ type, from, reject }: Message): boolean {
     // Responses to the last heartbeats arrive after the leader has quiesced.
-    if (type === "heartbeat-response" && !reject) return true;
+    if (type === "heartbeat-response" && !reject) {
+      if (!this.#confirmedBy.includes(from)) this.#confirmedBy.push(from);
+      return true;
+    }
     this.wake();
     return type !== "heartbeat-response";
   }
@@ -116,7 +118,9 @@ export class Quiescence {
     const { core, heartbeatTick } = this.#deps;
     const { role, leader } = core.basicStatus().softState;
     if (role === "follower") this.#tickFollower(leader, messages);
-    if (role !== "leader" || ++this.#idleTicks < heartbeatTick + GRACE_TICKS) return;
+    if (role !== "leader") return;
+    if (this.#idleTicks++ === 0) this.#confirmedBy = [];
+    if (this.#idleTicks < heartbeatTick + GRACE_TICKS) return;
     const status = core.status();
     if (this.#mayQuiesce(status)) this.#quiesce(status, messages);
   }
@@ -147,7 +151,16 @@ export class Quiescence {
       const isCaughtUp = state === "replicate" && matchIndex === lastIndex;
       if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
     }
-    return this.hasQuorum;
+    // A leader that was replaced must stay awake until it finds out.
+    const confirms = (peerId: PeerId) => this.#confirmedBy.includes(peerId) && !this.isDown(peerId);
+    return this.#isQuorum((peerId) => peerId === id || confirms(peerId));
+  }
+
+  #isQuorum(includes: (peerId: PeerId) => boolean): boolean {
+    const { voters, votersOutgoing } = this.#deps.core.status().confState;
+    return [voters, votersOutgoing].every((ids) =>
+      ids.length === 0 || 2 * ids.filter(includes).length > ids.length
+    );
   }
 
   #quiesce(

@@ -120,14 +120,26 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
     drill.write();
     await drill.until("the follower stays awake", () => missed > 0 && follower.peer!.isQuiesced);
   },
+  async "a read's first messages are lost"(drill) {
+    const { leader, followers, cluster, region } = drill;
+    drill.filter([leader], followers, isNodeHeartbeat);
+    const read = cluster.probe(region, leader, Infinity);
+    await drill.ticks(1);
+    cluster.network.heal();
+    await drill.until("the read is not served", () => read.isServed);
+  },
+  async "a follower misses a write, but no node heartbeat"(drill) {
+    drill.filter([drill.leader], [drill.follower], isNodeHeartbeat);
+    drill.write();
+    await drill.ticks(3 * drill.electionTick);
+  },
   async "a learner restarts, and misses the leader's heartbeats"(drill) {
-    const learner = drill.followers.find(({ confState, peerId }) =>
-      confState.learners.includes(peerId)
-    );
+    const { cluster, region } = drill;
+    const learner = await drill.learner();
     if (learner === undefined) return;
-    drill.filter([drill.leader], [learner], isNodeHeartbeat);
-    drill.cluster.hostOf(learner).crash(true);
-    drill.cluster.hostOf(learner).start();
+    drill.filter(membersOf(region), [learner], isNodeHeartbeat);
+    cluster.hostOf(learner).crash(true);
+    cluster.hostOf(learner).start();
     await drill.ticks(3 * drill.electionTick);
   },
   async "a paused follower misses a write"(drill) {
@@ -213,6 +225,15 @@ class Drill {
     const proposal = new ProposalRequest(attempt.command, Infinity);
     this.cluster.hostOf(this.leader).propose(this.region.regionId, proposal);
     return () => attempt.committedIndex > 0;
+  }
+
+  /** Returns a learner of the quiesced region, after trying to add one. */
+  async learner(): Promise<Replica | undefined> {
+    const { region, cluster } = this;
+    this.membership.change(region, "add-learner", this.#options.random);
+    await this.ticks(1);
+    await quiesce(cluster);
+    return region.replicas.get(region.oracle.configuration.learners[0]);
   }
 
   /** Asks the leader to remove a member. */

@@ -107,7 +107,9 @@ export class Membership {
       case "replace": {
         const removed = steps[steps.length - 1].peerId;
         const [promoted] = learners;
-        if (promoted === undefined) return { kind: "add-learner", member: { peerId, nodeId } };
+        if (promoted === undefined && voters.includes(removed)) {
+          return { kind: "add-learner", member: { peerId, nodeId } };
+        }
         return voters.includes(removed)
           ? { kind: "swap", removed, promoted }
           : { kind: "remove", peerId: removed, force: true };

@@ -14,6 +14,7 @@ import { checkMutants, runMutant, runMutants } from "./runner.ts";
 import { simDetector } from "./sim_detector.ts";
 import { testDetector } from "./test_detector.ts";
 import { NODE_MUTANTS } from "./node_mutants.ts";
+import { REGION_MUTANTS } from "./region_mutants.ts";
 import { SESSION_MUTANTS } from "./session_mutants.ts";
 import { STORE_MUTANTS } from "./store_mutants.ts";
 import { WORLD_MUTANTS } from "./world_mutants.ts";
@@ -25,6 +26,7 @@ const BASELINE_SEEDS = 100;
 export const SIM_MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...NODE_MUTANTS,
+  ...REGION_MUTANTS,
   ...SESSION_MUTANTS,
   ...STORE_MUTANTS,
   ...WORLD_MUTANTS,
