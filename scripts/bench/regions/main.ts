@@ -36,6 +36,12 @@ const options = task("bench regions")
   .option("--regions <list>", "regions per node", list(integer(1, 100_000)), [1, 1_000, 10_000])
   .option("--baseline <directory>", "another checkout to measure, without failovers")
   .option("--seconds <n>", "duration of each measurement", integer(1, 600), 10)
+  .option(
+    "--settle-seconds <n>",
+    "wait before measuring, for V8 to shrink its heap",
+    integer(0, 600),
+    30,
+  )
   .option("--failovers <n>", "nodes to kill; the table shows the median", integer(0, 99), 7)
   .addOption(
     new Option("--runtime <name>", "runtime of the nodes").choices(RUNTIME_NAMES).default("node"),
@@ -109,13 +115,14 @@ async function measureIdle(members: readonly Member[]): Promise<string[]> {
     return (name: keyof typeof usages[0]) =>
       usages.reduce((sum, usage) => sum + usage[name], 0) / members.length;
   };
-  await sleep(options.seconds * 1000);
+  await sleep(options.settleSeconds * 1000);
   const [before, start] = [await total(), performance.now()];
   await sleep(options.seconds * 1000);
   const [after, elapsedMs] = [await total(), performance.now() - start];
   return [
     fixed((after("cpuMs") - before("cpuMs")) * 100 / elapsedMs, 2),
     count(after("rss") / 2 ** 20),
+    count(after("peakRss") / 2 ** 20),
     count((after("messagesSent") - before("messagesSent")) * 1000 / elapsedMs),
   ];
 }
@@ -145,6 +152,7 @@ async function measure(checkout: string, regions: number, failovers: number): Pr
   );
   try {
     const ledSeconds = await awaitLeaders(members) ? (performance.now() - start) / 1000 : NaN;
+    if (Number.isNaN(ledSeconds)) console.error("not all regions have a leader yet");
     const idle = await measureIdle(members);
     const leader = await leaderOf(members, 1);
     await leader.call("commands", options.seconds * 1000);
@@ -170,6 +178,7 @@ const rows = [[
   "regions",
   "idle CPU, %",
   "RSS, MiB",
+  "peak RSS",
   "messages/s",
   "commands/s",
   "all led, s",

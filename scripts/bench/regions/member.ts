@@ -57,7 +57,12 @@ const operations = {
   usage() {
     const { user, system } = process.cpuUsage();
     const { messagesSent } = node.status().nodeCounters;
-    return { cpuMs: (user + system) / 1000, rss: process.memoryUsage.rss(), messagesSent };
+    return {
+      cpuMs: (user + system) / 1000,
+      rss: process.memoryUsage.rss(),
+      peakRss: process.resourceUsage().maxRSS * 1024,
+      messagesSent,
+    };
   },
   /** Proposes to region 1, one command at a time, and returns the commands per second. */
   async commands(durationMs: number) {

@@ -40,6 +40,9 @@ const ROUNDS_BETWEEN_WARNINGS = 120;
 /** Maximum number of requests queued until bootstrap completes. */
 const WAITING_MAX = 16_384;
 
+/** Maximum initial states in a report, which must fit in a 64 KiB request. */
+const INITIAL_STATES_MAX = 512;
+
 /** Dependencies of a `BootstrapCoordinator`. */
 export interface BootstrapCoordinatorOptions extends NodeContext {
   readonly options: NodeOptions;
@@ -150,7 +153,7 @@ export class BootstrapCoordinator {
     }
     const states = await initialStates(regions);
     this.#local = { ...this.#local, stateDigest: checkUnchanged(states, record?.stateDigest) };
-    return states;
+    return states.slice(0, INITIAL_STATES_MAX);
   }
 
   /** Updates the recorded state machine if it has changed. Call it once the regions are open. */

@@ -11,7 +11,7 @@ import type { PeerId, ReplicationStatus } from "../../raft/mod.ts";
 export class FollowerActivity {
   readonly #electionTick: number;
   #ticks = 0;
-  #lastActive = new Map<PeerId, number>();
+  readonly #lastActive = new Map<PeerId, number>();
 
   constructor(electionTick: number) {
     this.#electionTick = electionTick;
@@ -20,13 +20,12 @@ export class FollowerActivity {
   /** Samples follower activity. `progress` is undefined unless this replica is the leader. */
   tick(progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined): void {
     this.#ticks++;
-    const lastActive = new Map<PeerId, number>();
+    const lastActive = this.#lastActive;
+    for (const id of lastActive.keys()) if (!progress?.has(id)) lastActive.delete(id);
     for (const [id, { recentActive }] of progress ?? []) {
       // A newly tracked follower starts as active.
-      const before = this.#lastActive.get(id) ?? this.#ticks;
-      lastActive.set(id, recentActive ? this.#ticks : before);
+      if (recentActive || !lastActive.has(id)) lastActive.set(id, this.#ticks);
     }
-    this.#lastActive = lastActive;
   }
 
   /** Returns whether a follower was active within the last `timeouts` election timeouts. */

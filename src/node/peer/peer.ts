@@ -10,7 +10,6 @@
  */
 
 import {
-  type BasicStatus,
   type Logger,
   type LogStorage,
   type MemberList,
@@ -95,7 +94,17 @@ export class Peer {
   readonly #stateRequest: SnapshotRequester;
   readonly #changes: MemberChanges;
   readonly #quiescence: Quiescence | undefined;
-  #basic: BasicStatus;
+  /**
+   * The core's status after the last batch. Updated in place: with thousands of idle peers, V8 would
+   * otherwise allocate every status object in its old generation.
+   */
+  readonly #basic = {
+    role: "follower" as Role,
+    leader: NO_PEER,
+    term: 0,
+    commitIndex: 0,
+    leadTransferee: NO_PEER,
+  };
   #reported: LeaderState | undefined;
   /** The highest term among applied entries. */
   #appliedTerm = 0;
@@ -188,12 +197,12 @@ export class Peer {
       isUnused: () => !this.hasCallers && !this.lacksState,
       isSettled: () => this.isSettled,
     });
-    this.#basic = this.#core.basicStatus();
+    this.#refresh();
   }
 
   /** The current Raft role. */
   get state(): Role {
-    return this.#basic.softState.role;
+    return this.#basic.role;
   }
 
   /**
@@ -207,12 +216,12 @@ export class Peer {
 
   /** The current term. */
   get term(): number {
-    return this.#basic.hardState.currentTerm;
+    return this.#basic.term;
   }
 
   /** The highest index known to be committed. */
   get commitIndex(): number {
-    return this.#basic.hardState.commitIndex;
+    return this.#basic.commitIndex;
   }
 
   /** The last index the state machine has applied. */
@@ -230,7 +239,7 @@ export class Peer {
 
   /** Peer ID of the leader, or 0 if unknown. */
   get leader(): PeerId {
-    return this.#basic.softState.leader;
+    return this.#basic.leader;
   }
 
   /** Whether a local proposal, read or membership change is pending. */
@@ -408,7 +417,13 @@ export class Peer {
   }
 
   #refresh(): void {
-    this.#basic = this.#core.basicStatus();
+    const { softState, hardState, leadTransferee } = this.#core.basicStatus();
+    const basic = this.#basic;
+    basic.role = softState.role;
+    basic.leader = softState.leader;
+    basic.term = hardState.currentTerm;
+    basic.commitIndex = hardState.commitIndex;
+    basic.leadTransferee = leadTransferee;
   }
 
   #handleEvent(event: PeerEvent, now: number, effects: PeerEffects): void {

@@ -13,10 +13,10 @@ export const INBOX_MESSAGES_MAX = 16_384;
 /** The buffered events, messages and requests of one region. */
 export class Inbox {
   readonly #wake: () => void;
-  #events: PeerEvent[] = [];
-  #messages: Message[] = [];
-  #proposals: ProposalRequest[] = [];
-  #reads: ReadRequest[] = [];
+  readonly #events: PeerEvent[] = [];
+  readonly #messages: Message[] = [];
+  readonly #proposals: ProposalRequest[] = [];
+  readonly #reads: ReadRequest[] = [];
 
   /** `wake` is called when the inbox stops being empty, to schedule processing. */
   constructor(wake: () => void) {
@@ -58,13 +58,14 @@ export class Inbox {
   take(): PeerEvent[] {
     const isCancel = ({ type }: PeerEvent): boolean => type === "cancel";
     const cancels = this.#events.filter(isCancel);
-    const events = cancels.length === 0
-      ? this.#events
-      : this.#events.filter((event) => !isCancel(event));
-    if (this.#messages.length > 0) events.push({ type: "messages", messages: this.#messages });
-    if (this.#proposals.length > 0) events.push({ type: "proposals", proposals: this.#proposals });
-    if (this.#reads.length > 0) events.push({ type: "reads", reads: this.#reads });
-    [this.#events, this.#messages, this.#proposals, this.#reads] = [[], [], [], []];
+    const events = this.#events.splice(0).filter((event) => !isCancel(event));
+    if (this.#messages.length > 0) {
+      events.push({ type: "messages", messages: this.#messages.splice(0) });
+    }
+    if (this.#proposals.length > 0) {
+      events.push({ type: "proposals", proposals: this.#proposals.splice(0) });
+    }
+    if (this.#reads.length > 0) events.push({ type: "reads", reads: this.#reads.splice(0) });
     return cancels.length === 0 ? events : [...events, ...cancels];
   }
 }

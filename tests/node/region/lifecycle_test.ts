@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Member, NodeOptions, ReplicaId } from "../../../src/node/mod.ts";
 import { StorageError } from "../../../src/storage/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../tls/support.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { Gate, gated } from "../support/gated_storage.ts";
@@ -245,3 +246,14 @@ test("destroying a region deletes its snapshot files", () =>
       assert.deepEqual(files(), []);
     });
   }));
+
+fullTest(
+  "a cluster with 1,000 configured regions completes bootstrap",
+  { timeout: 60_000 },
+  async () => {
+    const regionIds = Array.from({ length: 1_000 }, (_, at) => at + 1);
+    await withResource(await TestCluster.open({ nodes: 2, regionIds }), (cluster) => {
+      for (const node of cluster.nodes.values()) assert.equal(node.status().waitsFor, undefined);
+    });
+  },
+);
