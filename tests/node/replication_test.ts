@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
+import { NODE_REGION_ID } from "../../src/node/scheduling/liveness.ts";
 import { settle, TestCluster, withResource } from "./support/cluster.ts";
 import { command } from "./support/machines.ts";
 
@@ -254,7 +255,7 @@ test("two regions on the same nodes share disk and stream and are independent", 
     const fromLeader = cluster.batches.filter(({ from }) => from === leaders[0]);
     assert.deepEqual(
       fromLeader.map(({ batch }) => batch.map(({ regionId }) => regionId)),
-      [[1, 2], [1, 2]],
+      [[NODE_REGION_ID], [NODE_REGION_ID], [1, 2], [1, 2]],
     );
   });
 });

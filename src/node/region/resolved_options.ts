@@ -18,6 +18,8 @@ import { checkCompaction, type CheckedCompaction } from "../log_compaction/polic
 import { MemoryMachine } from "./memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
 import { unpredictableSeed } from "../common/random.ts";
+import { checkLimits } from "../contract/limits.ts";
+import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { NODE_REGION_ID } from "../scheduling/liveness.ts";
 import { ELECTIONS_MAX } from "../scheduling/scheduler.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
@@ -109,7 +111,15 @@ export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
   if (replicas !== undefined && typeof replicas?.open !== "function") {
     throw new ConfigError("replicas.open must be a function that returns a state machine");
   }
+  if (options.seed !== undefined) checkInteger("seed", options.seed, 0);
   const regions = checkRegions(options);
+  if (regions.length === 0) {
+    // Otherwise the first peer checks these.
+    const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
+    checkInteger("heartbeatTick", heartbeatTick, 1);
+    checkInteger("electionTick", electionTick, heartbeatTick + 1);
+    checkLimits(options.limits);
+  }
   return {
     nodeId,
     snapshotSendsMax,

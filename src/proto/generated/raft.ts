@@ -602,7 +602,7 @@ export interface Hello {
   readonly fromNode: number;
   /** `flaredb.raft.v1.Hello.to_node`. */
   readonly toNode: number;
-  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `client-sessions`: the node can apply client session entries (context version 128). A region's first session requires this feature in every member's Welcome. */
+  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `client-sessions`: the node can apply client session entries (context version 128). A region's first session requires this feature in every member's Welcome. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. */
   readonly features: readonly string[];
   /** Cluster identity assigned at bootstrap: 32 hexadecimal digits. Distinguishes clusters with the same name. Empty until the node has bootstrapped or joined; such a node may only call Ask. */
   readonly identity: string;
@@ -628,7 +628,7 @@ export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.W
 
 /** A message between two peers (`message.from`, `message.to`) of a region. */
 export interface RegionMessage {
-  /** ID of the Raft group. At least 1. */
+  /** ID of the Raft group. At least 1. 2^53-1 is reserved for node heartbeats. */
   readonly regionId: number;
   /** `flaredb.raft.v1.RegionMessage.message`. */
   readonly message?: Lazy<Message>;

@@ -1,0 +1,96 @@
+/** Tests `openMultiRegion` with SQLite storage, SQLite state machines and gRPC. */
+import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import { type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { SqliteMachine } from "../../src/sqlite/mod.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { until } from "../harness/wait.ts";
+import { withDirectory } from "../tls/support.ts";
+
+const options = { regionId: 7, deadlineMs: 60_000 };
+
+/** Returns the options of a node of a cluster whose only initial node is 1. */
+function nodeOptions(directory: string, ports: readonly number[], id: number) {
+  const data = join(directory, String(id));
+  const folderOf = ({ regionId, peerId }: ReplicaId) => join(data, `${regionId}-${peerId}`);
+  return {
+    id,
+    cluster: "tenants",
+    data,
+    members: { 1: `127.0.0.1:${ports[0]}` },
+    address: `127.0.0.1:${ports[id - 1]}`,
+    tickMs: 30,
+    machine: (replica: ReplicaId) =>
+      new SqliteMachine({
+        path: join(folderOf(replica), "app.db"),
+        schema: "CREATE TABLE notes (text TEXT)",
+        apply(db, text: string) {
+          db.run("INSERT INTO notes VALUES (?)", text);
+          return db.get<{ count: number }>("SELECT count(*) AS count FROM notes")!.count;
+        },
+      }),
+    destroy: (replica: ReplicaId) => rmSync(folderOf(replica), { recursive: true, force: true }),
+  };
+}
+
+fullTest("a region moves to a node that joined later, and survives its restart", {
+  timeout: 180_000,
+}, () =>
+  withDirectory(async (directory) => {
+    const ports = await reservePorts(2);
+    const nodes: Node<string, number>[] = [];
+    const start = async (id: number) => {
+      nodes.push(await openMultiRegion(nodeOptions(directory, ports, id)));
+      return nodes.at(-1)!;
+    };
+    try {
+      const [first, second] = [await start(1), await start(2)];
+      await first.createRegion({ ...options, members: [{ peerId: 1 }] });
+      await first.propose("a", options);
+      await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });
+      await first.replace(1, { peerId: 2, address: `127.0.0.1:${ports[1]}` }, options);
+      await until("the old replica's files are deleted", () =>
+        !existsSync(join(directory, "1", "7-1")));
+      assert.deepEqual(first.regionIds(), []);
+      await second.stop();
+      assert.equal((await (await start(2)).propose("b", options)).result, 2);
+    } finally {
+      await Promise.all(nodes.map((node) =>
+        node.stop({ handoverMs: 0 })
+      ));
+    }
+  }));
+
+test("a corrupt tombstone prevents the start", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion(own);
+    try {
+      await node.createRegion({ ...options, members: [{ peerId: 5, nodeId: 1 }] });
+      await node.destroyRegion(7);
+    } finally {
+      await node.stop();
+    }
+    const database = new DatabaseSync(join(own.data, "raft.db"));
+    database.exec("UPDATE raft_tombstone SET peer_id = 4");
+    database.close();
+    await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
+  }));
+
+test("openMultiRegion() rejects invalid options before it creates any region", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const cases: [object, RegExp][] = [
+      [{ machine: {} }, /machine must be a function/],
+      [{ metrics: {} }, /metrics describes a single region/],
+      [{ electionTick: 1 }, /electionTick must be/],
+      [{ limits: { pendingReadsMax: 0 } }, /pendingReadsMax must be/],
+    ];
+    for (const [change, error] of cases) {
+      await assert.rejects(openMultiRegion({ ...own, ...change }), error);
+    }
+  }));
