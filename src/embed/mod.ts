@@ -5,7 +5,6 @@
  */
 
 export {
-  type AnyMachine,
   open,
   type OpenDurableOptions,
   openMultiRegion,

@@ -184,15 +184,16 @@ export async function openWith(
  * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. A node that is
  * not listed joins through them, and the others need its address from `Node.addNode` or a member.
  */
-export interface OpenMultiRegionOptions<Command = Uint8Array, Result = unknown>
-  extends Omit<OpenNodeOptions, "admin" | "metrics" | "initialNodes"> {
+export interface OpenMultiRegionOptions<
+  Command = Uint8Array,
+  Result = unknown,
+  Machine = StateMachine<Command, Result>,
+> extends Omit<OpenNodeOptions, "admin" | "metrics" | "initialNodes"> {
   /**
    * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
    * empty the first time.
    */
-  readonly machine: (
-    replica: ReplicaId,
-  ) => AnyMachine<Command, Result> | Promise<AnyMachine<Command, Result>>;
+  readonly machine: (replica: ReplicaId) => Machine | Promise<Machine>;
   /** Command codec of in-memory state machines. If omitted, commands are raw bytes. */
   readonly commands?: Codec<Command> | undefined;
   /** Result codec of in-memory state machines. If omitted, sessions are disabled. */
@@ -203,11 +204,6 @@ export interface OpenMultiRegionOptions<Command = Uint8Array, Result = unknown>
    */
   readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
 }
-
-/** A state machine that is in memory or persists its own state. */
-export type AnyMachine<Command, Result> =
-  | StateMachine<Command, Result>
-  | DurableStateMachine<Result, Command>;
 
 /**
  * Opens a node that hosts many regions (Raft groups), at first none. Add them with
@@ -234,9 +230,21 @@ export type AnyMachine<Command, Result> =
  * if (result !== 7) throw new Error(`found ${result}`);
  * ```
  */
-export async function openMultiRegion<Command = Uint8Array, Result = unknown>(
+export function openMultiRegion<Command = Uint8Array, Result = unknown>(
   options: OpenMultiRegionOptions<Command, Result>,
-): Promise<Node<Command, Result>> {
+): Promise<Node<Command, Result>>;
+/** Opens a node that hosts many regions whose state machines persist their own state. */
+export function openMultiRegion<Result, Command = Uint8Array>(
+  options: OpenMultiRegionOptions<never, never, DurableStateMachine<Result, Command>>,
+): Promise<Node<Command, Result>>;
+export async function openMultiRegion(
+  options:
+    & Omit<
+      OpenMultiRegionOptions<never, never, RegionOptions["stateMachine"]>,
+      "commands" | "results"
+    >
+    & Pick<RegionOptions, "commands" | "results">,
+): Promise<Node> {
   const { machine, commands, results, destroy, ...rest } = options;
   if (typeof machine !== "function") {
     throw new ConfigError("machine must be a function that returns a replica's state machine");
@@ -255,7 +263,7 @@ export async function openMultiRegion<Command = Uint8Array, Result = unknown>(
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(rest.members).map(Number),
   }));
-  return await start(prepared) as unknown as Node<Command, Result>;
+  return await start(prepared);
 }
 
 /** Opens the node and starts its monitoring. */

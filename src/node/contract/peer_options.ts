@@ -18,7 +18,7 @@ export interface PeerStorage extends LogStorage {
 }
 
 /**
- * What a node knows of another: `up` if it supports quiescence and was heard from within an
+ * The state of another node: `up` if it supports quiescence and was heard from within an
  * election timeout, `down` if it was not heard from, and `unsupported` otherwise.
  */
 export type NodeState = "up" | "down" | "unsupported";

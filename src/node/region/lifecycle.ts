@@ -7,7 +7,7 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
-import type { NodeComponents } from "../assembly.ts";
+import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
   RecoveryError,
   StateMachineError,
@@ -18,7 +18,15 @@ import {
 import type { CreateRegionOptions, ReplicaId } from "../contract/options.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { rejectEnded } from "../event_loop.ts";
-import { hostRegion } from "./open.ts";
+import type { MemberMonitor } from "../membership/monitor.ts";
+import type { Scheduler } from "../scheduling/scheduler.ts";
+import type { SnapshotReceiver } from "../snapshots/receiver.ts";
+import type { SnapshotSender } from "../snapshots/sender.ts";
+import type { Calls } from "./calls.ts";
+import type { LeaderTasks } from "./leader_tasks.ts";
+import type { NodeContext } from "./node_context.ts";
+import type { NodeMembers } from "./node_members.ts";
+import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "./recovery.ts";
 import type { Region } from "./region.ts";
 import {
@@ -32,7 +40,17 @@ import {
 const OPEN_BATCH = 500;
 
 /** Dependencies of `RegionLifecycle`. */
-export type LifecycleDeps = Omit<NodeComponents, "lifecycle">;
+export interface LifecycleDeps extends NodeContext, HostRegionOptions {
+  readonly regions: Map<number, Region>;
+  readonly members: NodeMembers;
+  readonly bootstrap: BootstrapCoordinator;
+  readonly calls: Calls;
+  readonly monitor: MemberMonitor;
+  readonly scheduler: Scheduler;
+  readonly sender: SnapshotSender;
+  readonly receiver: SnapshotReceiver;
+  readonly tasks: LeaderTasks;
+}
 
 /** Owns the regions of a node and their state machines. */
 export class RegionLifecycle {

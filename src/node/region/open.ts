@@ -28,7 +28,7 @@ import type { SnapshotStore } from "../snapshots/store.ts";
 import { placeholderLog } from "./initial_log.ts";
 
 /** Dependencies for opening a region. */
-interface HostRegionOptions {
+export interface HostRegionOptions {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
   readonly directory: PeerDirectory;

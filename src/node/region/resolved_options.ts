@@ -21,7 +21,6 @@ import { unpredictableSeed } from "../common/random.ts";
 import { checkLimits } from "../contract/limits.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { NODE_REGION_ID } from "../scheduling/liveness.ts";
-import { ELECTIONS_MAX } from "../scheduling/scheduler.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
 import { FileSnapshotStore } from "../snapshots/file_store.ts";
 import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
@@ -70,6 +69,9 @@ export interface CheckedNodeOptions {
   readonly sessionLimits: SessionLimits | undefined;
   readonly snapshots: SnapshotStore;
 }
+
+/** Maximum regions that tick without a leader or a caller, and leaders that are woken per tick. */
+export const ELECTIONS_MAX = 64;
 
 const TICK_MS_DEFAULT = 100;
 const REQUEST_TIMEOUT_MS_DEFAULT = 5_000;

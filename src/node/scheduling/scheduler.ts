@@ -19,16 +19,13 @@ import type { Region } from "../region/region.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import { Liveness, type LivenessListener } from "./liveness.ts";
 
-/** Maximum regions that tick without a leader or a caller, and leaders that are woken per tick. */
-export const ELECTIONS_MAX = 64;
-
 /** Election timeouts after which a region without a leader gives its slot to a queued one. */
 const SLOT_TIMEOUTS = 3;
 
 /** Ticks between losing a leader and campaigning, so that the other followers notice the loss too. */
 const DETECTION_SKEW_TICKS = 2;
 
-/** Election timeouts for which a wake-up that nobody acknowledges is repeated. */
+/** Election timeouts for which an unacknowledged wake-up is repeated. */
 const REPEAT_TIMEOUTS = 4;
 
 /** Dependencies of a `Scheduler`. */
@@ -40,6 +37,7 @@ export interface SchedulerDeps extends NodeContext {
   readonly incarnation: number | undefined;
   readonly electionTick: number;
   readonly heartbeatTick: number;
+  /** See `ELECTIONS_MAX`. */
   readonly electionsMax: number;
   readonly random: Random;
 }

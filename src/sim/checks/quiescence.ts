@@ -83,7 +83,7 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
     host.start();
     await drill.newLeader();
   },
-  async "the leader hears from nobody"(drill) {
+  async "the leader receives no messages"(drill) {
     drill.sever(drill.followers, [drill.leader]);
     await drill.stepsDown();
   },

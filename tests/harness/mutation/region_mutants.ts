@@ -28,7 +28,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "",
     ],
     [
-      "quiescence: a follower without a leader wakes nobody",
+      "quiescence: a follower without a leader does not wake the members",
       "targets = [...voters, ...votersOutgoing];",
       "",
     ],

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/node/scheduling/liveness.ts";
-import { ELECTIONS_MAX } from "../../../src/node/scheduling/scheduler.ts";
+import { ELECTIONS_MAX } from "../../../src/node/region/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
