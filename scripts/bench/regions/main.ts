@@ -30,7 +30,7 @@ import { median } from "../cluster/measurements.ts";
 import type { MemberOptions, Operations } from "./member.ts";
 
 const MEMBER = fileURLToPath(new URL("member.ts", import.meta.url));
-const ELECTIONS_MS_MAX = 60_000;
+const ELECTIONS_MS_MAX = 120_000;
 
 const options = task("bench regions")
   .option("--regions <list>", "regions per node", list(integer(1, 100_000)), [1, 1_000, 10_000])
@@ -108,17 +108,29 @@ async function leaderOf(members: readonly Member[], regionId: number): Promise<M
   return members[(await members[0].call("leaders", regionId)).leader - 1] ?? members[0];
 }
 
+/** Samples the resource usage of all nodes. Returns a function that gives a figure's mean. */
+async function meanUsage(members: readonly Member[]) {
+  const usages = await Promise.all(members.map((member) => member.call("usage")));
+  return (name: keyof typeof usages[0]): number =>
+    usages.reduce((sum, usage) => sum + usage[name], 0) / members.length;
+}
+
+/** Returns one client's commands per second, and the CPU time of a command on all nodes. */
+async function measureCommands(members: readonly Member[]): Promise<string[]> {
+  const leader = await leaderOf(members, 1);
+  await leader.call("commands", options.seconds * 1000);
+  const before = await meanUsage(members);
+  const rate = await leader.call("commands", options.seconds * 1000);
+  const cpuMs = ((await meanUsage(members))("cpuMs") - before("cpuMs")) * members.length;
+  return [count(rate), count(cpuMs * 1000 / (rate * options.seconds))];
+}
+
 /** Returns the mean idle CPU share, RSS and message rate of a node. */
 async function measureIdle(members: readonly Member[]): Promise<string[]> {
-  const total = async () => {
-    const usages = await Promise.all(members.map((member) => member.call("usage")));
-    return (name: keyof typeof usages[0]) =>
-      usages.reduce((sum, usage) => sum + usage[name], 0) / members.length;
-  };
   await sleep(options.settleSeconds * 1000);
-  const [before, start] = [await total(), performance.now()];
+  const [before, start] = [await meanUsage(members), performance.now()];
   await sleep(options.seconds * 1000);
-  const [after, elapsedMs] = [await total(), performance.now() - start];
+  const [after, elapsedMs] = [await meanUsage(members), performance.now() - start];
   return [
     fixed((after("cpuMs") - before("cpuMs")) * 100 / elapsedMs, 2),
     count(after("rss") / 2 ** 20),
@@ -154,16 +166,14 @@ async function measure(checkout: string, regions: number, failovers: number): Pr
     const ledSeconds = await awaitLeaders(members) ? (performance.now() - start) / 1000 : NaN;
     if (Number.isNaN(ledSeconds)) console.error("not all regions have a leader yet");
     const idle = await measureIdle(members);
-    const leader = await leaderOf(members, 1);
-    await leader.call("commands", options.seconds * 1000);
-    const rate = await leader.call("commands", options.seconds * 1000);
+    const commands = await measureCommands(members);
     const times: number[] = [];
     for (let round = 1; round <= failovers; round++) {
       times.push(await measureFailover(members, 1 + round * 997 % regions));
     }
     return [
       ...idle,
-      count(rate),
+      ...commands,
       fixed(ledSeconds, 1),
       fixed(failovers > 0 ? median(times) : NaN, 2),
     ];
@@ -181,6 +191,7 @@ const rows = [[
   "peak RSS",
   "messages/s",
   "commands/s",
+  "CPU µs each",
   "all led, s",
   "failover, s",
 ]];

@@ -130,7 +130,9 @@ export class Quiescence {
     const ticks = this.#silentTicks++;
     let targets: readonly PeerId[] = [];
     if (leader !== NO_PEER) {
-      const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + GRACE_TICKS;
+      // Act before the shortest election timeout, but never within a heartbeat interval.
+      const graceTicks = Math.max(0, Math.min(GRACE_TICKS, electionTick - heartbeatTick - 2));
+      const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + graceTicks;
       if (isSilent) targets = [leader];
     } else if (ticks % electionTick === 0) {
       // Not every replica can campaign, which would wake the leader too.
