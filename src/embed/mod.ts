@@ -7,6 +7,8 @@
 export {
   open,
   type OpenDurableOptions,
+  openMultiRegion,
+  type OpenMultiRegionOptions,
   type OpenNodeOptions,
   type OpenOptions,
   openWith,

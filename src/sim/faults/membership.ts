@@ -107,7 +107,9 @@ export class Membership {
       case "replace": {
         const removed = steps[steps.length - 1].peerId;
         const [promoted] = learners;
-        if (promoted === undefined) return { kind: "add-learner", member: { peerId, nodeId } };
+        if (promoted === undefined && voters.includes(removed)) {
+          return { kind: "add-learner", member: { peerId, nodeId } };
+        }
         return voters.includes(removed)
           ? { kind: "swap", removed, promoted }
           : { kind: "remove", peerId: removed, force: true };
@@ -130,6 +132,7 @@ export class Membership {
       }
       // A restart supplies the current member list, like the `--members` flag.
       host.crash(true);
+      replica.isConfigured = true;
       host.start();
     }
     if (configuration.votersOutgoing.length > 0) {
@@ -154,7 +157,8 @@ export class Membership {
       const known = this.#cluster.hostOf(each).peersKnown(each.regionId);
       for (const id of [...voters, ...learners, ...votersOutgoing, ...known]) {
         const other = allReplicas.get(id);
-        if (other !== undefined && !this.#cluster.hostOf(other).isLost) found.add(other);
+        if (other === undefined || other.isDestroyed) continue;
+        if (!this.#cluster.hostOf(other).isLost) found.add(other);
       }
     }
     return !isQuorum(oracle.configuration, (id) => found.has(allReplicas.get(id)!));
