@@ -17,7 +17,10 @@ function limitsOf(path: string): string[] {
   const text = readSource(path);
   const options = text.matchAll(/^ {2}readonly ((?:\w+Max|max[A-Z]\w+|windowBytes))\?:/gm);
   const constants = text.matchAll(/^export const (\w+_MAX)\b/gm);
-  return [...options, ...constants].map(([, name]) => name!);
+  // The highest TLS version is a protocol choice, not a resource limit.
+  return [...options, ...constants].map(([, name]) => name!).filter((name) =>
+    name !== "maxVersion"
+  );
 }
 
 const DOCUMENT = readSource("docs/limits.md");

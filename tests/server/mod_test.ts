@@ -22,6 +22,7 @@ test("serve() rejects invalid or insecure options before creating the data direc
     const client = { certificate: "node.pem", privateKey: "node.key" };
     const cases: [Partial<ServerOptions>, RegExp][] = [
       [{ nodeId: 2 }, /nodeId 2 is not listed/],
+      [{ members: [{ ...self, name: "n".repeat(254) }] }, /name must have 1 to 253 characters/],
       [{ clientListen: "2379" }, /clientListen must be/],
       [{ peerListen: "[::]:1" }, /requires TLS.*insecurePeer/],
       [{ members: [self, { nodeId: 2, peer: "10.0.0.2:1" }] }, /requires TLS.*insecurePeer/],
