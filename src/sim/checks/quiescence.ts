@@ -96,6 +96,8 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
     );
     const heal = drill.sever([leader], followers);
     await drill.newLeader();
+    // Let the leader's first heartbeats after it wakes be lost too.
+    await drill.ticks(drill.electionTick);
     heal();
     await drill.stepsDown();
   },
