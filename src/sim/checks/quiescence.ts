@@ -94,11 +94,12 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
       [leader],
       (message) => isNodeHeartbeat(message) || message.type === "append-response",
     );
-    const heal = drill.sever([leader], followers);
+    // Unlike a cut link, a filter does not report the followers as unreachable.
+    drill.filter([leader], followers, () => false);
     await drill.newLeader();
     // Let the leader's first heartbeats after it wakes be lost too.
     await drill.ticks(drill.electionTick);
-    heal();
+    drill.filter([leader], followers, () => true);
     await drill.stepsDown();
   },
   async "the leader's replica is destroyed"(drill) {
@@ -209,9 +210,9 @@ class Drill {
     for (const [a, b] of linksOf(from, to)) this.cluster.network.link(a, b).allows = allows;
   }
 
-  /** Cuts the links from one group to another. Returns a function that heals them. */
-  sever(from: readonly Replica[], to: readonly Replica[]): () => void {
-    return this.cluster.network.sever(linksOf(from, to));
+  /** Cuts the links from one group to another. */
+  sever(from: readonly Replica[], to: readonly Replica[]): void {
+    this.cluster.network.sever(linksOf(from, to));
   }
 
   /** Cuts `follower` off while it is paused, so that it does not notice the partition. */
