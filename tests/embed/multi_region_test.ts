@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { verifyDataDirectory } from "../../src/backup/verify.ts";
+import { diagnoseDirectory } from "../../src/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -79,6 +81,34 @@ test("a corrupt tombstone prevents the start", () =>
     database.exec("UPDATE raft_tombstone SET peer_id = 4");
     database.close();
     await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
+  }));
+
+test("doctor does not judge a multi-region node by its first region", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion(own);
+    try {
+      for (const regionId of [6, 7, 8]) {
+        await node.createRegion({ ...options, regionId, members: [{ peerId: 1 }] });
+      }
+      await node.destroyRegion(6);
+    } finally {
+      await node.stop();
+    }
+    const data = verifyDataDirectory(own.data);
+    const findings = (regions: typeof data.regions) =>
+      diagnoseDirectory({
+        data: { ...data, regions },
+        isOpenToOthers: false,
+        syncMs: 1,
+        freeFraction: 1,
+      }).join("\n");
+    const [first, second] = data.regions;
+    const removed = { ...first, members: { records: [], removed: [1] } };
+    assert.deepEqual(data.problems, []);
+    assert.doesNotMatch(findings([removed, second]), /obsolete/);
+    assert.doesNotMatch(findings([]), /not bootstrapped/);
+    assert.match(findings([first, { ...second, hasLostEntries: true }]), /region 8 has lost/);
   }));
 
 test("openMultiRegion() rejects invalid options before it creates any region", () =>

@@ -14,7 +14,9 @@ import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
 /** Diagnostic data collected from a data directory. */
 export interface DirectoryReport {
-  readonly data: Pick<DataDirectoryReport, "directory" | "locked" | "problems" | "regions">;
+  readonly data:
+    & Pick<DataDirectoryReport, "directory" | "locked" | "problems" | "regions">
+    & Partial<Pick<DataDirectoryReport, "machine">>;
   /** Whether the directory is accessible to all local users. */
   readonly isOpenToOthers: boolean;
   /** Median fsync latency in milliseconds, or the error message if the test write failed. */
@@ -78,7 +80,7 @@ export function diagnoseDirectory(
   return warning === undefined ? findings : [...findings, `${warning}.`];
 }
 
-function checkData({ locked, problems, regions }: DirectoryReport["data"]): string[] {
+function checkData({ locked, problems, regions, machine }: DirectoryReport["data"]): string[] {
   if (locked) {
     return ["The directory is in use by a node: run `flaredb doctor HOST:PORT`, or stop the node."];
   }
@@ -88,6 +90,13 @@ function checkData({ locked, problems, regions }: DirectoryReport["data"]): stri
       "Corrupted data cannot be repaired: replace this member (`flaredb member replace`). If " +
       "quorum is lost, recover from another member's directory or restore a backup.",
     ];
+  }
+  if (machine?.format === "multi-region") {
+    // Having no region, or a removed replica, says nothing about the node or its other regions.
+    return regions.filter(({ hasLostEntries }) => hasLostEntries).map(({ regionId, peerId }) =>
+      `Peer ${peerId} of region ${regionId} has lost acknowledged log entries and cannot vote: ` +
+      "replace it (`Node.replace`)."
+    );
   }
   const region = regions.at(0);
   if (region === undefined) {
