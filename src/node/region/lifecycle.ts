@@ -91,9 +91,13 @@ export class RegionLifecycle {
         this.#host(result.value);
       }
     }
-    await snapshots.clean(
-      [...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
-    );
+    // A stored region that the options omit needs its snapshots at a later start.
+    const omitted = storage.regionIds().filter((id) => !regions.has(id));
+    const listed = await Promise.all(omitted.map((id) => snapshots.list(id)));
+    await snapshots.clean([
+      ...[...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
+      ...listed.flatMap(({ valid }) => valid),
+    ]);
   }
 
   /** Implements `Node.createRegion`. */
@@ -120,15 +124,19 @@ export class RegionLifecycle {
 
   /** Implements `Node.destroyRegion`. If `peerId` is set, destroys only that replica. */
   async destroy(regionId: number, peerId?: PeerId): Promise<void> {
-    const { regions, bootstrap, calls } = this.#deps;
+    const { regions, bootstrap, calls, options: { storage } } = this.#deps;
     checkInteger("regionId", regionId, 1);
     if (!bootstrap.isComplete && !calls.isStopped) {
       await bootstrap.wait("region destruction", calls.deadline({}), undefined);
     }
     await this.#change(regionId, async () => {
+      const stored = storage.region(regionId)?.peerId;
+      if (stored === undefined || stored !== (peerId ?? stored)) return;
       const region = regions.get(regionId);
-      if (region === undefined || region.peerId !== (peerId ?? region.peerId)) return;
-      await this.#destroy(region);
+      if (region !== undefined) return await this.#destroy(region);
+      // The replica failed to open, or the options omit it.
+      await this.#write(storage.destroyRegion(regionId));
+      await this.#purge(regionId);
     });
   }
 
@@ -170,6 +178,7 @@ export class RegionLifecycle {
       );
     }
     const init = regionInitOf(placement, true);
+    if (existing === undefined) await this.#purge(regionId);
     const checked = await this.#openMachine(placement);
     let region: Region;
     try {
@@ -279,6 +288,14 @@ export class RegionLifecycle {
     } catch (error) {
       this.#deps.logger.warn(`failed to close the state machine of region ${regionId}: ${error}`);
     }
+  }
+
+  /** Deletes what a destroyed replica left behind, which a successor could mistake for its own. */
+  async #purge(regionId: number): Promise<void> {
+    const peerId = this.#deps.options.storage.tombstones().get(regionId);
+    if (peerId === undefined) return;
+    await this.#deps.snapshots.purge(regionId);
+    await this.#deleteData({ regionId, peerId });
   }
 
   async #deleteData(replica: ReplicaId): Promise<void> {

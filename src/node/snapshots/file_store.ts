@@ -4,6 +4,7 @@
  * @module
  */
 
+import { existsSync } from "node:fs";
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -107,6 +108,19 @@ export class FileSnapshotStore implements SnapshotStore {
     for (const name of await this.#names()) {
       const path = join(this.#directory, name);
       if (!locations.has(path)) await this.#changes.remove(path);
+    }
+  }
+
+  async purge(regionId: number): Promise<void> {
+    const names = sealedNames(await this.#names(), regionId);
+    try {
+      for (const name of names) {
+        await this.#changes.track(rm(join(this.#directory, name), { force: true }));
+      }
+      // Earlier deletions were not synced either.
+      if (existsSync(this.#directory)) syncDirectory(this.#directory);
+    } catch (cause) {
+      throw fileError(`delete the snapshots of region ${regionId}`, cause);
     }
   }
 

@@ -48,6 +48,10 @@ export class MemorySnapshotStore implements SnapshotStore {
     return Promise.resolve();
   }
 
+  purge(): Promise<void> {
+    return Promise.resolve();
+  }
+
   close(): Promise<void> {
     return Promise.resolve();
   }

@@ -69,6 +69,12 @@ export interface SnapshotStore {
   list(regionId: number): Promise<StoredSnapshots>;
   /** Deletes all snapshots except those in `kept`. */
   clean(kept: readonly StoredSnapshot[]): Promise<void>;
+  /**
+   * Durably deletes the sealed snapshots of a region, even those that are being read.
+   *
+   * @throws SnapshotStoreError if one cannot be deleted.
+   */
+  purge(regionId: number): Promise<void>;
   /** Waits for in-flight writes and deletions. Nothing is deleted afterwards. Never rejects. */
   close(): Promise<void>;
 }

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Member, NodeOptions, ReplicaId } from "../../../src/node/mod.ts";
-import { StorageError } from "../../../src/storage/mod.ts";
+import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../tls/support.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
@@ -15,6 +15,7 @@ import { command, emptyState, ListMachine, type ListState } from "../support/mac
 const regionId = 7;
 const THREE: Member[] = [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }];
 const ALONE = { regionId, members: [{ peerId: 1 }] };
+const SUCCESSOR = { regionId, members: [{ peerId: 2, nodeId: 1 }] };
 
 /** The application's data, which outlives its nodes. Peer IDs are unique across nodes. */
 class Application {
@@ -225,26 +226,93 @@ test("stop() waits for a creation in progress, and closes its state machine", as
   });
 });
 
-test("destroying a region deletes its snapshot files", () =>
-  withDirectory(async (directory) => {
-    mkdirSync(join(directory, "1"));
-    const stateMachine = { apply() {}, snapshot: () => Uint8Array.of(1), restore() {} };
-    const node = {
-      regions: [],
-      replicas: { open: () => ({ stateMachine }) },
-      compaction: { entriesMax: 2 },
+test("a region that is created again first deletes the data that a destruction left behind", () =>
+  withNodes(1, async (cluster, app) => {
+    const node = cluster.node(1);
+    await node.createRegion(ALONE);
+    app.failsToDestroy = true;
+    await assert.rejects(node.destroyRegion(regionId), /the file is busy/);
+    app.failsToDestroy = false;
+    await node.createRegion(SUCCESSOR);
+    assert.deepEqual([...app.states.keys()], [2]);
+  }));
+
+test("a replica that was stored but failed to open can be destroyed", async () => {
+  const app = new Application();
+  const storage = (inner: NodeStorage) => {
+    const create = inner.createRegion.bind(inner);
+    inner.createRegion = (init) => {
+      app.states.get(init.peerId)!.lastApplied = 9;
+      return create(init);
     };
+    return inner;
+  };
+  const cluster = await TestCluster.open({ nodes: 1, node: app.options(1), storage });
+  await withResource(cluster, async () => {
+    await assert.rejects(cluster.node(1).createRegion(ALONE), /has applied index 9/);
+    await cluster.node(1).destroyRegion(regionId);
+    assert.deepEqual([cluster.disk(1).regions.size, app.states.size], [0, 0]);
+  });
+});
+
+/** Runs `body` on a node with snapshot files, whose region has applied and compacted "abc". */
+function withCompactedRegion(body: (cluster: TestCluster, files: () => string[]) => Promise<void>) {
+  return withDirectory(async (directory) => {
+    mkdirSync(join(directory, "1"));
+    const open = () => {
+      let state: number[] = [];
+      const stateMachine = {
+        apply: (bytes: Uint8Array) => String.fromCharCode(...state = [...state, ...bytes]),
+        snapshot: () => Uint8Array.from(state),
+        restore: (bytes: Uint8Array) => void (state = [...bytes]),
+      };
+      return { stateMachine };
+    };
+    const node = { regions: [], replicas: { open }, compaction: { entriesMax: 2 } };
     await withResource(await TestCluster.open({ nodes: 1, node, directory }), async (cluster) => {
       await cluster.node(1).createRegion(ALONE);
       for (const text of "abc") await cluster.node(1).propose(command(text), { regionId });
-      await cluster.until("the log is compacted", () =>
-        cluster.node(1).status(regionId).firstIndex > 2);
-      const files = () =>
-        readdirSync(join(directory, "1", "snapshots"));
-      assert.equal(files().length, 1);
-      await cluster.node(1).destroyRegion(regionId);
-      assert.deepEqual(files(), []);
+      const isCompacted = () => cluster.node(1).status(regionId).firstIndex > 2;
+      await cluster.until("the log is compacted", isCompacted);
+      await body(cluster, () => readdirSync(join(directory, "1", "snapshots")));
     });
+  });
+}
+
+test("destroying a region deletes its snapshot files", () =>
+  withCompactedRegion(async (cluster, files) => {
+    assert.equal(files().length, 1);
+    await cluster.node(1).destroyRegion(regionId);
+    assert.deepEqual(files(), []);
+  }));
+
+test("a region that is created again never restores a snapshot of its predecessor", () =>
+  withCompactedRegion(async (cluster) => {
+    const node = cluster.node(1);
+    // An unfinished backup postpones the deletion of the file that it reads.
+    const backup = node.backup({ regionId })[Symbol.asyncIterator]();
+    for (let chunk = 0; chunk < 2; chunk++) await backup.next();
+    try {
+      await node.destroyRegion(regionId);
+      await node.createRegion(SUCCESSOR);
+      for (const text of "xyz") await node.propose(command(text), { regionId });
+      await cluster.crash(1);
+      const proposal = (await cluster.start(1)).propose(command("!"), { regionId });
+      assert.equal((await cluster.complete(proposal)).result, "xyz!");
+    } finally {
+      await backup.return?.();
+    }
+  }));
+
+test("a start without the replicas option keeps the snapshots of the created regions", () =>
+  withCompactedRegion(async (cluster, files) => {
+    await cluster.crash(1);
+    const regions = [{ members: [{ peerId: 1 }], stateMachine: new ListMachine() }];
+    await cluster.start(1, { regions, replicas: undefined });
+    await cluster.crash(1);
+    assert.equal(files().length, 1);
+    const { result } = await (await cluster.start(1)).propose(command("!"), { regionId });
+    assert.equal(result, "abc!");
   }));
 
 fullTest(
