@@ -259,7 +259,8 @@ export async function openMultiRegion(
   });
   const prepared = await prepare((transport) => new GrpcTransport(transport), rest, (members) => ({
     regions: [],
-    replicas: { open, destroy },
+    // Without either codec, the state machines may be durable ones that have their own.
+    replicas: { open, destroy, servesSessions: results !== undefined || commands === undefined },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(rest.members).map(Number),
   }));

@@ -127,7 +127,7 @@ export function createComponents(
   };
   const refreshMembers = monitor.refreshMembers.bind(monitor);
   const { requestTimeoutMs, regions } = checked;
-  const servesSessions = replicas !== undefined ||
+  const servesSessions = (replicas !== undefined && replicas.servesSessions !== false) ||
     regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
   const calls = new Calls({

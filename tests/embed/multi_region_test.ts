@@ -4,7 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { json, type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
 import { verifyDataDirectory } from "../../src/backup/verify.ts";
 import { diagnoseDirectory } from "../../src/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
@@ -64,6 +64,30 @@ fullTest("a region moves to a node that joined later, and survives its restart",
       await Promise.all(nodes.map((node) =>
         node.stop({ handoverMs: 0 })
       ));
+    }
+  }));
+
+fullTest("sessions are refused while a member's node has no result codec", {
+  timeout: 180_000,
+}, () =>
+  withDirectory(async (directory) => {
+    const ports = await reservePorts(2);
+    const nodes = await Promise.all([1, 2].map((id) =>
+      openMultiRegion({
+        ...nodeOptions(directory, ports, id),
+        members: { 1: `127.0.0.1:${ports[0]}`, 2: `127.0.0.1:${ports[1]}` },
+        machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
+        commands: json<number>(),
+        results: id === 1 ? json<number>() : undefined,
+      })
+    ));
+    try {
+      const members = [{ peerId: 1 }, { peerId: 2 }];
+      await Promise.all(nodes.map((node) => node.createRegion({ ...options, members })));
+      await nodes[0].propose(1, options);
+      await assert.rejects(nodes[0].openSession(options), { code: "SESSIONS_UNSUPPORTED" });
+    } finally {
+      await Promise.all(nodes.map((node) => node.stop({ handoverMs: 0 })));
     }
   }));
 

@@ -119,6 +119,12 @@ export interface ReplicaFactory {
    * machines that persist their own state. Called again at each start, so it must be idempotent.
    */
   destroy?(replica: ReplicaId): void | Promise<void>;
+  /**
+   * Whether the state machines have a result codec, which client sessions need. If false, the other
+   * members refuse to open sessions, whose entries would stop this node.
+   * @default true
+   */
+  readonly servesSessions?: boolean | undefined;
 }
 
 /** Options for `Node.createRegion`. `deadlineMs` and `signal` limit only the wait for bootstrap. */
