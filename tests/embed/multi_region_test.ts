@@ -4,7 +4,9 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { json, type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { verifyDataDirectory } from "../../src/backup/verify.ts";
+import { diagnoseDirectory } from "../../src/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -65,6 +67,30 @@ fullTest("a region moves to a node that joined later, and survives its restart",
     }
   }));
 
+fullTest("sessions are refused while a member's node has no result codec", {
+  timeout: 180_000,
+}, () =>
+  withDirectory(async (directory) => {
+    const ports = await reservePorts(2);
+    const nodes = await Promise.all([1, 2].map((id) =>
+      openMultiRegion({
+        ...nodeOptions(directory, ports, id),
+        members: { 1: `127.0.0.1:${ports[0]}`, 2: `127.0.0.1:${ports[1]}` },
+        machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
+        commands: json<number>(),
+        results: id === 1 ? json<number>() : undefined,
+      })
+    ));
+    try {
+      const members = [{ peerId: 1 }, { peerId: 2 }];
+      await Promise.all(nodes.map((node) => node.createRegion({ ...options, members })));
+      await nodes[0].propose(1, options);
+      await assert.rejects(nodes[0].openSession(options), { code: "SESSIONS_UNSUPPORTED" });
+    } finally {
+      await Promise.all(nodes.map((node) => node.stop({ handoverMs: 0 })));
+    }
+  }));
+
 test("a corrupt tombstone prevents the start", () =>
   withDirectory(async (directory) => {
     const own = nodeOptions(directory, await reservePorts(1), 1);
@@ -79,6 +105,34 @@ test("a corrupt tombstone prevents the start", () =>
     database.exec("UPDATE raft_tombstone SET peer_id = 4");
     database.close();
     await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
+  }));
+
+test("doctor does not judge a multi-region node by its first region", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion(own);
+    try {
+      for (const regionId of [6, 7, 8]) {
+        await node.createRegion({ ...options, regionId, members: [{ peerId: 1 }] });
+      }
+      await node.destroyRegion(6);
+    } finally {
+      await node.stop();
+    }
+    const data = verifyDataDirectory(own.data);
+    const findings = (regions: typeof data.regions) =>
+      diagnoseDirectory({
+        data: { ...data, regions },
+        isOpenToOthers: false,
+        syncMs: 1,
+        freeFraction: 1,
+      }).join("\n");
+    const [first, second] = data.regions;
+    const removed = { ...first, members: { records: [], removed: [1] } };
+    assert.deepEqual(data.problems, []);
+    assert.doesNotMatch(findings([removed, second]), /obsolete/);
+    assert.doesNotMatch(findings([]), /not bootstrapped/);
+    assert.match(findings([first, { ...second, hasLostEntries: true }]), /region 8 has lost/);
   }));
 
 test("openMultiRegion() rejects invalid options before it creates any region", () =>
