@@ -31,7 +31,7 @@ async function writtenHistories(seed: number): Promise<Map<string, HistoryOperat
 }
 
 test("each region's history is written to its own file and is linearizable", async () => {
-  const histories = await writtenHistories(4);
+  const histories = await writtenHistories(8);
   assert.deepEqual([...histories.keys()], ["history.json", "history.json.2"]);
   for (const [name, history] of histories) {
     assert.ok(history.length > 10, `${name} has ${history.length} operations`);
