@@ -8,6 +8,7 @@ import { reservePorts } from "../harness/reserved_ports.ts";
 import { denoFlags, selfCommand } from "../../src/cli/common/self_command.ts";
 import { withSandbox } from "../process/support.ts";
 import { until } from "../harness/wait.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
@@ -22,7 +23,7 @@ test("denoFlags() escapes commas in paths", () => {
   ]);
 });
 
-test("a node with a log writer thread needs only its addresses and data", {
+fullTest("a node with a log writer thread needs only its addresses and data", {
   timeout: 120_000,
 }, () =>
   withSandbox(async (sandbox) => {

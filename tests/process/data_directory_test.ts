@@ -115,7 +115,7 @@ test("a node shuts down cleanly on SIGINT or closed stdin and keeps its database
     assert.match(second.standardError, /stdin closed/);
   }));
 
-test("start reports an address that is in use", () =>
+fullTest("start reports an address that is in use", () =>
   withSandbox(async (sandbox) => {
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());

@@ -102,12 +102,15 @@ fullTest(
     }),
 );
 
-test("dev nodes on automatically chosen ports exit when their parent is killed", () =>
-  withSandbox(async (sandbox) => {
-    const dev = await sandbox.dev(["--data", join(sandbox.directory, "data")], 0);
-    dev.process.kill("SIGKILL");
-    await until("all nodes to exit", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
-  }));
+fullTest(
+  "dev nodes on automatically chosen ports exit when their parent is killed",
+  () =>
+    withSandbox(async (sandbox) => {
+      const dev = await sandbox.dev(["--data", join(sandbox.directory, "data")], 0);
+      dev.process.kill("SIGKILL");
+      await until("all nodes to exit", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
+    }),
+);
 
 test("dev fails if an explicitly requested port is in use", () =>
   withSandbox(async (sandbox) => {
@@ -142,19 +145,25 @@ fullTest(
     }),
 );
 
-test("dev prints one screen, and Raft logs only with --log-level", () =>
-  withSandbox(async (sandbox) => {
-    const outputOf = async (...flags: string[]): Promise<string> => {
-      const dev = sandbox.flaredb(["dev", "--port", "0", "--tick-ms", "50", ...flags]);
-      await until("the startup screen", () => dev.standardOutput.includes("Press Ctrl-C"));
-      dev.kill("SIGINT");
-      assert.equal(await dev.exitCode(), 0, dev.transcript());
-      return dev.standardOutput;
-    };
-    const output = await outputOf();
-    assert.ok(output.split("\n").length <= 24, output);
-    assert.doesNotMatch(output, /^node \d \|/m);
-    assert.equal(output.match(/^\d +(leader|follower) /gm)?.length, 3);
-    assert.match(output, /^Dashboard: http:\/\/(\S+)\/\n[^]* put greeting hello --endpoints \1$/m);
-    assert.match(await outputOf("--log-level", "info"), /^node 1 \| .* serving clients/m);
-  }));
+fullTest(
+  "dev prints one screen, and Raft logs only with --log-level",
+  () =>
+    withSandbox(async (sandbox) => {
+      const outputOf = async (...flags: string[]): Promise<string> => {
+        const dev = sandbox.flaredb(["dev", "--port", "0", "--tick-ms", "50", ...flags]);
+        await until("the startup screen", () => dev.standardOutput.includes("Press Ctrl-C"));
+        dev.kill("SIGINT");
+        assert.equal(await dev.exitCode(), 0, dev.transcript());
+        return dev.standardOutput;
+      };
+      const output = await outputOf();
+      assert.ok(output.split("\n").length <= 24, output);
+      assert.doesNotMatch(output, /^node \d \|/m);
+      assert.equal(output.match(/^\d +(leader|follower) /gm)?.length, 3);
+      assert.match(
+        output,
+        /^Dashboard: http:\/\/(\S+)\/\n[^]* put greeting hello --endpoints \1$/m,
+      );
+      assert.match(await outputOf("--log-level", "info"), /^node 1 \| .* serving clients/m);
+    }),
+);

@@ -1,7 +1,6 @@
 /** Unmodified etcdctl works against each member while one of three is down. */
 import assert from "node:assert/strict";
 import process from "node:process";
-import { test } from "node:test";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, type Outcome, withSandbox } from "./support.ts";
@@ -11,7 +10,7 @@ import { until } from "../harness/wait.ts";
 const skip = hasProgram("etcdctl") ? false : "etcdctl is not installed (Debian: etcd-client)";
 process.env.ETCDCTL_API = "3";
 
-test(
+fullTest(
   "etcdctl put, get, del, member list and endpoint status work while a member is down",
   { skip },
   () =>

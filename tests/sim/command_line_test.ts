@@ -19,6 +19,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 /** Runs the simulator command and captures its output. */
 async function run(...args: string[]): Promise<{ code: number; out: string; errors: string }> {
@@ -90,7 +91,7 @@ test("a sweep that runs to its end succeeds", async () => {
   assert.match(out, /\n3 seeds, /);
 });
 
-test("a sweep that is interrupted fails, as not all of its seeds ran", async () => {
+fullTest("a sweep that is interrupted fails, as not all of its seeds ran", async () => {
   const running = run("--seeds", "100000", "--jobs", "1", "--steps", "50");
   process.emit("SIGINT");
   const { code, errors } = await running;

@@ -44,7 +44,7 @@ test("an initial member keeps its disk while a joining node may be learning the 
   assert.equal(violation, undefined);
 });
 
-test("wire-encoding messages does not change a run's outcome", async () => {
+fullTest("wire-encoding messages does not change a run's outcome", async () => {
   for (let seed = 0; seed < 10; seed++) {
     const asObjects = await simulate({ seed, environment: { encodesMessages: false } });
     const asBytes = await simulate({ seed, environment: { encodesMessages: true } });
@@ -54,7 +54,7 @@ test("wire-encoding messages does not change a run's outcome", async () => {
   }
 });
 
-test("commands retried through sessions take effect once", async () => {
+fullTest("commands retried through sessions take effect once", async () => {
   const sessionLimits = { sessionsMax: 3, sessionResultBytesMax: 150, resultBytesMax: 300 };
   const environment = { usesSessions: true, sessionLimits, sessionClockMs: 50 };
   const { broken, count } = await runs(environment, { intervalUs: 15_000 });
@@ -70,11 +70,14 @@ test("commands retried through sessions take effect once", async () => {
   ) assert.ok(count(event) > 0, `${event} never happened`);
 });
 
-test("a voter that restarts with an empty disk does not participate and is replaced", async () => {
-  const environment = {};
-  const weights = { "restart-wiped": 2, "wipe-voter": 2, "crash": 1, "crash-leader": 1 };
-  const { broken, count } = await runs(environment, { weights, intervalUs: 30_000 });
-  assert.deepEqual([...broken], []);
-  assert.ok(count("restarts with an empty disk") > SEEDS / 2);
-  assert.ok(count("messages rejected by wiped voters") > SEEDS);
-});
+fullTest(
+  "a voter that restarts with an empty disk does not participate and is replaced",
+  async () => {
+    const environment = {};
+    const weights = { "restart-wiped": 2, "wipe-voter": 2, "crash": 1, "crash-leader": 1 };
+    const { broken, count } = await runs(environment, { weights, intervalUs: 30_000 });
+    assert.deepEqual([...broken], []);
+    assert.ok(count("restarts with an empty disk") > SEEDS / 2);
+    assert.ok(count("messages rejected by wiped voters") > SEEDS);
+  },
+);

@@ -11,6 +11,7 @@ import {
 } from "node:crypto";
 import { test } from "node:test";
 import { JwtTokens, KNOWN_TOKENS_MAX, TOKEN_LENGTH_MAX } from "../../../src/etcd/auth/jwt.ts";
+import { fullTest } from "../../harness/tiers.ts";
 
 function pemOf({ publicKey, privateKey }: { publicKey: KeyObject; privateKey: KeyObject }) {
   return {
@@ -118,7 +119,7 @@ test("a token has exactly one accepted encoding", async () => {
   }
 });
 
-test("a token that was evicted from the cache is verified again", async () => {
+fullTest("a token that was evicted from the cache is verified again", async () => {
   const tokens = new JwtTokens(HS256, "test");
   const tokenAt = (revision: number) => referenceToken("HS256", { ...CLAIMS, revision });
   await tokens.verify(tokenAt(0));

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import {
   digest,
   fill,
@@ -14,6 +13,7 @@ import {
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import type { MemberStatus } from "../../../src/node/mod.ts";
 import { until } from "../../harness/wait.ts";
+import { fullTest } from "../../harness/tiers.ts";
 
 const DEADLINE_MS = 60_000;
 
@@ -76,7 +76,7 @@ function ids(members: readonly MemberStatus[]): string {
   return members.map(({ peerId, voter }) => `${peerId}${voter ? "" : "?"}`).join(" ");
 }
 
-test(
+fullTest(
   "adding, promoting, removing and replacing members survives a restart",
   { timeout: 300_000 },
   async () => {
