@@ -230,6 +230,8 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   /**
    * Adds the deletion of all rows to `group`, and returns the slot that it frees. Applications must
    * not call this method.
+   *
+   * @internal
    */
   destroy(group: WriteGroup): number {
     const { regionId, peerId } = this;
