@@ -10,7 +10,7 @@ import { hasProgram, type Sandbox, withSandbox } from "../process/support.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 
-const missing = ["bash", "git", "timeout", "env"].filter((name) => !hasProgram(name));
+const missing = ["bash", "git", "timeout", "tail", "env"].filter((name) => !hasProgram(name));
 const skip = missing.length > 0 ? `not installed: ${missing.join(", ")}` : false;
 
 /** Output of each runner after a successful run. */
