@@ -69,7 +69,8 @@ function membersOf(alias: ts.TypeAliasDeclaration): Omit<ErrorCode, "module">[] 
     if (!ts.isLiteralTypeNode(type) || !ts.isStringLiteral(type.literal)) return [];
     const code = type.literal.text;
     if (!CODE.test(code)) return [];
-    return [{ code, owner: alias.name.text, meaning: lineComment(lines, code) }];
+    const meaning = lineComment(lines, code).replace(/^[a-z]/, (first) => first.toUpperCase());
+    return [{ code, owner: alias.name.text, meaning }];
   });
 }
 

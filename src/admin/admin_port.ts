@@ -29,6 +29,8 @@ export interface AdminPortOptions {
   /**
    * Enables mutual TLS: the port's certificate, and the CA that verifies clients. Required for a
    * non-loopback address unless `insecure` is set.
+   *
+   * @default no TLS
    */
   readonly certificates?: Certificates | CertificateSource | undefined;
   /**

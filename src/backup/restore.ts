@@ -14,7 +14,10 @@ import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd/impor
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
 import { createDataDirectory } from "./staging.ts";
 
-/** Log index of an imported store. It follows the empty state, so new members get a snapshot. */
+/**
+ * Log index assigned to an imported store. It is above the index of an empty cluster, so that
+ * members added later receive a snapshot.
+ */
 const IMPORT_INDEX = INITIAL_INDEX + 1;
 
 /** Options for {@linkcode restoreBackup}. */
@@ -26,13 +29,17 @@ export interface RestoreOptions extends BumpOptions, ImportOptions {
   /** ID of the node that will use the directory. */
   readonly nodeId: number;
   /**
-   * ID of the new cluster, which must differ from the ID in the backup. A function receives that
-   * ID, or undefined for an etcd snapshot.
+   * ID of the new cluster, which must differ from the ID in the backup. May be a function of the
+   * backup's ID, which is undefined for an etcd snapshot.
    */
   readonly clusterId: string | ((original: string | undefined) => string);
   /** Node IDs of all initial members, including `nodeId`. */
   readonly voters: readonly number[];
-  /** Addresses and names of the voters to store, ascending by ID and equal on all members. */
+  /**
+   * Addresses and names of the voters to store, ascending by ID and equal on all members.
+   *
+   * @default none; supply the addresses when the nodes start
+   */
   readonly members?: readonly MemberRecord[];
 }
 

@@ -19,6 +19,8 @@ export interface BumpOptions {
    * like etcdutl's `--bump-revision` with `--mark-compacted`. Choose more than the number of writes
    * that may have been lost. Watches that resume from the old cluster then fail as compacted, so
    * their clients reload. Without it, they silently miss events. Keys keep their revisions.
+   *
+   * @default no bump
    */
   readonly bumpRevision?: number | undefined;
 }

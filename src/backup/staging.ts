@@ -1,5 +1,5 @@
 /**
- * Creates a data directory that a node can start from only once it is complete.
+ * Creates a data directory through a staging area, so that no node starts from a partial one.
  *
  * @module
  */
@@ -81,7 +81,7 @@ export async function createDataDirectory<Result>(
   }
 }
 
-/** Returns those of a directory and its ancestors that do not exist, innermost first. */
+/** Returns the missing directories on a path, innermost first. */
 function missingDirectories(path: string): string[] {
   return existsSync(path) || dirname(path) === path
     ? []

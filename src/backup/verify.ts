@@ -45,7 +45,11 @@ export interface DataDirectoryOptions {
    * @default {false}
    */
   readonly logOnly?: boolean;
-  /** Directory for temporary database copies. Defaults to the system's temporary directory. */
+  /**
+   * Directory for temporary database copies.
+   *
+   * @default the system's temporary directory
+   */
   readonly scratchDirectory?: string;
 }
 
@@ -182,6 +186,7 @@ export function walCorruption(path: string): string | undefined {
     return undefined;
   } catch (error) {
     if (!(error instanceof StorageError && error.code === "STORAGE_CORRUPT")) throw error;
-    return /^.*? \(offset \d+/.exec(error.message)?.[0] ?? error.message;
+    const location = /^.*? \(offset \d+/.exec(error.message)?.[0];
+    return location === undefined ? error.message : `${location})`;
   }
 }

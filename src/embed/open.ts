@@ -24,8 +24,8 @@ import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
 
 /**
- * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry that fits in
- * no message costs the leader its leadership.
+ * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry above the
+ * peer message limit cannot be replicated, which deposes the leader.
  */
 const COMMAND_BYTES_BOUND = 16 * 1024 * 1024;
 
@@ -65,7 +65,10 @@ export interface OpenNodeOptions extends
    * @default `address`
    */
   readonly listen?: string | undefined;
-  /** Mutual TLS between nodes. Required for non-loopback addresses unless `insecure` is set. */
+  /**
+   * Mutual TLS between nodes. Required for non-loopback addresses unless `insecure` is set.
+   * @default no TLS
+   */
   readonly tls?: TlsOptions | undefined;
   /**
    * Allows non-loopback peer traffic without TLS. Any host that can reach the peer address can then
@@ -76,9 +79,13 @@ export interface OpenNodeOptions extends
   /**
    * prom-client registry that exports the node's metrics until it stops, with the labels
    * `raft_cluster` and `raft_node`.
+   * @default no metrics
    */
   readonly metrics?: MetricsRegistry | undefined;
-  /** Port for the `flaredb` CLI, health checks and metrics. See `@flaredb/raft/admin`. */
+  /**
+   * Port for the `flaredb` CLI, health checks and metrics. See `@flaredb/raft/admin`.
+   * @default no admin port
+   */
   readonly admin?: AdminPort | undefined;
   /**
    * Thread that writes the Raft log. `"auto"` selects a worker thread if the disk is slow.
@@ -96,9 +103,15 @@ export interface OpenNodeOptions extends
 export interface OpenOptions<Command = Uint8Array, Result = unknown> extends OpenNodeOptions {
   /** The state machine to replicate. */
   readonly machine: StateMachine<Command, Result>;
-  /** Command codec, such as `json()`. If omitted, commands are raw bytes. */
+  /**
+   * Command codec, such as `json()`.
+   * @default commands are raw bytes
+   */
   readonly commands?: Codec<Command> | undefined;
-  /** Codec for results cached by client sessions. If omitted, sessions are disabled. */
+  /**
+   * Codec for results cached by client sessions.
+   * @default client sessions are disabled
+   */
   readonly results?: Codec<Result> | undefined;
 }
 
@@ -181,8 +194,9 @@ export async function openWith(
 }
 
 /**
- * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. A node that is
- * not listed joins through them, and the others need its address from `Node.addNode` or a member.
+ * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. An unlisted node
+ * joins through them. The others learn its address from `Node.addNode` or from a region's member
+ * list.
  */
 export interface OpenMultiRegionOptions<
   Command = Uint8Array,
@@ -194,9 +208,15 @@ export interface OpenMultiRegionOptions<
    * empty the first time.
    */
   readonly machine: (replica: ReplicaId) => Machine | Promise<Machine>;
-  /** Command codec of in-memory state machines. If omitted, commands are raw bytes. */
+  /**
+   * Command codec of in-memory state machines.
+   * @default commands are raw bytes
+   */
   readonly commands?: Codec<Command> | undefined;
-  /** Result codec of in-memory state machines. If omitted, sessions are disabled. */
+  /**
+   * Result codec of in-memory state machines.
+   * @default client sessions are disabled
+   */
   readonly results?: Codec<Result> | undefined;
   /**
    * Deletes a destroyed replica's data, for state machines that persist their own state. Called
@@ -259,7 +279,7 @@ export async function openMultiRegion(
   });
   const prepared = await prepare((transport) => new GrpcTransport(transport), rest, (members) => ({
     regions: [],
-    // Without either codec, the state machines may be durable ones that have their own.
+    // If neither codec is set, the state machines may be durable ones with their own codecs.
     replicas: { open, destroy, servesSessions: results !== undefined || commands === undefined },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(rest.members).map(Number),

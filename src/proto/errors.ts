@@ -9,13 +9,13 @@ import { RaftError } from "../raft/errors.ts";
 /**
  * Reason for an encoding or decoding failure:
  *
- * - `WIRE_TRUNCATED`: a value reaches beyond the end of its message or of the buffer.
- * - `WIRE_MALFORMED`: the bytes are not protobuf, or not of the shape the field has.
- * - `WIRE_INTEGER_RANGE`: an integer is fractional, or beyond what its field can hold.
- * - `WIRE_UNKNOWN_TYPE`: an enumeration has a value that this version does not know.
- * - `WIRE_LOCAL_TYPE`: the message is of a kind that never leaves its process.
- * - `WIRE_NOT_ENCODABLE`: the value holds something that exists in memory only.
- * - `WIRE_LIMIT`: more elements, or longer ones, than the limit allows.
+ * - `WIRE_TRUNCATED`: a value extends beyond the end of its message or of the buffer.
+ * - `WIRE_MALFORMED`: the bytes are not valid protobuf, or do not match the field's type.
+ * - `WIRE_INTEGER_RANGE`: a number is not an integer, or is out of range for its field.
+ * - `WIRE_UNKNOWN_TYPE`: an enum value is unknown to this version.
+ * - `WIRE_LOCAL_TYPE`: the message type is local-only and cannot be sent to a peer.
+ * - `WIRE_NOT_ENCODABLE`: a field that exists only in memory is set.
+ * - `WIRE_LIMIT`: a size, element count or nesting limit is exceeded.
  */
 export type WireErrorCode =
   | "WIRE_TRUNCATED"
@@ -26,7 +26,7 @@ export type WireErrorCode =
   | "WIRE_NOT_ENCODABLE"
   | "WIRE_LIMIT";
 
-/** Bytes cannot be read as a message, or a message cannot be written as bytes. */
+/** A protobuf message cannot be decoded or encoded. */
 export class WireError extends RaftError {
   /** Failure category. */
   declare readonly code: WireErrorCode;

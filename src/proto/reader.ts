@@ -125,7 +125,7 @@ export class CheckedReader extends Reader {
     }
     if (field === undefined) {
       if (!this.#options.rejectUnknown) return tag;
-      throw this.#error("WIRE_MALFORMED", `its number is unknown: found ${tag >>> 3}`);
+      throw this.#error("WIRE_MALFORMED", `its field number is unknown: found ${tag >>> 3}`);
     }
     if (wireType === field.wireType) {
       if (field.repeated) this.#count(field, 1);

@@ -1,5 +1,5 @@
 /**
- * Server defaults, apart from the options so that the CLI's help does not load the server.
+ * Server defaults. They are in a separate module so that the CLI's help does not load the server.
  *
  * @module
  */

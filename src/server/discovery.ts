@@ -34,7 +34,7 @@ export interface ClusterDescription {
   readonly members: readonly { nodeId: number; name?: string; address?: string }[];
   /** Node IDs of the voters. */
   readonly voters: readonly number[];
-  /** Whether it includes every change that completed before the request. */
+  /** Whether the member list includes every change that completed before the request. */
   readonly isCurrent: boolean;
 }
 

@@ -33,7 +33,7 @@ import type { ServerMember, ServerOptions } from "./options.ts";
 /** Default listener: a free port on loopback. */
 export const FREE_PORT = "127.0.0.1:0";
 
-/** The server options that etcd's settings leave open. */
+/** The IDs and members, which etcd's settings do not specify. */
 export type Identity = Pick<
   ServerOptions,
   "nodeId" | "clusterId" | "members" | "join" | "peerListen"
@@ -115,7 +115,7 @@ function fromRecords(
   const others = records.filter((record) => record !== own && voters.includes(record.peerId))
     .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
   const peerListen = options.peerListen ?? peer ?? own?.address;
-  // The voters matter only to a restored member, which has yet to bootstrap with them.
+  // Only a restored member needs the stored voters: they are its initial members for bootstrap.
   return { ...identity, members: [self, ...others], join: false, peerListen };
 }
 
@@ -134,7 +134,7 @@ async function withoutRecords(
         "list yet, but the settings describe another member or cluster",
     );
   }
-  // The quorum may depend on this member, so a stale description must do.
+  // The quorum may depend on this member, so accept a stale member list.
   const cluster = await discover(initial, options, (found) => found.clusterId === clusterId);
   return asMember(nodeId, cluster, initial);
 }
@@ -142,7 +142,7 @@ async function withoutRecords(
 /** Finds the learner that was added with this member's peer URL. */
 async function asNewMember(initial: InitialCluster, options: IdentityOptions): Promise<Identity> {
   const { peer } = initial.members[initial.nodeId - 1];
-  // A stale description could list a removed member at the same URL.
+  // A stale member list could include a removed member at the same URL.
   const cluster = await discover(initial, options, ({ isCurrent }) => isCurrent);
   const { clusterId, members, voters } = cluster;
   const matches = members.filter(({ address }) => sharesEndpoint(peer, address));

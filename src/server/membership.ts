@@ -28,10 +28,10 @@ export function toServerError(
 }
 
 /**
- * Returns the error to stop with when a member of another cluster with the same ID has connected, if
- * that shows that this node lost its data. The first member of a cluster that grew lists no peers,
- * so it bootstraps again if its disk is lost and its settings are unchanged.
- * A restore or recovery is deliberate, and must outlast the members that it replaces.
+ * Called when a member of another cluster with the same ID connects. Returns a fatal error if this
+ * shows that the node lost its data and bootstrapped again. The first member of a cluster that grew
+ * lists no peers, so it bootstraps again if its disk is lost and its settings are unchanged. A
+ * restored or recovered node is exempt, because members of the old cluster may still be running.
  */
 export function repeatedBootstrapError(
   node: Node,

@@ -142,7 +142,11 @@ export interface ServerOptions extends SecurityOptions {
    * @default {0}
    */
   readonly quotaBackendBytes?: number;
-  /** Automatic compaction of the key history. If omitted, all revisions are kept. */
+  /**
+   * Automatic compaction of the key history.
+   *
+   * @default all revisions are kept
+   */
   readonly autoCompaction?: AutoCompactionOptions;
   /**
    * Interval between cross-member corruption checks in milliseconds; 0 disables them.
@@ -168,9 +172,17 @@ export interface ServerOptions extends SecurityOptions {
    * @default {300000}
    */
   readonly authTokenTtlMs?: number;
-  /** Serves the dashboard at `/` on the client port if set, for example to `{}`. */
+  /**
+   * Serves the dashboard at `/` on the client port if set, for example to `{}`.
+   *
+   * @default no dashboard
+   */
   readonly ui?: DashboardOptions;
-  /** Destination of log messages. If omitted, nothing is logged. */
+  /**
+   * Destination of log messages.
+   *
+   * @default no logging
+   */
   readonly logger?: Logger;
 }
 
@@ -221,7 +233,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     members: options.members
       .map((member) => member === self ? { ...self, client } : member)
       .sort((a, b) => a.nodeId - b.nodeId),
-    // The choice of plaintext by URL also covers the members that are added later.
+    // Choosing plaintext with an `http` URL also permits it for members that are added later.
     insecurePeer: options.insecurePeer || [...peers, ...endpointsOf(listen.peerListen)]
       .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
     tls: resolveAutoTls(options),

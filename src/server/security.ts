@@ -23,6 +23,8 @@ export interface TlsFiles {
   /**
    * Certificate revocation list in DER or PEM (etcd's `--client-crl-file` and `--peer-crl-file`).
    * Requires `ca`. A remote certificate with a listed serial number is rejected.
+   *
+   * @default no revocation check
    */
   readonly crl?: string;
 }
@@ -42,7 +44,11 @@ export interface ServerTls {
    * @default {"flaredb"}
    */
   readonly trust?: "flaredb" | "etcd";
-  /** Files for TLS between peers. Without these or `peerAuto`, peer traffic is plaintext. */
+  /**
+   * Files for TLS between peers.
+   *
+   * @default plaintext, unless `peerAuto` is set
+   */
   readonly peer?: TlsFiles;
   /**
    * Certificate presented when dialing peers (`--peer-client-cert-file`, `--peer-client-key-file`).
@@ -60,11 +66,15 @@ export interface ServerTls {
   /**
    * Common names, one of which a peer's certificate must have (`--peer-cert-allowed-cn`). Requires
    * `peer.ca` and the `"etcd"` trust model. Conflicts with `peerNames`.
+   *
+   * @default any common name
    */
   readonly peerCommonNames?: readonly string[];
   /**
    * Host names or IP addresses, for one of which a peer's certificate must be valid
    * (`--peer-cert-allowed-hostname`). Requires `peer.ca` and the `"etcd"` trust model.
+   *
+   * @default no additional restriction
    */
   readonly peerNames?: readonly string[];
   /**
@@ -82,7 +92,11 @@ export interface ServerTls {
    * @default {false}
    */
   readonly peerAuto?: boolean;
-  /** Files for the client and metrics listeners. Without these or `clientAuto`, no TLS. */
+  /**
+   * Files for the client and metrics listeners.
+   *
+   * @default plaintext, unless `clientAuto` is set
+   */
   readonly client?: TlsFiles;
   /**
    * Serves clients with a self-signed certificate, kept in `fixtures/client/` of the data directory
@@ -108,11 +122,15 @@ export interface ServerTls {
    * Names accepted in client certificates (`--client-cert-allowed-hostname`). Under `"flaredb"`,
    * DNS SANs that replace the names issued for this cluster; a leading `*.` matches one label.
    * Under `"etcd"`, host names or IP addresses, for one of which the certificate must be valid.
+   *
+   * @default the rules of `trust`
    */
   readonly clientNames?: readonly string[];
   /**
    * Common names, one of which a client's certificate must have (`allowed-cn` in etcd's file).
    * Requires client certificates, and applies in addition to the rules of the trust model.
+   *
+   * @default any common name
    */
   readonly clientCommonNames?: readonly string[];
   /**
@@ -138,13 +156,19 @@ export interface ServerTls {
   /**
    * Host headers accepted in plaintext HTTP requests, in addition to IP addresses, localhost and
    * advertised client hosts.
+   *
+   * @default {[]}
    */
   readonly hostNames?: readonly string[];
 }
 
 /** Transport security options of a server. */
 export interface SecurityOptions {
-  /** TLS configuration. If omitted, both ports use plaintext. */
+  /**
+   * TLS configuration.
+   *
+   * @default both ports use plaintext
+   */
   readonly tls?: ServerTls;
   /**
    * Allows plaintext peer traffic on non-loopback addresses. Anyone who can connect can modify
@@ -257,7 +281,10 @@ export function checkSecurity(
   }
 }
 
-/** Whether an endpoint is beyond loopback and does not choose plaintext with its scheme. */
+/**
+ * Whether an endpoint requires TLS: it is not on loopback, and its scheme does not select
+ * plaintext.
+ */
 function needsProtection({ text, isSecure }: Endpoint): boolean {
   return isSecure !== false && !isLocal(text);
 }
@@ -334,7 +361,9 @@ export function describeTrust(tls: ServerTls, clusterId: string): string | undef
   return `${trust}: ${describe("peer", peerRule)}; ${describe("client", clientRule)}`;
 }
 
-/** Returns the listeners beyond loopback that accept anyone, each with the reason. */
+/**
+ * Returns the non-loopback listeners that accept unauthenticated connections, each with the reason.
+ */
 export function unprotectedListeners(options: SecurityOptions & ServerAddresses): string[] {
   const { tls = {}, metricsListen = [] } = options;
   const ports = [

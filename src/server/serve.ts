@@ -89,7 +89,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     logListeners(options, bound);
     const { name } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
     const ready = publish(node, { name, ...own }, stopping.signal);
-    // Tools that run etcd wait for this line.
+    // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     const stop = async () => {
       stopping.abort();
@@ -294,7 +294,7 @@ function checkpointLimits(nodeId: number) {
 function openStore(data: string, nodeId: number, logger: Logger): KvStore {
   const corruption = walCorruption(join(data, KV_FILE));
   if (corruption !== undefined) {
-    logger.warn(`store: ${corruption}); later writes will be replayed from the Raft log`);
+    logger.warn(`store: ${corruption}; later writes will be replayed from the Raft log`);
   }
   return KvStore.open({ directory: data, ...checkpointLimits(nodeId) });
 }

@@ -80,7 +80,11 @@ export interface SimulationOptions {
    * @default () => new KvWorkload()
    */
   readonly workload?: () => Workload;
-  /** Receives a readable trace. */
+  /**
+   * Receives a readable trace.
+   *
+   * @default no trace
+   */
   readonly trace?: TraceSink;
   /**
    * Step limit for each region's linearizability check.

@@ -22,7 +22,9 @@ const HEADER_BYTES = 25;
 /** Compile options that describe the platform and do not affect SQL. */
 const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
 
-/** Runs `script` unless the schema has reached `version`, and records the proposer's build. */
+/**
+ * Runs `script` unless the schema has reached `version`, and records the proposer's SQLite build.
+ */
 export class Migration {
   readonly version: number;
   readonly script: string;
@@ -55,13 +57,15 @@ export function localBuild(): string {
   });
 }
 
-/** Returns the build and schema of an entry's proposer. */
+/** Returns the SQLite build and schema fingerprint of the member that proposed an entry. */
 export function originOf(bytes: Uint8Array): Origin {
   const text = new TextDecoder().decode(bytes.subarray(1, HEADER_BYTES));
   return { build: text.slice(0, BUILD_BYTES).trimEnd(), schema: text.slice(BUILD_BYTES) };
 }
 
-/** Returns the codec for entries proposed by a member with this build and schema. */
+/**
+ * Returns the codec for entries proposed by a member with this SQLite build and schema fingerprint.
+ */
 export function entryCodec<Command>(
   commands: Codec<Command>,
   { build, schema }: Origin,

@@ -23,7 +23,7 @@ export class Executor {
   readonly #savepoint: StatementSync;
   readonly #release: StatementSync;
   readonly #rollback: StatementSync;
-  /** A statement without effect, whose `run` reports the change count of the previous write. */
+  /** A no-op statement whose `run` reports the change count of the previous write. */
   readonly #changes: StatementSync;
   #isActive = false;
   /** An error that `apply` cannot suppress by catching it. Fatal unless it is a `SqlError`. */

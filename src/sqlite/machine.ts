@@ -344,7 +344,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   }
 
   #applyMigration(entry: LogCommand, migration: Migration, next: Metadata): ApplyError | undefined {
-    // Check the build first, because it can decide whether the script succeeds.
+    // Check the SQLite build first, because it can decide whether the script succeeds.
     next.build = originOf(entry.bytes).build;
     this.#checkCompatible(next);
     if (migration.version !== next.scripts.length) return;

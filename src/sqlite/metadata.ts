@@ -1,5 +1,5 @@
 /**
- * The adapter's own tables, which commit together with the application's.
+ * Internal tables of `SqliteMachine`, which commit together with the application's tables.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { EMPTY_BLOB } from "../base/sqlite.ts";
 import { type SessionRowChanges, StateMachineError } from "../node/mod.ts";
 
-/** Replicated state of the adapter. */
+/** Replicated metadata of a `SqliteMachine`. */
 export interface Metadata {
   lastApplied: number;
   timeMs: number;
@@ -18,13 +18,13 @@ export interface Metadata {
   scripts: readonly string[];
 }
 
-/** Statements that create the adapter's tables. */
+/** Statements that create the internal tables. */
 export const METADATA_SCHEMA: readonly string[] = [
   "CREATE TABLE _flaredb_state (format INTEGER PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID",
   "CREATE TABLE _flaredb_sessions (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
 ];
 
-/** Access to the adapter's tables. */
+/** Reads and writes the internal tables. */
 export class MetadataTables {
   readonly #connection: DatabaseSync;
   readonly #save: StatementSync;

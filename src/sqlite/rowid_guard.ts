@@ -1,6 +1,6 @@
 /**
- * Keeps the largest rowid out of all tables. Once a table holds it, SQLite picks new rowids at
- * random or, with AUTOINCREMENT, reports a full disk, which would stop every member.
+ * Prevents any table from holding the maximum rowid. Once a table holds it, SQLite picks new rowids
+ * at random or, with AUTOINCREMENT, reports a full disk, which would stop every member.
  *
  * @module
  */
@@ -23,7 +23,10 @@ const TABLES_SQL = `
     AND definition.type = 'table' AND name NOT GLOB 'sqlite_*'
   ORDER BY name`;
 
-/** Temporary triggers on ordinary tables, and queries for virtual tables, which allow none. */
+/**
+ * Enforces the rowid limit with temporary triggers. Virtual tables allow no triggers and are
+ * queried instead.
+ */
 export class RowidGuard {
   readonly #connection: DatabaseSync;
   #probes: StatementSync[] = [];
@@ -32,7 +35,7 @@ export class RowidGuard {
     this.#connection = connection;
   }
 
-  /** Guards the tables that exist now. */
+  /** Installs the rowid checks on all existing tables. */
   install(): void {
     this.remove();
     for (const { name, type, sql: definition } of this.#all(TABLES_SQL)) {
@@ -53,7 +56,7 @@ export class RowidGuard {
     }
   }
 
-  /** Removes the guards before a schema change. */
+  /** Removes the rowid checks before a schema change. */
   remove(): void {
     this.#probes = [];
     for (const { name } of this.#all("SELECT name FROM sqlite_temp_schema")) {

@@ -72,8 +72,8 @@ export interface RaftStorage extends LogStorage {
   /** Returns the member list as of `confStateIndex()`, from the latest save or snapshot. */
   members(): MemberList;
   /**
-   * Returns the latest term whose leader relied on entries that this log has lost, for example
-   * through a disk rollback, or 0 if there is no such term. The replica must not vote until its log
+   * Returns the last term in which this log was found to lack acknowledged entries, for example
+   * after a disk rollback, or 0 if there is no such term. The replica must not vote until its log
    * has an entry from a later term.
    */
   lostTerm(): number;

@@ -95,7 +95,7 @@ export class MemoryStorage implements RaftStorage {
     return this.#log.state.members;
   }
 
-  /** Returns the latest term whose leader relied on entries that this log has lost, or 0. */
+  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
   lostTerm(): number {
     return this.#log.state.lostTerm;
   }

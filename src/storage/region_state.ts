@@ -43,7 +43,7 @@ export interface RegionState {
   readonly lastTerm: number;
   /** Metadata of the stored snapshot, whose index is at least `truncatedIndex`. */
   readonly snapshot: SnapshotMetadata | undefined;
-  /** Latest term whose leader relied on entries that this log has lost, or 0 if none. */
+  /** Last term in which this log was found to lack acknowledged entries, or 0 if none. */
   readonly lostTerm: number;
 }
 

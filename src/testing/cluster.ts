@@ -69,9 +69,15 @@ export interface TestClusterOptions<Machine> extends
   > {
   /** Creates a member's state machine. Called at every start. */
   readonly machine: (member: MemberContext) => Machine;
-  /** Command codec of an in-memory state machine, as for `open`. */
+  /**
+   * Command codec of an in-memory state machine, as for `open`.
+   * @default commands are raw bytes
+   */
   readonly commands?: Codec<CommandOf<Machine>> | Codec | undefined;
-  /** Result codec of an in-memory state machine, as for `open`. */
+  /**
+   * Result codec of an in-memory state machine, as for `open`.
+   * @default client sessions are disabled
+   */
   readonly results?: Codec<ResultOf<Machine>> | Codec | undefined;
   /**
    * Number of initial members.
@@ -303,7 +309,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   async #open(id: number): Promise<TestMember<Machine>> {
     const { machine: create, seed, ...options } = this.#options;
-    // A joining member needs a running seed, and the initial members may all be gone.
+    // A joining member must contact a running member, and all initial members may have stopped.
     const seedIds = idsUpTo(Math.max(this.#size, id - 1));
     const data = join(this.#directory, String(id));
     mkdirSync(data, { recursive: true, mode: 0o700 });

@@ -143,7 +143,7 @@ export function readCertificates(what: string, pem: string | Uint8Array): X509Ce
   if (blocks.length === 0 || blocks.length !== begun) {
     throw new CertificateError(
       `${what[0].toUpperCase()}${what.slice(1)} must be one or more complete PEM blocks: ` +
-        `found ${begun}, of which ${blocks.length} complete`,
+        `found ${begun}, of which ${blocks.length} are complete`,
     );
   }
   return blocks.map((block) => {

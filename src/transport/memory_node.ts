@@ -77,7 +77,7 @@ export class MemoryNode implements Transport {
   private readonly queueMessagesMax: number;
   private readonly counts: TransportCounters = new TransportCounters();
   private readonly links = new Map<number, Link>();
-  /** Last features of the nodes that closed while this one was running. */
+  /** Last known handshake features of the nodes that have closed since this one started. */
   private readonly lastFeatures = new Map<number, readonly string[] | undefined>();
   private handler: TransportHandler | undefined;
   private closed = false;

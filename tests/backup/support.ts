@@ -1,5 +1,5 @@
 /**
- * Embedded clusters on disk, with a list of texts in each kind of state machine.
+ * Embedded clusters on disk, with each kind of state machine storing a list of strings.
  *
  * @module
  */
@@ -67,7 +67,7 @@ export function sqlite(file = "app.db"): Application {
   };
 }
 
-/** Runs the given durable list. */
+/** Opens a member on the given durable state machine. */
 export function durable(machine: ListMachine): Application {
   return async (options) => ({
     node: await open({ ...options, machine }),
@@ -123,12 +123,12 @@ export async function stop(...members: Member[]): Promise<void> {
   await Promise.all(members.map(({ node }) => node.stop({ handoverMs: 0 })));
 }
 
-/** Appends `count` texts. */
+/** Appends `count` strings to the list. */
 export async function write({ node }: Member, count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, at) => node.propose(command(`${at}`), LONG)));
 }
 
-/** Returns the texts after a linearizable read. */
+/** Returns the list after a linearizable read. */
 export async function read({ node, texts }: Member): Promise<string[]> {
   await node.read(LONG);
   return [...texts()];

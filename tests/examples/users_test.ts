@@ -1,4 +1,4 @@
-/** Takes `examples/users` through the operations of the embedding guide, in real processes. */
+/** Runs the operations of the embedding guide on `examples/users`, in real processes. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

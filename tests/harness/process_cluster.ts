@@ -137,7 +137,7 @@ export function flaredbArguments(
   members?: readonly MemberConfig[],
 ): string[] {
   const args = ["start", "--id", `${id}`, "--cluster-id", clusterId, "--data", data];
-  // Tests change members right after a start and during faults.
+  // Disable the health check, because tests change members right after startup and during faults.
   args.push("--strict-reconfig-check=false");
   return members === undefined ? args : [...args, "--members", memberList(members)];
 }
@@ -157,7 +157,7 @@ export function etcdArguments(
   ];
 }
 
-/** Returns those of {@linkcode etcdArguments} that `snapshot restore` takes too. */
+/** Returns the subset of {@linkcode etcdArguments} that `snapshot restore` also accepts. */
 export function restoreArguments(etcd: readonly string[]): string[] {
   return ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"]
     .flatMap((flag) => [flag, etcd[etcd.indexOf(flag) + 1]]);

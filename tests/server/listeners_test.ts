@@ -117,7 +117,8 @@ fullTest(
     });
     assert.equal(new Set(server.clientUrls).size, 5);
     for (const url of server.clientUrls) {
-      // Two clients at once, because Unix connections have no address to tell them apart.
+      // Use two concurrent clients, because Unix connections have no address that distinguishes
+      // them.
       const clients = [site.client(url, issued), site.client(url, issued)];
       await Promise.all(clients.map((client) => client.put("url", url)));
       const { members: [{ clientUrls, peerUrls }] } = await clients[0].memberList();

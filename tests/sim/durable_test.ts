@@ -101,5 +101,5 @@ test("a named generator type-checks, and must return bytes if there is no codec"
     next,
   });
   const { violation } = await simulate({ seed: 0, ...raw });
-  assert.match(violation?.message ?? "", /next must return bytes/);
+  assert.match(violation?.message ?? "", /next\(\) must return a Uint8Array/);
 });

@@ -52,7 +52,7 @@ const REPLACING: Partial<SimulationOptions> = {
 };
 
 /**
- * Seeds thimmediately violated an invariant, with the cause. These are only smoke tests, because
+ * Seeds that once violated an invariant, with the cause. These are only smoke tests, because
  * simulator changes may have altered their scenarios. A mutant covers the bug of seed 671, and
  * `tests/node/membership/superseded_changes_test.ts` covers seed 80. The others were simulator
  * bugs.

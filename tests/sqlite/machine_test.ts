@@ -124,7 +124,7 @@ test(
 );
 
 test(
-  "the WAL stays bounded, and the main file alone holds durableIndex()",
+  "the WAL stays bounded, and the database file holds everything up to durableIndex()",
   withReplicas((create) => {
     const [replica, copy] = [create(TABLE), create(TABLE)];
     for (let count = 0; count < 12; count++) replica.sql(MEGABYTE);

@@ -28,7 +28,8 @@ const (
 	probePause  = 10 * time.Millisecond
 )
 
-// Each resource holds a third of the keys. The first is listed and the last is deleted.
+// Each Kubernetes resource holds a third of the keys. The load lists the first and deletes the
+// last.
 var resources = []string{"/registry/pods/", "/registry/secrets/", "/registry/events/"}
 
 // storeStep is a number of requests, shared among concurrent callers.
@@ -71,7 +72,7 @@ func newStoreLoad(client *clientv3.Client, count int) *storeLoad {
 	object := make([]byte, objectBytes)
 	source.Read(object)
 	l := &storeLoad{client: client, random: rand.New(source), object: string(object)}
-	// Whole transactions, and the same number of keys for each resource.
+	// Round the key count to whole transactions, with the same number of keys for each resource.
 	count -= count % (txnPuts * len(resources))
 	for number := range count {
 		l.keys = append(l.keys, fmt.Sprintf("%steam-%03d/deployment-%016x-%07d",

@@ -93,7 +93,7 @@ async function main(): Promise<void> {
   const names = Object.keys(NOISES);
   const parseNames = (text: string) => text === "none" ? [] : subset(names)(text);
   const { seconds, runtime, keys, bulkKeys, only } = task("bench noisy-clients")
-    .option("--seconds <n>", "duration of the noise", integer(1), 300)
+    .option("--seconds <n>", "how long the noisy clients run", integer(1), 300)
     .addOption(
       new Option("--runtime <name>", "member runtime").choices(RUNTIME_NAMES).default("node"),
     )

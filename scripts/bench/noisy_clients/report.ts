@@ -31,7 +31,10 @@ export interface Report {
   readonly outcomes: Outcomes;
 }
 
-/** Sums the memory list of the tuning guide for a member with two peers. Excludes the runtime. */
+/**
+ * Sums the memory budgets listed in `docs/operations/tuning.md`, for a member with two peers.
+ * Excludes the runtime.
+ */
 export function documentedMib(guide: string): number {
   const items = [...guide.matchAll(/^- ([\d,]+) MiB (.*)$/gm)];
   if (items.length === 0) throw new Error('the tuning guide has no "- N MiB" list of memory use');

@@ -1,6 +1,6 @@
 /**
- * `deno task bench regions`: measures what idle regions cost, on three processes on loopback. Run
- * it on an idle machine.
+ * `deno task bench regions`: measures the cost of idle regions, with three processes on loopback.
+ * Run it on an idle machine.
  *
  * @module
  */
@@ -34,15 +34,15 @@ const ELECTIONS_MS_MAX = 120_000;
 
 const options = task("bench regions")
   .option("--regions <list>", "regions per node", list(integer(1, 100_000)), [1, 1_000, 10_000])
-  .option("--baseline <directory>", "another checkout to measure, without failovers")
+  .option("--baseline <directory>", "source tree to compare with (skips failovers)")
   .option("--seconds <n>", "duration of each measurement", integer(1, 600), 10)
   .option(
     "--settle-seconds <n>",
-    "wait before measuring, for V8 to shrink its heap",
+    "delay before measuring, so that V8 can shrink its heap",
     integer(0, 600),
     30,
   )
-  .option("--failovers <n>", "nodes to kill; the table shows the median", integer(0, 99), 7)
+  .option("--failovers <n>", "failovers to time; reports the median", integer(0, 99), 7)
   .addOption(
     new Option("--runtime <name>", "runtime of the nodes").choices(RUNTIME_NAMES).default("node"),
   )
@@ -108,7 +108,10 @@ async function leaderOf(members: readonly Member[], regionId: number): Promise<M
   return members[(await members[0].call("leaders", regionId)).leader - 1] ?? members[0];
 }
 
-/** Samples the resource usage of all nodes. Returns a function that gives a figure's mean. */
+/**
+ * Samples the resource usage of all nodes. Returns a function that averages one metric over the
+ * nodes.
+ */
 async function meanUsage(members: readonly Member[]) {
   const usages = await Promise.all(members.map((member) => member.call("usage")));
   return (name: keyof typeof usages[0]): number =>

@@ -20,7 +20,7 @@ import {
   VERSION,
 } from "./bolt_format.ts";
 
-/** Far more levels than any real tree has. */
+/** Maximum tree depth. A deeper tree indicates corruption. */
 const DEPTH_MAX = 64;
 
 /** A key and its value. Both are valid only until the next entry is requested. */

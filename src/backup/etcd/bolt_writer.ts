@@ -141,7 +141,7 @@ export class TreeWriter {
     const child = this.#writePage(level === 0 ? PageType.leaf : PageType.branch, elements);
     const parent = this.#levels[level + 1] ??= [];
     parent.push({ key: elements[0]?.key ?? NO_VALUE, value: NO_VALUE, child });
-    // Some children stay behind, so that the last page of the level has enough.
+    // Retain some children, so that the level's last page reaches the minimum element count.
     if (parent.length >= 2 * CHILDREN_MIN && sizeOf(parent) > PAGE_BYTES) {
       this.#flush(level + 1, parent.length - CHILDREN_MIN);
     }

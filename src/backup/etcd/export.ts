@@ -78,7 +78,8 @@ async function writeSnapshot(
     const value = pb.KeyValue.encode(isTombstone ? { key: pair.key } : pair);
     history.add(revisionKey(newest, position, isTombstone), value);
   });
-  // etcdutl takes the newest record for the store's revision, as in `--bump-revision`.
+  // etcdutl derives the store revision from the newest record, so add a marker record as
+  // `--bump-revision` does.
   if (state.revision > newest) history.add(revisionKey(state.revision), EMPTY);
   for (const [name, entries] of Object.entries(bucketsOf(state))) {
     const bucket = bolt.bucket(name);

@@ -22,7 +22,9 @@ import {
   TOMBSTONE_MARK,
 } from "./snapshot_format.ts";
 
-/** Highest revision that can be imported. Leaves as many safe integers for later writes. */
+/**
+ * Highest revision that can be imported. Leaves half of the safe integer range for later writes.
+ */
 const REVISION_MAX = 2 ** 52;
 
 /** Bytes read between progress reports. */
@@ -150,7 +152,10 @@ function readState(bolt: BoltReader): StoreState {
   };
 }
 
-/** Yields all key versions. Those that an unfinished compaction left are purged after startup. */
+/**
+ * Yields all key versions. Versions left over from an unfinished compaction are purged after
+ * startup.
+ */
 function* readHistory(bolt: BoltReader, onProgress: (bytes: number) => void): Generator<KeyValue> {
   bolt.bytesRead = 0;
   let reported = 0;

@@ -31,7 +31,7 @@ export const TOMBSTONE_MARK = 0x74;
 /** Size of the hash at the end of the file. */
 export const SHA256_BYTES = 32;
 
-/** Keys of the compacted revision in `meta`, in key order. The greater value counts. */
+/** The `meta` keys that store the compacted revision, sorted. The higher revision applies. */
 export const COMPACTION_MARKS = ["finishedCompactRev", "scheduledCompactRev"] as const;
 
 const READ_BYTES = 1024 * 1024;

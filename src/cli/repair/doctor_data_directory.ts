@@ -92,7 +92,7 @@ function checkData({ locked, problems, regions, machine }: DirectoryReport["data
     ];
   }
   if (machine?.format === "multi-region") {
-    // Having no region, or a removed replica, says nothing about the node or its other regions.
+    // On a multi-region node, a missing region or a removed replica is not a fault of the node.
     return regions.filter(({ hasLostEntries }) => hasLostEntries).map(({ regionId, peerId }) =>
       `Peer ${peerId} of region ${regionId} has lost acknowledged log entries and cannot vote: ` +
       "replace it (`Node.replace`)."

@@ -140,7 +140,8 @@ function initialClusterOf(flags: RestoreFlags): ReturnType<typeof membershipOf> 
     const id = cluster.clusterId;
     return {
       nodeId: cluster.nodeId,
-      // etcdutl allows the URLs and token of the original cluster, from which its ID was derived.
+      // etcdutl allows reusing the original cluster's URLs and token, which would derive the same
+      // cluster ID.
       clusterId: flags.clusterId ?? ((original) => original === id ? `${id}-restored` : id),
       voters: cluster.members.map(({ nodeId }) => nodeId),
       members: memberRecords(cluster),
@@ -150,7 +151,7 @@ function initialClusterOf(flags: RestoreFlags): ReturnType<typeof membershipOf> 
   }
 }
 
-/** Prints each percent in place on a TTY, and otherwise a line for every tenth. */
+/** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */
 function progressPrinter(terminal: Terminal): (progress: ImportProgress) => void {
   const step = terminal.errorIsTerminal ? 1 : 10;
   let previous = "";

@@ -38,7 +38,7 @@ export function bumpOf({ bumpRevision = 0, markCompacted = false }: BumpFlags): 
   throw new UsageError("--bump-revision and --mark-compacted require each other: pass both");
 }
 
-/** Warns if a key-value store will assign revisions again that clients may have seen. */
+/** Warns if a key-value store will reuse revisions that clients may have seen. */
 export function warnWithoutBump(flags: BumpFlags, format: string, terminal: Terminal): void {
   if (format !== "kv" || flags.markCompacted) return;
   terminal.error(

@@ -74,7 +74,7 @@ function describeStore({ directory, machine, store }: DataDirectoryReport): stri
   const lines = [`  key-value store  ${describeRows(store)}`];
   if (store.walCorruption !== undefined) {
     lines.push(
-      `                   ${store.walCorruption}): later writes will be replayed from the Raft log`,
+      `                   ${store.walCorruption}: later writes will be replayed from the Raft log`,
     );
   }
   return lines;

@@ -66,7 +66,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
   };
 }
 
-/** Returns the options of a member whose IDs follow from etcd's settings. */
+/** Returns the options of a member whose IDs are derived from etcd's settings. */
 function namedMember(settings: Settings, joins: boolean) {
   for (const name of ["cluster-id", "members"] as const) {
     if (settings[name] !== undefined) throw new UsageError(`--${name} requires --id`);
@@ -144,7 +144,7 @@ function membersOf(
   return [...listed, { nodeId, peer }];
 }
 
-/** Converts etcd's timing in milliseconds to ticks, of which a heartbeat interval is one. */
+/** Converts etcd's timing in milliseconds to ticks. One tick is one heartbeat interval. */
 function timing(settings: Settings) {
   const { "heartbeat-interval": heartbeatMs, "election-timeout": timeoutMs } = settings;
   if (heartbeatMs === undefined && timeoutMs === undefined) {

@@ -419,7 +419,7 @@ export type Settings = {
     | ((typeof SETTINGS)[Name] extends { default: string } ? never : undefined);
 };
 
-/** etcd flags that share the reason why they are not supported. */
+/** A group of etcd flags that are unsupported for the same reason. */
 export interface Unsupported {
   /** Flag names. `NAME=VALUE` gives a value that changes nothing and is accepted silently. */
   readonly flags: readonly string[];

@@ -26,7 +26,7 @@ export interface Flag {
   readonly variable?: string;
   readonly setting?: Setting;
   readonly unsupported?: Unsupported;
-  /** Value of an unsupported flag that changes nothing. */
+  /** For an unsupported flag, the value that has no effect and is accepted silently. */
   readonly neutral?: string;
 }
 

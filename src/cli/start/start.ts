@@ -17,7 +17,7 @@ import { FLAGS, readSettings } from "./sources.ts";
 /** Defines `flaredb start`. */
 export function defineStart(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
   const given = addFlags(command);
-  // Tools that run an etcd executable parse the second line.
+  // Tools that launch etcd parse the second line of the version output.
   const version = `flaredb ${VERSION} (${runtimeName()})\n` +
     `etcd Version: ${ETCD_VERSION}`;
   command

@@ -44,7 +44,7 @@ export interface Positioned<Request> {
   readonly request: Request;
 }
 
-/** Options of the hot methods, whose keys and values are views of the received message. */
+/** Decoding options of the hot-path methods, which do not copy keys and values. */
 const ZERO_COPY: DecodeOptions = { copyBytes: false };
 
 function readMethod<Request, Response>(

@@ -21,7 +21,7 @@ const PREFIX = "$2a$10$";
 /** Matches a bcrypt hash, and captures its version, cost and salt. */
 const HASH = /^(\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{22})[./A-Za-z\d]{31}$/;
 
-/** Maximum size of a new password. bcrypt ignores all further bytes. */
+/** Maximum size of a new password in bytes. bcrypt ignores all further bytes. */
 export const PASSWORD_BYTES_MAX = 72;
 
 /** Maximum number of passwords hashed concurrently. Further passwords are queued. */

@@ -158,6 +158,6 @@ export class ClientCalls {
 function checkDeadline(deadlineMs: number): number {
   if (Number.isSafeInteger(deadlineMs) && deadlineMs > 0) return deadlineMs;
   throw new ConfigError(
-    `Cannot set deadlineMs as it must be a positive integer: found ${deadlineMs}`,
+    `deadlineMs must be a positive integer: found ${deadlineMs}`,
   );
 }

@@ -106,7 +106,7 @@ export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endp
   const endpoint = parseEndpoint(name.replace(/(?<=:\d+)\/$/, ""));
   if (endpoint === undefined) {
     throw new ConfigError(
-      `Cannot create client as an endpoint must be host:port, optionally with http:// or https://, ` +
+      `An endpoint must be host:port, optionally with http:// or https://, ` +
         `or a unix:// or unixs:// path: found ${JSON.stringify(name)}`,
     );
   }

@@ -37,7 +37,7 @@ export class EndpointPool {
   ) {
     if (names.length === 0) {
       throw new ConfigError(
-        "Cannot create client as endpoints is empty: specify at least one",
+        "endpoints is empty: specify at least one",
       );
     }
     this.#all = names.map((name) => openEndpoint(name, tls));
@@ -64,7 +64,7 @@ export class EndpointPool {
     const found = this.#all.find((endpoint) => endpoint.name === name);
     if (found !== undefined) return found;
     const names = this.#all.map((endpoint) => endpoint.name).join(", ");
-    throw new ConfigError(`Cannot call endpoint as it must be one of ${names}: found ${name}`);
+    throw new ConfigError(`endpoint must be one of ${names}: found ${name}`);
   }
 
   /**

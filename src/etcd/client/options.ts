@@ -15,7 +15,11 @@ export interface EtcdClientTls {
    * @default the system's CAs
    */
   readonly ca?: string | Uint8Array;
-  /** Client certificate for mutual TLS. */
+  /**
+   * Client certificate for mutual TLS.
+   *
+   * @default no client certificate
+   */
   readonly certificate?: string | Uint8Array;
   /** Private key of the client certificate. */
   readonly privateKey?: string | Uint8Array;
@@ -42,7 +46,11 @@ export interface EtcdClientOptions {
    * socket as `unix://path` or, with TLS, `unixs://path`.
    */
   readonly endpoints: readonly string[];
-  /** TLS settings. Endpoints without a scheme use TLS if this is set, and plaintext otherwise. */
+  /**
+   * TLS settings. Endpoints without a scheme use TLS if this is set, and plaintext otherwise.
+   *
+   * @default no TLS, except for `https` and `unixs` endpoints
+   */
   readonly tls?: EtcdClientTls;
   /**
    * The user to log in as.
@@ -103,7 +111,11 @@ export interface GetOptions extends CallOptions, Partial<Omit<RangeRequest, "key
    * @default false
    */
   readonly prefix?: boolean;
-  /** Exclusive end of the key range. */
+  /**
+   * Exclusive end of the key range.
+   *
+   * @default only the given key
+   */
   readonly rangeEnd?: Bytes;
 }
 
@@ -118,7 +130,11 @@ export interface DeleteOptions extends WriteOptions {
    * @default false
    */
   readonly prefix?: boolean;
-  /** Exclusive end of the key range. */
+  /**
+   * Exclusive end of the key range.
+   *
+   * @default only the given key
+   */
   readonly rangeEnd?: Bytes;
   /**
    * Returns the deleted pairs.
@@ -153,7 +169,11 @@ export interface WatchOptions {
    * @default false
    */
   readonly prefix?: boolean;
-  /** Exclusive end of the key range. */
+  /**
+   * Exclusive end of the key range.
+   *
+   * @default only the given key
+   */
   readonly rangeEnd?: Bytes;
   /**
    * First revision to deliver events for.

@@ -18,11 +18,11 @@ export interface DuplexCall {
   metadata(name: string): string | undefined;
   /** Sends a message. Does nothing once the call has ended. */
   send(message: Uint8Array): void;
-  /** Whether there is memory for a message of `bytes`. If not, the call is full until there is. */
+  /** Whether there is memory for a message of `bytes`. If not, `isFull` is true until there is. */
   admit(bytes: number): boolean;
   /**
-   * Gives `task` sole use of a call that is not full. Until the task ends, the call is full and
-   * other messages are queued. A rejection ends the call.
+   * Gives `task` exclusive use of the stream, which must not be under backpressure. Until the task
+   * ends, `isFull` is true and other messages are queued. A rejection ends the call.
    */
   sendExclusively(task: (call: StreamCall<unknown, Uint8Array>) => Promise<void>): void;
   /** See `StreamCall.retain`. */

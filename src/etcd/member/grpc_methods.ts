@@ -61,13 +61,13 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
   }
 }
 
-/** Size up to which a stream message may use the reserve of the response budget. */
+/** Size up to which a stream message may use the memory reserved for short responses. */
 const SHORT_MESSAGE_BYTES = 4 * 1024;
 
 /** Time for which a method's streams may handle messages before they yield the event loop. */
 const SLICE_MS = 5;
 
-/** Messages that a slice always covers, so that a short pipeline is handled in one turn. */
+/** Minimum messages per time slice, so that a short pipeline is handled in one event loop turn. */
 const SLICE_MESSAGES_MIN = 8;
 
 /** Limits the time that buffered messages hold the event loop, across any number of streams. */

@@ -215,7 +215,8 @@ export class LeaseExpiry {
         const command = encodeCommand("lease-expire", { id, term, index });
         this.#proposed.add(id);
         await this.#node.propose(command, { deadlineMs: DEADLINE_MS });
-        // Earlier attempts precede this one in the log. An alarm may have blocked them all.
+        // Earlier expiry proposals precede this one in the log, and an alarm may have blocked them
+        // all.
         this.#proposed.delete(id);
       }));
     }

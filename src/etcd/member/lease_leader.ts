@@ -52,7 +52,7 @@ export class LeaseLeader {
     for (const { id, renew } of queries) if (renew) this.#expiry.renew(id);
     await this.#node.read({ deadlineMs, waitForApply: false });
     const { lastIndex } = this.#node.status();
-    // A read survives leader changes, so another leader may have confirmed it.
+    // A ReadIndex request survives leader changes, so another leader may have confirmed it.
     while (termAsLeader(this.#node) === term) {
       if (this.#scanLog(term) >= lastIndex) return queries.map((query) => this.#report(query));
       await new Promise<void>((resolve) => void this.#clock.after(0, resolve));

@@ -140,7 +140,7 @@ export class Lessor {
     }
   }
 
-  /** Resolves a query if the leader's report decides it, and returns whether it did. */
+  /** Resolves a lease query if the leader's response is conclusive, and returns whether it did. */
   #settle({ id, renew, resolve }: Query, report: pb.LeaseReport | undefined): boolean {
     if (report === undefined || report.isExpiring) return false;
     if (report.pendingIndex === 0) resolve(report);

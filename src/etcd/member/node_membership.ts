@@ -112,7 +112,9 @@ function requireHealthy(node: Node, { connectedMs }: ClusterSettings, removed?: 
   if (active <= size / 2) throw new CallRejection(EtcdStatus.unhealthy);
 }
 
-/** Returns peer URLs as stored. Unless members choose their own schemes, the scheme is implied. */
+/**
+ * Converts peer URLs to their stored form, which omits the scheme unless members may differ in it.
+ */
 function storedAddress({ tls }: ClusterSettings, urls: string): string {
   return tls.trust === "etcd" ? urls : urls.replace(/(?<=^|,)https?:\/\//g, "");
 }

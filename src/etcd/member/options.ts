@@ -169,7 +169,11 @@ export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
    * @default `client-<name>.<clusterId>.flaredb` for any name
    */
   readonly clientNames?: readonly string[];
-  /** Common names, one of which a required client certificate must also have. */
+  /**
+   * Common names, one of which a required client certificate must also have.
+   *
+   * @default any common name
+   */
   readonly clientCommonNames?: readonly string[];
 }
 
@@ -195,7 +199,11 @@ export interface EtcdServerOptions {
   readonly clusterId: string;
   /** Returns the current cluster members. */
   readonly members: () => readonly ClusterMember[];
-  /** Performs membership changes. If absent, those calls return `UNIMPLEMENTED`. */
+  /**
+   * Handles the Cluster service's membership calls.
+   *
+   * @default those calls return `UNIMPLEMENTED`
+   */
   readonly membership?: ClusterMembership;
   /**
    * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
@@ -256,7 +264,11 @@ export interface EtcdServerOptions {
    * @default 128, as in etcd
    */
   readonly txnOperationsMax?: number;
-  /** Limits on client connections, concurrent calls, memory and time. */
+  /**
+   * Limits on client connections, concurrent calls, memory and time.
+   *
+   * @default see `GrpcServerLimits`
+   */
   readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
   /**
    * Additional `Host` names to accept in plaintext HTTP requests. The machine's own names and those
@@ -267,8 +279,8 @@ export interface EtcdServerOptions {
   readonly hostNames?: readonly string[];
   /**
    * Time in milliseconds, at most 2^31 - 1, after which a stalled `Maintenance.Snapshot` stream
-   * fails with `ABORTED`. Progress is measured in units of 512 KiB. While a snapshot is open,
-   * neither the store nor the Raft log can shrink.
+   * fails with `ABORTED`. Progress is measured in units of 512 KiB. An open snapshot can keep the
+   * store's write-ahead log and the Raft log from shrinking.
    *
    * @default 30_000
    */

@@ -138,7 +138,7 @@ class ClusterHandlers {
       if (rejection !== undefined) throw badUrls(rejection);
       return endpoint.text;
     }).join(",");
-    if (!isAddress(address)) throw badUrls(`${urls.length} peer URLs are too many`);
+    if (!isAddress(address)) throw badUrls(`too many peer URLs: found ${urls.length}`);
     return address;
   }
 

@@ -84,7 +84,10 @@ export class EtcdHandlers extends MemberHandlers {
     else this.#afterBarrier(call, respond, read);
   }
 
-  /** Responds with a range. One that is too large for memory needs a transport that sends chunks. */
+  /**
+   * Responds with a range. A range that is too large for memory is sent in chunks, if the transport
+   * supports that.
+   */
   #readLarge(
     reading: () => IncrementalRead<Encoded | LargeResponse>,
     call: Call,

@@ -99,7 +99,7 @@ function encode(rangeResponse: Partial<pb.RangeResponse>): Uint8Array {
   return pb.RangeStreamResponse.encode({ rangeResponse });
 }
 
-/** Reads a range in key order, up to the request's limit. Holds no pairs between chunks. */
+/** Reads a range in key order, up to the request's limit. Buffers no data between chunks. */
 class OrderedChunks {
   isDone = false;
   readonly #parts: ReturnType<StoreView["rangeChunks"]>;

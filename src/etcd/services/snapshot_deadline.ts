@@ -1,7 +1,7 @@
 /**
- * Limits for slow `Maintenance.Snapshot` clients. An open snapshot can block checkpoints, as the
- * store's does after a history compaction. The write-ahead log then grows with every write, and the
- * Raft log cannot be compacted.
+ * Limits for slow `Maintenance.Snapshot` clients. An open snapshot can block checkpoints; the
+ * store's does once a history compaction has started. The write-ahead log then grows with every
+ * write, and the Raft log cannot be compacted.
  *
  * @module
  */

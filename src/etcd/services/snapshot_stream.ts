@@ -32,7 +32,7 @@ export interface BackupSource {
   readonly estimatedBytes: number;
   /** Returns the size of the write-ahead log that grows while the backup is open. */
   readonly logBytes: () => number;
-  /** Takes back the bytes of a chunk that has been sent, for reuse. */
+  /** Recycles the buffer of a chunk that has been sent. */
   readonly recycle?: (bytes: Uint8Array) => void;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The cost of a write, as far as it is known before the proposal.
+ * Estimates the cost of a write before it is proposed.
  *
  * @module
  */
@@ -25,11 +25,12 @@ export function isCostly(write: TxnOperation): boolean {
 }
 
 /**
- * Estimates the bytes that a write adds to the store, including values that it keeps. A transaction
- * counts its larger branch. Returns 0 if there is no put, since deletions are exempt from the quota.
+ * Estimates the bytes that a write adds to the store, including values that `ignoreValue` rewrites.
+ * A transaction counts its larger branch. Returns 0 if there is no put, since deletions are exempt
+ * from the quota.
  */
 export function storedBytes(write: TxnOperation, store: Pick<ReadableStore, "valueBytes">): number {
-  // The store rejects a transaction that keeps more, so the excess must not raise an alarm.
+  // The store rejects a transaction that rewrites more, so the excess must not raise an alarm.
   const kept = sumOverPuts(
     write,
     ({ key, ignoreValue }) => ignoreValue ? store.valueBytes(key) : 0,

@@ -38,8 +38,8 @@ export interface GrpcServerLimits {
    */
   readonly messageBytesMax?: number;
   /**
-   * Total bytes of in-flight requests above which the server applies backpressure. As many bytes
-   * again may wait; beyond that, calls fail with `RESOURCE_EXHAUSTED`.
+   * Total bytes of in-flight requests above which the server applies backpressure. The same amount
+   * can be queued in addition; beyond that, calls fail with `RESOURCE_EXHAUSTED`.
    *
    * @default 64 MiB
    */
@@ -164,7 +164,7 @@ const SCALED_LIMITS = [
 export function checkLimits(limits: GrpcServerLimits): CheckedLimits {
   const checked: Record<keyof CheckedLimits, number> = { ...GRPC_SERVER_LIMITS };
   for (const name of SCALED_LIMITS) checked[name] = memoryBudget(checked[name]);
-  // The largest request must fit beside a few others.
+  // Leave capacity for several requests of the maximum size.
   const { messageBytesMax = checked.messageBytesMax } = limits;
   checked.requestsBytesMax = Math.max(checked.requestsBytesMax, 4 * messageBytesMax);
   checked.requestsBytesPerConnectionMax = Math.max(

@@ -23,7 +23,8 @@ export interface Call {
    * Defers `read`, which builds a potentially large response, while too many response bytes are
    * undelivered. Usually calls it synchronously, and never if the call ends while waiting.
    *
-   * @param isShort Whether `read` builds at most one chunk. Such reads may use the reserve.
+   * @param isShort Whether `read` builds at most one chunk. Such reads may use the memory reserved
+   * for short responses.
    */
   whenCapacity(read: () => void, isShort?: boolean): void;
   /**

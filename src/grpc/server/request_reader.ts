@@ -32,7 +32,7 @@ export interface MessageSink {
   readonly isReady: boolean;
   /** Maximum size of a message, both before and after decompression. */
   readonly messageBytesMax: number;
-  /** Receives a complete message. The sink must later release its length of request budget. */
+  /** Receives a complete message. The sink must later release its bytes to the request budget. */
   message(bytes: Uint8Array): void;
   /** Called after the last message, once the client has finished sending. */
   halfClosed(): void;
@@ -196,7 +196,10 @@ export class MessageReader {
     return false;
   }
 
-  /** Charges the waiting data, and pauses the stream if that takes less memory than reading on. */
+  /**
+   * Charges the waiting data, and pauses the stream if that uses less memory than continuing to
+   * read.
+   */
   #chargeBacklog(): void {
     const connection = this.#connection;
     const mustPause = Math.max(this.#backlogBytes, this.#awaitedBytes) > PAUSED_STREAM_BYTES;

@@ -15,13 +15,18 @@ import type { CheckedLimits } from "./limits.ts";
 /** Unread bytes below which a connection has no backlog. */
 const BACKLOG_BYTES = 8 * 1024;
 
-/** Size of the reserve, as a fraction of the budget. */
+/**
+ * Memory reserved for short responses once the budget is exhausted, as a fraction of the budget.
+ */
 export const RESERVE_FRACTION = 1 / 4;
 
 /** Minimum bytes that a client with a backlog must read within `stallTimeoutMs`. */
 const PROGRESS_BYTES_MIN = 64 * 1024;
 
-/** Number of waiting long reads at which a connection loses access to the reserve. */
+/**
+ * Number of waiting long reads at which a connection can no longer use the memory reserved for
+ * short responses.
+ */
 const LONG_WAITERS_MAX = 4;
 
 /** A read that is waiting for capacity. */
@@ -159,7 +164,7 @@ export class ResponseAccount {
     main.release(this.#share, bytes);
     reserve.release(this.#reserve, Math.max(0, this.#reserve.used - this.used));
     this.#progressBytes += bytes;
-    // A trickle is not progress: the backlog must shrink at a rate that ends it in `sendTimeoutMs`.
+    // Count as progress only a read rate that drains the backlog within `sendTimeoutMs`.
     const due = this.used * limits.stallTimeoutMs / limits.sendTimeoutMs;
     if (this.#progressBytes >= Math.max(due, PROGRESS_BYTES_MIN) || this.used < BACKLOG_BYTES) {
       this.#progressBytes = this.#stalledMs = 0;

@@ -51,7 +51,10 @@ const BEFORE_ALL: AttachedKey = { lease: -(2n ** 63n), key: NO_BYTES };
 /** Total key size at which a page ends. */
 const PAGE_BYTES = 256 * 1024;
 
-/** The state before a batch: its last row, and the attachments that the batch has ended so far. */
+/**
+ * Undo state of an apply batch: the last `history` row before it, and the keys that it has detached
+ * from leases.
+ */
 interface Held {
   readonly last: number;
   readonly detached: OrderedIds;
@@ -59,11 +62,11 @@ interface Held {
 
 /** The latest versions that have a lease, ordered by lease ID and key. */
 export class LeaseIndex {
-  /** The attachments, including the changes of a partly applied batch. */
+  /** Keys attached to leases, including the changes of a partly applied batch. */
   readonly latest: AttachedKeys = new AttachedKeys((first, count, only) =>
     this.#page(first, count, only)
   );
-  /** The attachments without the changes since {@linkcode hold}. */
+  /** Keys attached to leases, excluding the changes since {@linkcode hold}. */
   readonly applied: AttachedKeys = new AttachedKeys((first, count, only) =>
     this.#page(first, count, only, this.#held)
   );
@@ -77,7 +80,10 @@ export class LeaseIndex {
     this.#versions = versions;
   }
 
-  /** Keeps `applied` at row `last` until `release`. No version may be removed in between. */
+  /**
+   * Freezes the `applied` view at `history` row `last` until `release`. No key version may be
+   * removed in between.
+   */
   hold(last: number): void {
     this.#held = { last, detached: new OrderedIds() };
   }
@@ -86,7 +92,7 @@ export class LeaseIndex {
     this.#held = undefined;
   }
 
-  /** Records that version `id` of `key` supersedes `head`, which may be 0. */
+  /** Records that version `id` of `key` supersedes its previous version `head` (0 if none). */
   replace(key: Uint8Array, head: VersionId, id: VersionId): void {
     const versions = this.#versions;
     if (head !== 0 && versions.hasLease(head)) {
@@ -101,7 +107,10 @@ export class LeaseIndex {
     this.#attached.insert(this.#seek(this.#attached, { lease: versions.lease(id), key }), id);
   }
 
-  /** Merges the unchanged attachments with the detached ones, starting at `first`. */
+  /**
+   * Reads the frozen view from `first` on: the keys that are still attached, and those that the
+   * batch has detached.
+   */
   #page(first: AttachedKey, count: number, only?: bigint, held?: Held): AttachedKey[] {
     const page: AttachedKey[] = [];
     const unchanged = this.#from(this.#attached, first, held?.last ?? Infinity, only);

@@ -1,11 +1,11 @@
 /**
  * The in-memory index of the `history` table: every key in key order, and every version in write
- * order. It answers everything except values, at any point in history, and is rebuilt by the scan
- * that verifies the table at startup.
+ * order. It serves every query that needs no value, at any point in history, and is rebuilt by the
+ * scan that verifies the table at startup.
  *
- * A point in history is the sequence number of its last row. Each block of keys knows its number of
- * live keys and since when that number holds, so a count visits only the keys of blocks in which a
- * key has been created or deleted since, and a scan skips blocks of tombstones.
+ * A point in history is the sequence number of its last row. Each block of keys stores its number
+ * of live keys and the row at which that number last changed. A count therefore visits individual
+ * keys only in blocks that changed after the requested row, and a scan skips blocks of tombstones.
  *
  * @module
  */
@@ -18,14 +18,14 @@ import { type KeyId, KeySlots } from "./key_slots.ts";
 import { type Block, offsetOf, OrderedIds, type Position } from "./ordered_ids.ts";
 import { type RowRef, VERSION_BYTES, type VersionId, VersionSlots } from "./version_slots.ts";
 
-/** Cost of visiting a key or a block in memory, in the bytes of a `WorkMeter`. */
+/** Work charged for visiting a key or a block in memory, in bytes. See `WorkMeter`. */
 const VISIT_BYTES = 32;
 
 /** Key counts of a block. */
 interface Counts {
-  /** Number of live keys at every row from the block's `changedAt` on. */
+  /** Number of live keys in the block since its last key creation or deletion (`changedAt`). */
   live: number;
-  /** The most recent count at an older row. The pages of a list all ask for the same row. */
+  /** Cached count at an older revision, which all pages of a paginated list reuse. */
   past: { readonly last: number; readonly removals: number; readonly live: number } | undefined;
 }
 
@@ -55,7 +55,7 @@ export class HistoryIndex {
   bytesMax: number;
   readonly #byKey = new OrderedIds<Counts>();
   readonly #bySequence = new OrderedIds();
-  /** Where the last lookup ended. Writes often repeat a key or continue with the next one. */
+  /** Position of the last lookup. Writes often target the same key or the next one. */
   #hint: Position = 0;
   #removals = 0;
 
@@ -143,7 +143,7 @@ export class HistoryIndex {
 
   /**
    * Returns the first live versions of a range as of row `last`, in key order. The page also ends
-   * when the meter is spent, so it may be empty before the end of the range.
+   * when the work budget is exhausted, so it may be empty before the end of the range.
    */
   scan(range: KeyRange, last: number, limits: PageLimits, meter: WorkMeter): Page<VersionId[]> {
     const { keys, versions } = this;
@@ -174,7 +174,7 @@ export class HistoryIndex {
     return { found, rest: this.#restOf(range, at, end) };
   }
 
-  /** Counts the live keys of a range as of row `last`, until the meter is spent. */
+  /** Counts the live keys of a range as of row `last`, until the work budget is exhausted. */
   count(range: KeyRange, last: number, meter: WorkMeter): Page<number> {
     const end = this.#endOf(range);
     let at = this.#seekKey(range.key);
@@ -196,7 +196,7 @@ export class HistoryIndex {
     meter.add(0, VISIT_BYTES);
     const counts = block.summary ?? this.#summarize(block, meter);
     if (block.changedAt <= last) return counts.live;
-    // After a removal, the same row may stand for a later revision.
+    // After compaction removes rows, the same sequence number may represent a later revision.
     const removals = this.#removals;
     if (counts.past?.last !== last || counts.past.removals !== removals) {
       counts.past = { last, removals, live: this.#countKeys(block, 0, block.size, last, meter) };
@@ -256,7 +256,10 @@ export class HistoryIndex {
   }
 }
 
-/** Returns the term of a row in `HistoryIndex.sum`, mixed so that errors are unlikely to cancel. */
+/**
+ * Returns a row's contribution to the checksum `HistoryIndex.sum`. It is hashed, so that two errors
+ * are unlikely to cancel out.
+ */
 export function sequenceHash(sequence: number): number {
   let mixed = Math.imul(sequence | 0, 0x9e3779b1) + Math.floor(sequence / 2 ** 32);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca77);

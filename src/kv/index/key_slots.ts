@@ -19,13 +19,13 @@ const PAGE_MASK = (1 << PAGE_SHIFT) - 1;
 
 const ARENA_BYTES = 128 * 1024;
 
-/** Length above which a key has an arena of its own. */
+/** Key length above which a key gets a dedicated buffer (arena). */
 const SHARED_BYTES_MAX = 16 * 1024;
 
-/** Length above which native comparing and copying are faster than a loop. */
+/** Key length above which native comparison and copying are faster than a loop. */
 const LOOP_BYTES_MAX = 128;
 
-/** Memory of a key apart from its bytes: its slot, and its share of a block of the key order. */
+/** Memory overhead per key in bytes: its slot, and its entry in the sorted key list. */
 const KEY_OVERHEAD_BYTES = 4 * FIELDS + 8;
 
 /** Size of the ID that a shared arena stores with each key. */
@@ -42,8 +42,8 @@ interface Usage {
 }
 
 /**
- * Keys in byte arenas. An arena that falls below half full is released after its keys have been
- * moved, so the allocated memory follows the keys that are stored, whatever their lengths.
+ * Stores keys in large buffers (arenas). An arena that falls below half full is released after its
+ * keys have been moved, which bounds fragmentation for any key lengths.
  */
 export class KeySlots {
   /** Number of stored keys. */
@@ -51,7 +51,7 @@ export class KeySlots {
   /** Memory that the stored keys use, in bytes. */
   bytes = 0;
   readonly #pages: Uint32Array[] = [];
-  /** Arena 0 is a placeholder: free slots refer to it, and it has no room for a key. */
+  /** Arena 0 is a placeholder: free slots refer to it, and it holds no keys. */
   readonly #arenas: Uint8Array[] = [NO_BYTES];
   readonly #usages: Usage[] = [{ end: ARENA_BYTES, ids: 0, liveBytes: ARENA_BYTES }];
   readonly #freeArenas: number[] = [];
@@ -63,7 +63,7 @@ export class KeySlots {
   #arena = 0;
   #arenaWords = new Uint32Array();
 
-  /** Stores a copy of a key, without a head. */
+  /** Stores a copy of a key that has no version yet. */
   add(key: Uint8Array): KeyId {
     const id = this.#free || ++this.#lastId;
     this.#pages[id >>> PAGE_SHIFT] ??= new Uint32Array(FIELDS << PAGE_SHIFT);
@@ -119,7 +119,7 @@ export class KeySlots {
     return key;
   }
 
-  /** Returns a negative number, 0 or a positive number as the stored key sorts against `key`. */
+  /** Compares a stored key with `key`. The result is negative if the stored key sorts first. */
   compare(id: KeyId, key: Uint8Array): number {
     const page = this.#pages[id >>> PAGE_SHIFT];
     const at = (id & PAGE_MASK) * FIELDS;

@@ -10,20 +10,22 @@
 /** Capacity of a block. */
 const BLOCK_IDS = 512;
 
-/** Distance between the positions of two consecutive blocks. Leaves room for the end position. */
+/** Distance between the positions of two consecutive blocks. Includes one end position. */
 const STRIDE = 2 * BLOCK_IDS;
 
 /** Consecutive IDs of the list. */
 export interface Block<Summary> {
   readonly ids: Uint32Array;
   size: number;
-  /** Data that the owner derives from the IDs. Cleared when the block is split or merged. */
+  /** Data that the caller caches for these IDs. Cleared when the block is split or merged. */
   summary: Summary | undefined;
-  /** A time stamp of the owner. A split copies it, and a merge keeps the later one. */
+  /** A caller-defined timestamp. A split copies it, and a merge keeps the later one. */
   changedAt: number;
 }
 
-/** A place in the list. Positions compare like the IDs at them, and are valid until a change. */
+/**
+ * A position in the list. Positions increase in list order, and are valid until the list changes.
+ */
 export type Position = number;
 
 /** Returns the offset of a position within its block. */
@@ -118,7 +120,7 @@ export class OrderedIds<Summary = never> {
     const number = Math.floor(position / STRIDE);
     const [left, right] = [this.#blocks[number], emptyBlock<Summary>()];
     const offset = offsetOf(position);
-    // Appending leaves full blocks behind.
+    // When appending, keep the old block full instead of splitting it in half.
     const kept = offset === BLOCK_IDS ? BLOCK_IDS : BLOCK_IDS / 2;
     right.ids.set(left.ids.subarray(kept));
     right.size = BLOCK_IDS - kept;

@@ -1,5 +1,5 @@
 /**
- * Storage for everything about a key version except its key and value, outside the JavaScript heap.
+ * Storage for the metadata of key versions, outside the JavaScript heap.
  *
  * Each version links to the preceding version of its key and to an earlier one. These jump pointers
  * follow Myers, "An applicative random-access stack" (1983), and reach any version in O(log n)
@@ -15,7 +15,7 @@ import type { KeyId } from "./key_slots.ts";
 /** Identifies a stored version until it is removed. 0 stands for no version. */
 export type VersionId = number;
 
-/** Identity of a `history` row: what is needed to find it, read it and verify it. */
+/** Reference to a `history` row, with the fields needed to read and verify it. */
 export interface RowRef {
   readonly sequence: number;
   /** Length of the row's record. */
@@ -33,14 +33,16 @@ const WORDS = 2 * LONGS;
 const PAGE_SHIFT = 10;
 const PAGE_MASK = (1 << PAGE_SHIFT) - 1;
 
-/** Memory of a version: its slot, and its share of the blocks of the write order and the leases. */
+/**
+ * Memory per key version in bytes: its slot, and its entries in the write-order and lease lists.
+ */
 export const VERSION_BYTES: number = 8 * LONGS + 8;
 
 /** Fixed-size slots for versions, linked into one chain per key. */
 export class VersionSlots {
   /** Number of stored versions. */
   count = 0;
-  /** Three views of the same pages. */
+  /** Typed array views of the same memory pages. */
   readonly #numbers: Float64Array[] = [];
   readonly #longs: BigInt64Array[] = [];
   readonly #words: Uint32Array[] = [];
@@ -48,7 +50,10 @@ export class VersionSlots {
   /** First free slot. `NEXT` links to the others. */
   #free = 0;
 
-  /** Stores a version that follows `head`. Its sequence number must be the highest so far. */
+  /**
+   * Stores a version that supersedes its key's latest version, `head`. Its sequence number must be
+   * the highest so far.
+   */
   add(row: RowRef, pair: KeyValue, key: KeyId, head: VersionId): VersionId {
     const first = head === 0 ? 0 : this.#link(head, JUMP);
     const isPaired = first !== 0 && this.#word(first, RANK) === this.#word(head, RANK);

@@ -73,7 +73,7 @@ export class RangeCursor {
   }
 }
 
-/** Bytes counted per pair beyond its key and value. Bounds the heap use of many small pairs. */
+/** Overhead in bytes counted for each key-value pair. Bounds the heap use of many small pairs. */
 export const PAIR_BYTES = 128;
 
 /** Estimates a version's size in a response. Includes the value only if it is loaded. */

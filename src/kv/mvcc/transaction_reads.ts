@@ -53,7 +53,7 @@ export function oldestRevision({ success, failure }: TxnRequest): number {
   return past.length === 0 ? 0 : Math.min(...past);
 }
 
-/** Returns the lowest revision that loading the pairs of an outcome reads. */
+/** Returns the lowest revision needed to load the key-value pairs of a command's outcome. */
 export function oldestRevisionOf(outcome: KvOutcome): number {
   if (outcome.kind === "none") return Infinity;
   if (outcome.kind === "range" && outcome.request.revision > 0) {

@@ -1,5 +1,5 @@
 /**
- * Key versions as the read and write paths see them.
+ * Types of key versions, and their conversion to key-value pairs.
  *
  * @module
  */

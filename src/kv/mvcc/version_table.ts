@@ -1,6 +1,6 @@
 /**
  * Low-level MVCC access: appends key versions and looks them up at any point in history. Keeps the
- * in-memory index in step with the `history` table, which is read only for values.
+ * in-memory index consistent with the `history` table, which is read only for values.
  *
  * A point in history is identified by the sequence number of its last `history` row. Rows are
  * immutable, so a read stays consistent while writes continue.

@@ -144,7 +144,7 @@ function writeState(database: Database, state: StoreState): void {
   const alarms = new AlarmTable(database);
   for (const alarm of state.alarms) alarms.insert(alarm);
   const auth = new AuthTable(database);
-  // When passwords last changed is unknown, so no token from an earlier auth revision is valid.
+  // The revision of the last password change is unknown, so invalidate all earlier tokens.
   const since = state.authRevision;
   auth.writeState({ isEnabled: state.isAuthEnabled, revision: since, since });
   for (const { name, ...user } of state.users) auth.writeUser(name, { ...user, since });

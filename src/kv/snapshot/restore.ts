@@ -218,7 +218,7 @@ class RecordWriter {
     return bytes;
   }
 
-  /** Checks what the index and the next startup rely on. */
+  /** Validates a key version against the invariants of the index and of the startup check. */
   #advance(sequence: number, { key, modRevision, version, lease }: KeyValue): void {
     const meta = this.#meta!;
     const sequenceMax = meta.compactedRevision < 1 ? this.#sequence + 1 : Infinity;

@@ -54,7 +54,7 @@ function* recordsOf(
     freeBytes(records);
     for (const { sequence } of rows) sum = (sum + sequenceHash(sequence)) | 0;
   }
-  // The receiver cannot tell a lost row from a compacted one.
+  // Check for missing rows here: the receiver cannot distinguish them from compacted rows.
   if (sum !== historySum) throw new KvCorruptError(reader.path, ROWS_DIFFER);
 }
 

@@ -19,7 +19,7 @@ import { historyChecksum } from "./row_checksum.ts";
 const PAGE_ROWS = 512;
 const PAGE_BYTES = 256 * 1024;
 
-/** Size of the buffers that records are encoded into on their way to SQLite. */
+/** Size of the buffers in which records are encoded for insertion. */
 const SLAB_BYTES = 64 * 1024;
 
 /** SQL that concatenates records in the order of the scan. The checksums confirm that order. */
@@ -75,7 +75,7 @@ export class HistoryTable {
       `SELECT ${RECORDS_SQL} FROM history WHERE sequence BETWEEN ? AND ?`,
       ["bytes?"],
     );
-    // A column of the wrong type turns into a checksum that matches no record. The unary plus keeps
+    // A column of the wrong type yields a checksum that matches no record. The unary plus keeps
     // SQLite from preparing the statement again for each bound limit.
     this.#refs = database.query(
       `SELECT group_concat(sequence || ',' || bytes || ',' || checksum) FROM (
@@ -130,7 +130,7 @@ export class HistoryTable {
       const rows = this.#refsAfter(after, last, count);
       if (rows.length === 0) return;
       after = rows[rows.length - 1].sequence;
-      // Ask for about as many rows as fit, since the excess is visited again for the next page.
+      // Query about as many rows as fit in a page, because excess rows are read again.
       count = Math.min(rows.length === count ? count + 1 + (count >> 3) : rows.length, PAGE_ROWS);
       const page = { rows, records: this.#between.first(rows[0].sequence, after)![0] ?? NO_BYTES };
       if (report === undefined) this.#verify(page);

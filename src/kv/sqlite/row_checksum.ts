@@ -6,7 +6,7 @@
 
 import { crc32 } from "node:zlib";
 
-/** CRC-32 of a `history` record, seeded with its sequence number so that no other row's matches. */
+/** CRC-32 of a `history` record, seeded with its sequence number to detect misplaced rows. */
 export function historyChecksum(sequence: number, record: Uint8Array): number {
   return crc32(record, sequence >>> 0);
 }

@@ -2,8 +2,9 @@
  * Decides when the store commits and checkpoints. A transaction spans several apply batches, so
  * pages that they share are written only once.
  *
- * Both block the event loop for a time proportional to the modified pages. Writes only append, so
- * their size predicts those pages, and frequent small checkpoints write no more than rare large ones.
+ * Commits and checkpoints block the event loop for a time proportional to the modified pages.
+ * Writes only append, so their size predicts the number of pages, and frequent small checkpoints
+ * write no more than rare large ones.
  *
  * @module
  */
@@ -14,7 +15,9 @@ import type { Database, Statement } from "../sqlite/database.ts";
 import { type Meta, metaRow, WRITE_META } from "../sqlite/schema.ts";
 import type { StoreLimits } from "./options.ts";
 
-/** Rows that an early commit counts as, since it adds pages to the WAL however little changed. */
+/**
+ * Number of rows charged for an early commit, because even a small commit adds pages to the WAL.
+ */
 const EARLY_COMMIT_ROWS = 8;
 
 /** Cumulative write counters at a point in time. */

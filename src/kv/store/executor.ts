@@ -40,8 +40,9 @@ import { tombstone, type VersionTable } from "../mvcc/version_table.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
 
 /**
- * Maximum number of live keys that one command may compare, since later writes wait for it. Not
- * configurable and blind to tombstones, because all members must reach the same result.
+ * Maximum number of live keys that one command may compare, since later writes wait for it.
+ * Tombstones do not count and the limit is not configurable, because all members must reach the
+ * same result.
  */
 export const COMPARED_KEYS_MAX = 4_096;
 
@@ -98,7 +99,7 @@ export class Executor {
     this.#alarms = alarms;
   }
 
-  /** Executes a command, yielding whenever the work meter is spent. */
+  /** Executes a command, yielding whenever the step's work budget is exhausted. */
   *execute(
     command: CommandWithCaller | CommandRejection,
     entry: { term: number; index: number },

@@ -22,10 +22,15 @@ export class LiveDatabase {
   /** The database's tables. Replaced when a snapshot is restored. */
   tables!: StoreTables;
   status: "open" | "restoring" | "failed" | "closed" = "open";
-  /** Resolves when the batch that has yielded ends. Undefined if there is none. Never rejects. */
+  /**
+   * Resolves when the partly applied batch is complete. Undefined if there is none. Never rejects.
+   */
   applying: Promise<unknown> | undefined;
   readonly #readers = new Set<Database>();
-  /** Readers that need their transaction, because history rows were deleted after they opened. */
+  /**
+   * Read connections that must keep a transaction open, because history rows were deleted after
+   * they opened.
+   */
   readonly #pinned = new WeakSet<Database>();
   #reportFailure!: (error: RaftError) => void;
   /** Resolves with the cause when the database fails. Never rejects. */

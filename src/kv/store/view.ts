@@ -116,8 +116,8 @@ export class StoreView {
   }
 
   /**
-   * Synchronously loads the pairs that an outcome references and returns the full result. Throws
-   * the same errors as `range`.
+   * Builds an applied command's full result by synchronously loading the key-value pairs that its
+   * compact outcome references. Throws the same errors as `range`.
    */
   resultOf(outcome: KvOutcome): KvResult {
     return readAll(this.readResult(outcome));

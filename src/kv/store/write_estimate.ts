@@ -23,11 +23,11 @@ const SMALL_BATCH_STEPS = 4;
  * database transaction with earlier batches.
  */
 export class BatchEstimate {
-  /** The leading commands of the batch. Decoding stops once the batch is known not to be small. */
+  /** The commands decoded so far. Decoding stops once the batch exceeds the work limit. */
   readonly decoded: (CommandWithCaller | CommandRejection)[] = [];
   readonly #versions: VersionTable;
   #bytesLeft: number;
-  /** Upper bound on the size of any value that the batch has supplied so far. */
+  /** Upper bound on the size of any value written by the commands so far. */
   #commandBytesMax = 0;
 
   constructor(versions: VersionTable, entries: readonly LogCommand[]) {
@@ -76,13 +76,13 @@ export class BatchEstimate {
     else if (needsValue(compare)) this.#addValue(compare.key);
   }
 
-  /** Adds the read of a value, which an earlier command of the batch may have replaced. */
+  /** Adds the cost of reading a value, which an earlier command of the batch may have replaced. */
   #addValue(key: Uint8Array): void {
     if (!this.isSmall) return;
     this.#bytesLeft -= Math.max(this.#versions.valueBytes(key), this.#commandBytesMax);
   }
 
-  /** Adds a scan, whose length is unknown until it runs. */
+  /** Adds the cost of a range scan, whose length is unknown until it runs. */
   #addScan(): void {
     this.#bytesLeft = -Infinity;
   }

@@ -198,7 +198,7 @@ export class WatchDispatcher {
     this.#flushSoon();
   }
 
-  /** Charges a filtered event like a queued one, so that filters cannot make a write unbounded. */
+  /** Counts a filtered event toward the queue limits, which also bound the cost of a write. */
   #skip(watcher: Watcher, event: KvEvent): void {
     this.#queuedBytes += REFERENCE_BYTES;
     if (this.#queuedBytes > BUFFERED_BYTES_MAX) this.#spill(watcher, event);
@@ -365,8 +365,9 @@ export class WatchDispatcher {
   }
 
   /**
-   * Returns the rows of a page that match `first` and other watchers positioned before `next`.
-   * Watchers beyond the limits of one step are left out, and read the page on their own turn.
+   * Matches a history page against the watcher `first` and other lagging watchers that are
+   * positioned before row `next`. Watchers beyond the limits of one step are left out, and read the
+   * page on their own turn.
    */
   #match(first: Watcher, page: readonly HistoryRef[], next: number): Map<Watcher, HistoryRef[]> {
     const index = new WatcherIndex<Watcher>();
@@ -493,7 +494,10 @@ export class WatchDispatcher {
     return event;
   }
 
-  /** Hands over a large revision. The watcher stays at that revision until it is delivered. */
+  /**
+   * Passes a revision that is too large to buffer to the sink. The watcher stays at that revision
+   * until it is delivered.
+   */
   #deliverLarge(watcher: Watcher, span: RowSpan): void {
     watcher.revision = span.revision;
     watcher.resetPosition();

@@ -1,6 +1,6 @@
 /**
  * Revisions with too many events to buffer, such as mass deletions. A sink reads them from history
- * at its own pace.
+ * under backpressure.
  *
  * @module
  */

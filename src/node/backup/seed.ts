@@ -1,6 +1,6 @@
 /**
- * Seeds empty storage from a backup, without the state machine. The result is that of an
- * interrupted snapshot install, which the node completes at its first start.
+ * Seeds empty storage from a backup, without the state machine. The directory then resembles an
+ * interrupted snapshot installation, which the node completes at its first start.
  *
  * @module
  */

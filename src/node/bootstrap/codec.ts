@@ -18,11 +18,11 @@ const RECORD_VERSION = 1;
 export interface StoredBootstrap extends BootstrapRecord {
   /** The node's state machine, for offline tools. Absent without a data directory. */
   readonly machine?: MachineDescriptor | undefined;
-  /** Hash of the initial states that this node reported. */
+  /** Combined hash of the initial state machines that this node reported. */
   readonly stateDigest?: string | undefined;
 }
 
-/** Encodes a report as a `PeerRequest`. */
+/** Encodes this node's bootstrap state as a request to another node. */
 export function encodeBootstrapRequest(report: BootstrapReport): Uint8Array {
   return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
 }
@@ -37,7 +37,7 @@ export function decodeBootstrapRequest(bytes: Uint8Array): BootstrapReport | und
   return bootstrap && fromMessage(bootstrap);
 }
 
-/** Encodes a report as a `BootstrapReport`. */
+/** Encodes this node's bootstrap state as a response. */
 export function encodeBootstrapResponse(report: BootstrapReport): Uint8Array {
   return pb.BootstrapReport.encode(toMessage(report));
 }

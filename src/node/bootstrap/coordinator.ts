@@ -40,7 +40,7 @@ const ROUNDS_BETWEEN_WARNINGS = 120;
 /** Maximum number of requests queued until bootstrap completes. */
 const WAITING_MAX = 16_384;
 
-/** Maximum initial states in a report, which must fit in a 64 KiB request. */
+/** Maximum number of state hashes in a bootstrap report, which must fit in a 64 KiB request. */
 const INITIAL_STATES_MAX = 512;
 
 /** Dependencies of a `BootstrapCoordinator`. */
@@ -138,7 +138,10 @@ export class BootstrapCoordinator {
     if (this.#bootstrap.isBootstrapped) this.#complete();
   }
 
-  /** Checks the state machines, and returns the states to compare with the other members. */
+  /**
+   * Validates the state machines, and returns hashes of their initial states for comparison with
+   * the other initial members.
+   */
   async #checkMachines(record: StoredBootstrap | undefined): Promise<InitialState[]> {
     const { options: { storage, replicas }, checked: { regions } } = this.#deps;
     const { directory } = storage;

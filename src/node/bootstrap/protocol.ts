@@ -31,7 +31,7 @@ import { BootstrapError } from "../contract/errors.ts";
 /** Disk IDs of the initial members, sorted by node ID. */
 export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
 
-/** The state that one region of an initial member starts from. */
+/** Hash of a region's state machine at bootstrap. */
 export interface InitialState {
   /** ID of the region. */
   readonly regionId: number;
@@ -61,7 +61,10 @@ export interface BootstrapReport {
   readonly initialNodes: readonly number[];
   /** Disk IDs that the sender has recorded, if any. */
   readonly disks: BootstrapDisks;
-  /** The sender's initial states. Regions that both nodes list must match. */
+  /**
+   * Hashes of the sender's initial state machines. They must match for regions that both nodes
+   * host.
+   */
   readonly states?: readonly InitialState[];
   /** Whether the sender has completed bootstrap. */
   readonly isBootstrapped: boolean;
@@ -77,7 +80,7 @@ export interface BootstrapOptions {
   readonly members: readonly number[];
   /** Disk ID to use if no record exists: 32 random hexadecimal digits. */
   readonly disk: string;
-  /** This node's initial states. */
+  /** Hashes of this node's initial state machines. */
   readonly states?: readonly InitialState[];
   /** The stored bootstrap record, if any. */
   readonly record: BootstrapRecord | undefined;

@@ -9,7 +9,7 @@
 import type { ApplyBatch, DurableStateMachine } from "../contract/state_machine.ts";
 
 /**
- * Applies a batch with each timestamp raised to that of the previous command. Must run after
+ * Applies a batch, raising each timestamp to at least that of the previous command. Must run after
  * session filtering: an entry that the machine never sees would count only within its own batch.
  */
 export function applyInTimeOrder(

@@ -130,7 +130,9 @@ export class ApplyError extends RequestError {
  * - `CHANGE_IN_PROGRESS`: another change has not been applied yet. Retry.
  * - `NOT_ACCEPTED`: the leader is not accepting proposals, as during a leadership transfer.
  * - `DROPPED`: the change was lost in a leader change.
- * - `ALREADY_MEMBER`, `UNKNOWN_PEER`, `NOT_A_LEARNER`: the change is invalid for this peer.
+ * - `ALREADY_MEMBER`: the peer, or another peer on its node, is already a member.
+ * - `UNKNOWN_PEER`: the peer is not a member, or the peer to replace is not a voter.
+ * - `NOT_A_LEARNER`: the peer to promote is already a voter.
  * - `PEER_ID_USED`: the ID belonged to a removed member.
  * - `NOT_CAUGHT_UP`: the learner is too far behind to be promoted. Retry later.
  * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.

@@ -75,10 +75,16 @@ export interface RegionOptions {
   /** The state machine to replicate. The node closes it on shutdown. */
   // deno-lint-ignore no-explicit-any -- the codecs determine the command and result types
   readonly stateMachine: StateMachine<any, any> | DurableStateMachine;
-  /** Command codec for a `StateMachine`. If omitted, commands are raw bytes. */
+  /**
+   * Command codec for a `StateMachine`.
+   * @default commands are raw bytes
+   */
   // deno-lint-ignore no-explicit-any -- as above
   readonly commands?: Codec<any>;
-  /** Result codec for a `StateMachine`. If omitted, client sessions are disabled. */
+  /**
+   * Result codec for a `StateMachine`.
+   * @default client sessions are disabled
+   */
   // deno-lint-ignore no-explicit-any -- as above
   readonly results?: Codec<any>;
   /**
@@ -121,7 +127,7 @@ export interface ReplicaFactory {
   destroy?(replica: ReplicaId): void | Promise<void>;
   /**
    * Whether the state machines have a result codec, which client sessions need. If false, the other
-   * members refuse to open sessions, whose entries would stop this node.
+   * members reject new sessions, because a session entry would stop this node.
    * @default true
    */
   readonly servesSessions?: boolean | undefined;
@@ -138,7 +144,10 @@ export interface CreateRegionOptions
 export interface NodeOptions {
   /** Node ID, a positive integer. Must match the ID in the storage. */
   readonly nodeId: number;
-  /** Cluster ID. If set, it must match the ID in the storage. */
+  /**
+   * Cluster ID. If set, it must match the ID in the storage.
+   * @default the ID in the storage
+   */
   readonly clusterId?: string;
   /** Log storage. The node closes it on shutdown. */
   readonly storage: NodeStorage;
@@ -172,6 +181,7 @@ export interface NodeOptions {
   /**
    * Enables `Node.createRegion`, and reopens the regions created earlier. The node then destroys
    * replicas that were removed from their region, and keeps running without any.
+   * @default only `regions` are hosted
    */
   readonly replicas?: ReplicaFactory | undefined;
   /**
@@ -206,11 +216,20 @@ export interface NodeOptions {
    * @default 10000
    */
   readonly sessionClockMs?: number;
-  /** Log compaction thresholds and retention. */
+  /**
+   * Log compaction thresholds and retention.
+   * @default see `CompactionOptions`
+   */
   readonly compaction?: CompactionOptions;
-  /** Backpressure and batching limits. */
+  /**
+   * Backpressure and batching limits.
+   * @default see `PeerLimits`
+   */
   readonly limits?: PeerLimits;
-  /** Log destination. If omitted, nothing is logged. */
+  /**
+   * Log destination.
+   * @default no logging
+   */
   readonly logger?: Logger | undefined;
   /** Receives node events, such as leader changes. */
   readonly observer?: Observer | undefined;
@@ -278,6 +297,7 @@ export interface ProposalOptions extends RequestOptions {
   /**
    * Deduplicates the command: it is applied once per session and sequence number. Retries through
    * any member return the first result.
+   * @default no deduplication
    */
   readonly session?: SessionPosition | undefined;
 }

@@ -13,13 +13,13 @@ export interface PeerStorage extends LogStorage {
   confStateIndex(): number;
   /** Returns the member list as of `confStateIndex()`. */
   members(): MemberList;
-  /** Returns the latest term whose leader relied on entries that this log lost, or 0. */
+  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
   lostTerm(): number;
 }
 
 /**
- * The state of another node: `up` if it supports quiescence and was heard from within an
- * election timeout, `down` if it was not heard from, and `unsupported` otherwise.
+ * The state of another node: `up` if it supports quiescence and sent a message within an election
+ * timeout, `down` if it was silent for that long, and `unsupported` otherwise.
  */
 export type NodeState = "up" | "down" | "unsupported";
 
@@ -78,7 +78,10 @@ export interface PeerOptions {
    * @default () => 0
    */
   readonly wallMs?: () => number;
-  /** Backpressure and batching limits. */
+  /**
+   * Backpressure and batching limits.
+   * @default see `PeerLimits`
+   */
   readonly limits?: PeerLimits;
   /**
    * Returns the node that hosts a peer, or 0. Used for leader hints, status and `liveness`.
@@ -88,8 +91,12 @@ export interface PeerOptions {
   /**
    * Enables quiescence. The driver must then send `leader-lost` and `unquiesce` events; see
    * `docs/internals/regions.md`.
+   * @default the replica never quiesces
    */
   readonly liveness?: NodeLiveness | undefined;
-  /** Log destination. If omitted, nothing is logged. */
+  /**
+   * Log destination.
+   * @default no logging
+   */
   readonly logger?: Logger;
 }

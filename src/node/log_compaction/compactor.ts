@@ -31,7 +31,7 @@ const ALIVE_TIMEOUTS = 120;
 /** Minimum ticks between flush requests to the state machine. */
 const FLUSH_TICKS = 20;
 
-/** Ticks without a write after which a compaction that is still blocked waits for the next one. */
+/** Idle ticks after which a blocked compaction is no longer retried until the next write. */
 const PATIENCE_TICKS = 5 * FLUSH_TICKS;
 
 /** The subset of `Peer` that log compaction needs. */

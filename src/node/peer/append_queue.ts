@@ -113,7 +113,9 @@ export class AppendQueue {
     return oldest.responses;
   }
 
-  /** Issues a write recording that the leader of `lostTerm` relied on entries this log lost. */
+  /**
+   * Issues a write recording that this log was found to lack acknowledged entries in `lostTerm`.
+   */
   saveLostTerm(lostTerm: number): AppendWork {
     return this.#start({ lostTerm }, NO_RESPONSES);
   }

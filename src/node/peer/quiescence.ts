@@ -28,7 +28,7 @@ export interface QuiescenceDeps {
   readonly nodeOf: (peerId: PeerId) => number;
   readonly electionTick: number;
   readonly heartbeatTick: number;
-  /** Returns whether the replica has a state, and no pending request. */
+  /** Returns whether the state machine is intact and no request is pending. */
   readonly isUnused: () => boolean;
   /** Returns whether all writes are durable and all committed entries applied. */
   readonly isSettled: () => boolean;
@@ -93,7 +93,7 @@ export class Quiescence {
     return type !== "heartbeat-response";
   }
 
-  /** Follows a leader's message that the core has processed, and quiesces if it says so. */
+  /** Called after the core has processed a leader's message. Quiesces on a quiesce message. */
   received({ type, from, term, index, commit }: Message): void {
     if (type !== "heartbeat" && type !== "append") return;
     const { core, liveness, nodeOf, isUnused } = this.#deps;
@@ -105,7 +105,9 @@ export class Quiescence {
       index === liveness.incarnationOf(nodeOf(from));
   }
 
-  /** Makes a follower forget a quiesced leader whose node is gone, so that it can vote at once. */
+  /**
+   * Makes a follower forget a quiesced leader whose node is gone, so that it can vote immediately.
+   */
   leaderLost(): void {
     if (this.quiescedLeader === NO_PEER) return;
     this.wake();
@@ -130,12 +132,13 @@ export class Quiescence {
     const ticks = this.#silentTicks++;
     let targets: readonly PeerId[] = [];
     if (leader !== NO_PEER) {
-      // Act before the shortest election timeout, but never within a heartbeat interval.
+      // Wake the leader before the shortest election timeout, but never within a heartbeat
+      // interval.
       const graceTicks = Math.max(0, Math.min(GRACE_TICKS, electionTick - heartbeatTick - 2));
       const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + graceTicks;
       if (isSilent) targets = [leader];
     } else if (ticks % electionTick === 0) {
-      // Not every replica can campaign, which would wake the leader too.
+      // A campaign would wake the leader too, but not every replica can campaign.
       const { voters, votersOutgoing } = core.status().confState;
       targets = [...voters, ...votersOutgoing];
     }
@@ -153,7 +156,7 @@ export class Quiescence {
       const isCaughtUp = state === "replicate" && matchIndex === lastIndex;
       if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
     }
-    // A leader that was replaced must stay awake until it finds out.
+    // A deposed leader must stay awake until it learns of the new term.
     const confirms = (peerId: PeerId) => this.#confirmedBy.includes(peerId) && !this.isDown(peerId);
     return this.#isQuorum((peerId) => peerId === id || confirms(peerId));
   }

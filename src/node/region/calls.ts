@@ -44,9 +44,9 @@ export interface CallDeps extends NodeContext {
     readonly isComplete: boolean;
     wait(name: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
   };
-  /** The region of requests that name none. */
+  /** Default region, for requests without a `regionId`. */
   readonly defaultRegionId: number | undefined;
-  /** Lets a region without a leader campaign ahead of others. */
+  /** Moves a leaderless region to the front of the election queue. */
   readonly prioritize: (region: Region) => void;
   /** Default request timeout. */
   readonly requestTimeoutMs: number;

@@ -146,7 +146,7 @@ export class RegionLifecycle {
     return [...this.#machines.values()];
   }
 
-  /** Runs a change after the region's earlier ones. */
+  /** Serializes the creation and destruction of a region's replicas. */
   #change(regionId: number, run: () => Promise<void>): Promise<void> {
     const done = Promise.resolve(this.#changes.get(regionId)).then(() => {
       this.#throwIfStopped(false);

@@ -70,7 +70,10 @@ export interface CheckedNodeOptions {
   readonly snapshots: SnapshotStore;
 }
 
-/** Maximum regions that tick without a leader or a caller, and leaders that are woken per tick. */
+/**
+ * Maximum concurrent elections per node, excluding regions with waiting requests. Also limits the
+ * quiesced leaders that are woken per tick.
+ */
 export const ELECTIONS_MAX = 64;
 
 const TICK_MS_DEFAULT = 100;
@@ -116,7 +119,7 @@ export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
   if (options.seed !== undefined) checkInteger("seed", options.seed, 0);
   const regions = checkRegions(options);
   if (regions.length === 0) {
-    // Otherwise the first peer checks these.
+    // Validate these now: a node without regions has no `Peer` that would.
     const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
     checkInteger("heartbeatTick", heartbeatTick, 1);
     checkInteger("electionTick", electionTick, heartbeatTick + 1);

@@ -39,11 +39,11 @@ export interface LivenessDeps
 interface RemoteNode {
   state: NodeState;
   silentTicks: number;
-  /** 0 until its first heartbeat. */
+  /** The remote node's incarnation, or 0 until its first heartbeat. */
   incarnation: number;
-  /** Times that this node considered it down. */
+  /** Number of times that this node has considered the remote node down. */
   outagesSeen: number;
-  /** Times that it considered this node down. */
+  /** Number of times that the remote node has considered this node down. */
   outagesReported: number;
 }
 

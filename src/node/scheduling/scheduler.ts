@@ -45,9 +45,9 @@ export interface SchedulerDeps extends NodeContext {
 /** A region's place in the election queue. */
 interface Queued {
   readonly region: Region;
-  /** Earliest tick for its campaign if a caller waits. */
+  /** Earliest tick at which the region may campaign if a request is waiting. */
   readonly urgentAt: number;
-  /** Earliest tick for its campaign otherwise. */
+  /** Earliest tick at which the region may campaign if no request is waiting. */
   readonly dueAt: number;
 }
 
@@ -64,16 +64,16 @@ export class Scheduler implements LivenessListener {
   readonly liveness: Liveness | undefined;
   readonly #deps: SchedulerDeps;
   readonly #ticking = new Set<Region>();
-  /** Ticking regions without a leader, with the tick at which they took their slot. */
+  /** Leaderless regions that hold an election slot, with the tick at which they acquired it. */
   readonly #electing = new Map<Region, number>();
   readonly #queued = new Map<Region, Queued>();
-  /** The values of `#queued`, for random selection. May contain outdated ones. */
+  /** The values of `#queued`, for random selection. May contain stale entries. */
   #lottery: Queued[] = [];
-  /** Queued regions that need no slot. */
+  /** Queued regions that may campaign without an election slot. */
   readonly #urgent = new Set<Queued>();
   /** Quiesced leaders that wait to be woken. */
   readonly #recovering = new Set<Region>();
-  /** Idle regions that need a tick at a monotonic time. */
+  /** Idle regions with a scheduled tick, and its monotonic time. */
   readonly #alarms = new Map<Region, number>();
   #wakeUps: RepeatedWakeUp[] = [];
   #ticks = 0;
@@ -119,7 +119,7 @@ export class Scheduler implements LivenessListener {
     if (queued !== undefined) this.#urgent.add(queued);
   }
 
-  /** Repeatedly wakes a peer that may never hear from this replica again. */
+  /** Sends repeated wake-ups to a peer that may receive nothing else from this replica. */
   wakeRemote({ regionId, peerId }: Region, to: PeerId, nodeId: number): void {
     if ((this.liveness?.stateOf(nodeId) ?? "unsupported") === "unsupported") return;
     const lastTick = this.#ticks + REPEAT_TIMEOUTS * this.#deps.electionTick;
@@ -131,7 +131,7 @@ export class Scheduler implements LivenessListener {
     for (const region of regions.values()) {
       const { peer, regionId, inbox } = region;
       if (peer.state === "leader") {
-        // Not paced: leader tasks must end soon, and stepping down needs no election.
+        // Not rate-limited: leader tasks must end soon, and stepping down needs no election.
         if (peer.isQuiesced && !peer.hasLiveQuorum) inbox.push({ type: "unquiesce" });
       } else if (directory.nodeOf(regionId, peer.quiescedLeader) === nodeId) {
         inbox.push({ type: "leader-lost" });
@@ -189,7 +189,7 @@ export class Scheduler implements LivenessListener {
     return true;
   }
 
-  /** Returns whether a ticking region has a slot or needs none. Otherwise queues it. */
+  /** Returns true if a region holds an election slot or needs none. Otherwise queues it. */
   #holdsSlot(region: Region): boolean {
     const { electionsMax, electionTick } = this.#deps;
     if (region.peer.leader !== NO_PEER || region.peer.hasCallers) {
@@ -220,7 +220,7 @@ export class Scheduler implements LivenessListener {
     this.#lottery.push(queued);
   }
 
-  /** Admits the urgent regions, then random others while slots are free. */
+  /** Starts the elections of urgent regions, then of random queued ones while slots are free. */
   #startElections(): void {
     const { electionsMax, random } = this.#deps;
     for (const queued of this.#urgent) {

@@ -113,7 +113,8 @@ export class SessionMachine {
   }
 
   /**
-   * Measures elapsed time on the leader. A process pause counts for at most two intervals.
+   * Measures elapsed time on the leader, for session expiry. A process pause counts as at most
+   * twice `sessionClockMs`.
    *
    * @param now Monotonic time in milliseconds.
    * @param term The current term if this replica is the leader, otherwise 0.

@@ -48,7 +48,7 @@ async function quiesce(cluster: Cluster): Promise<void> {
   );
 }
 
-/** Returns the reason why a region is not at rest, or undefined if it is. */
+/** Returns the reason why a region has not converged and quiesced, or undefined if it has. */
 function activity(cluster: Cluster, region: SimRegion): string | undefined {
   const { voters, learners } = region.oracle.configuration;
   const lost = [...voters, ...learners].find((id) => !region.replicas.has(id));
@@ -68,7 +68,7 @@ const isQuiesce = ({ type, term, index }: Message): boolean =>
   type === "heartbeat" && term > 0 && index > 0;
 const isPreVote = ({ type }: Message): boolean => type === "pre-vote";
 
-/** The drills, by what happens to the quiesced region. */
+/** Fault scenarios (drills) for a quiesced region, keyed by description. */
 const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
   async "the leader's node crashes"(drill) {
     const host = drill.cluster.hostOf(drill.leader);
@@ -222,7 +222,7 @@ class Drill {
     this.sever([leader, ...followers], [follower]);
   }
 
-  /** Proposes a command on the leader. Returns a function that tells whether it has committed. */
+  /** Proposes a command on the leader. Returns a function that reports whether it has committed. */
   write(): () => boolean {
     const attempt = this.region.oracle.propose(this.#options.command);
     const proposal = new ProposalRequest(attempt.command, Infinity);

@@ -238,7 +238,7 @@ export class Host {
     return { regionId, peerId, join: joins, members };
   }
 
-  /** Creates the replicas that this node should have, and destroys the doomed ones. */
+  /** Creates the replicas that this node should have, and destroys those marked for destruction. */
   reconcile(): void {
     if (!this.isAwake) return;
     const { lifecycle, regions } = this.#components!;

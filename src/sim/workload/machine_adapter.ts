@@ -27,7 +27,11 @@ export interface SimulatedOptions<Command = Uint8Array> {
    * states.
    */
   readonly machine: () => StateMachine<Command>;
-  /** Command codec, as for `open`. If omitted, commands must be `Uint8Array`s. */
+  /**
+   * Command codec, as for `open`.
+   *
+   * @default commands must be `Uint8Array`s
+   */
   readonly commands?: Codec<Command>;
   /**
    * Generates a client's next command. Must use no randomness but `random`, so runs are
@@ -86,7 +90,7 @@ export function commandWorkload<Command>(
       if (commands !== undefined) return commands.encode(command);
       if (command instanceof Uint8Array) return command.slice();
       throw new ConfigError(
-        `next must return bytes without a codec: it returned a ${typeof command}`,
+        `next() must return a Uint8Array unless commands is set: it returned a ${typeof command}`,
       );
     },
     read: () => undefined,

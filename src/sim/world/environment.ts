@@ -56,15 +56,27 @@ export const FAULT_KINDS: readonly FaultKind[] = [
 
 /** Fault settings. Omitted settings are derived from the seed. */
 export interface FaultOptions {
-  /** Mean time between faults, in microseconds of virtual time; Infinity for none. */
+  /**
+   * Mean time between faults, in microseconds of virtual time; Infinity for none.
+   *
+   * @default derived from the seed
+   */
   readonly intervalUs?: number;
-  /** Relative frequency of each fault kind. Omitted kinds are never injected. */
+  /**
+   * Relative frequency of each fault kind. Omitted kinds are never injected.
+   *
+   * @default derived from the seed
+   */
   readonly weights?: Partial<Readonly<Record<FaultKind, number>>>;
   /** Packet loss rate, per thousand. */
   readonly lossPerMille?: number;
   /** Packet duplication rate, per thousand. */
   readonly duplicatePerMille?: number;
-  /** Injects only the faults with these sequence numbers, counted from 0. */
+  /**
+   * Injects only the faults with these sequence numbers, counted from 0.
+   *
+   * @default all faults
+   */
   readonly only?: readonly number[];
 }
 

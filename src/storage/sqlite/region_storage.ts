@@ -113,7 +113,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     return this.#state.members;
   }
 
-  /** Returns the latest term whose leader relied on entries that this log has lost, or 0. */
+  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
   lostTerm(): number {
     this.#checkOpen();
     return this.#state.lostTerm;

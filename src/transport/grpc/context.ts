@@ -13,7 +13,7 @@ import type { Hello, Welcome } from "../../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 
-/** Receiver of a discovery request, whose sender knows no IDs yet. */
+/** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
 
 const ANONYMOUS = { clusterId: "", nodeId: 0 };

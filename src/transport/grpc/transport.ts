@@ -195,8 +195,8 @@ export class GrpcTransport implements Transport {
   }
 
   /**
-   * Asks the node at `address` to describe its cluster, without naming a cluster or node ID. The
-   * transport need not be started. Fails if certificates must carry node names.
+   * Requests the cluster ID and member list from the node at `address`, without naming a cluster or
+   * node ID. The transport need not be started. Fails if certificates must carry node names.
    *
    * @throws NoResponseError if the request fails or takes more than `deadlineMs` milliseconds.
    */

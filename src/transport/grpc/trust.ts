@@ -60,7 +60,11 @@ export interface TlsOptions {
    * @default `node-<nodeId>.<clusterId>.flaredb`
    */
   readonly peerName?: (nodeId: number) => string;
-  /** Allow lists for peer certificates. Requires a CA and the `"etcd"` trust model. */
+  /**
+   * Allow lists for peer certificates. Requires a CA and the `"etcd"` trust model.
+   *
+   * @default no restriction
+   */
   readonly allowed?: AllowedNames;
   /**
    * Skips the source address check of the `"etcd"` trust model.
@@ -68,9 +72,17 @@ export interface TlsOptions {
    * @default {false}
    */
   readonly skipAddressCheck?: boolean;
-  /** Revoked peer certificates. */
+  /**
+   * Revoked peer certificates.
+   *
+   * @default no revocation check
+   */
   readonly revocations?: Revocations;
-  /** TLS versions and cipher suites. */
+  /**
+   * TLS versions and cipher suites.
+   *
+   * @default see `TlsProtocol`
+   */
   readonly protocol?: TlsProtocol;
   /**
    * Permits `http://` and `unix://` URLs beside TLS, for example while migrating to it. A plaintext
@@ -130,7 +142,10 @@ export class PeerTrust {
     this.listener = { certificates: this.#source, clientCertificates, protocol, revocations };
   }
 
-  /** Returns why a certificate is not valid for a node, as a predicate, or undefined if it is. */
+  /**
+   * Returns the reason why a certificate is not valid for a node, or undefined if it is valid. The
+   * text has no subject: "must carry the name …".
+   */
   nameRejection(nodeId: number, certificate: Uint8Array | undefined): string | undefined {
     if (this.#peerName === undefined) return undefined;
     // TLS listeners require a certificate, so a caller without one came through plaintext.

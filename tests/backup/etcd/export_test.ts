@@ -37,7 +37,7 @@ test("an export of an import has etcd's own records", () =>
     }
     const marks = readBucket(original, "meta").filter(([key]) => `${key}`.endsWith("CompactRev"));
     assert.deepEqual(readBucket(exported, "meta"), marks);
-    // The compaction left gaps in the positions within older revisions, which an export closes.
+    // Compaction left gaps in the sub-revisions of older revisions. An export renumbers them.
     const history = (file: string) =>
       readBucket(file, "key").map(([key, value]) =>
         revisionKey(9).compare(key) > 0 ? [key.subarray(0, 8), value] : [key, value]

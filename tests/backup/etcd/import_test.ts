@@ -1,4 +1,4 @@
-/** Import of etcd snapshots: real files, rare states, and damaged files. */
+/** Import of etcd snapshots: real files, rare states, and corrupt files. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -150,7 +150,8 @@ fullTest("without the hash check, damaged pages are rejected or give a valid sto
     const intact = fixture();
     let rejected = 0;
     for (let page = 0; page < intact.length - 32; page += 4096) {
-      // The type, count and overflow of the header, and the first element's fields.
+      // Offsets of the page header's type, count and overflow fields, and of the first element's
+      // fields.
       for (const at of [8, 11, 13, 21, 24].map((offset) => page + offset)) {
         writeFileSync(file, Buffer.from(intact).fill(intact[at] ^ 3, at, at + 1));
         try {

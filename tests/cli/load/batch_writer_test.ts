@@ -139,7 +139,7 @@ test("an input error ends the load after the writes in flight", async () => {
   assert.deepEqual(acknowledged, ["a", "b"]);
 });
 
-test("a write counts only as failed if its acknowledgement callback throws", async () => {
+test("a write whose acknowledgement callback throws counts as failed, not acknowledged", async () => {
   const { state, failed } = await load(recordsOf(["a", "b"]), () => Promise.resolve(), {
     isTransient: () => false,
     acknowledged: ({ key }) => {

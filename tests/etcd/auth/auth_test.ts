@@ -224,7 +224,7 @@ test("using a lease requires permission on all of its keys", () =>
     for (const ID of ["1", "2"]) await u.call("Lease/LeaseGrant", { ID, TTL: 600 });
     await root.call("KV/Put", { key: "q", lease: "1" });
     await u.call("KV/Put", { key: "p", lease: "2" });
-    // Lease 1 has a key of root's attached, which would be deleted with the lease.
+    // A key written by root is attached to lease 1, and would be deleted with it.
     assert.deepEqual(await u.rejection("KV/Put", { key: "p", lease: "1" }), DENIED);
     assert.deepEqual(await u.rejection("Lease/LeaseRevoke", { ID: "1" }), DENIED);
     assert.deepEqual(await u.rejection("Lease/LeaseTimeToLive", { ID: "1", keys: true }), DENIED);

@@ -89,7 +89,7 @@ test("a watch resumes on another server without gaps or duplicates", () =>
       for await (const event of watch) {
         taken.push(describe(event));
         if (taken.length === 20) break;
-        // Stop the server of the watch halfway through.
+        // Halfway through, stop the member that serves the watch.
         if (taken.length === 10) await server.close();
         await writer.put("a", `${taken.length}`);
       }

@@ -31,7 +31,7 @@ async function openMember(nodeId: number, network: MemoryNetwork, directory: str
     limits: { pendingReadsMax: READS_MAX },
     requestTimeoutMs: 60_000,
     tickMs: 10,
-    // Only the tests change the leader.
+    // Prevent spontaneous elections, so that leadership changes only when a test transfers it.
     electionTick: 100_000,
   });
   let now = 0;

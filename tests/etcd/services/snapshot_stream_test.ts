@@ -161,7 +161,7 @@ fullTest(
     }),
 );
 
-test("a snapshot is aborted after a slow minute or excessive write-ahead log growth", () => {
+test("a snapshot is aborted if the client is too slow or the write-ahead log grows too large", () => {
   const megabytes = (count: number) => count * 2 ** 20;
   let logBytes = megabytes(10);
   const monitor = new SnapshotMonitor(() => logBytes, 0);

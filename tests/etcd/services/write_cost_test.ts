@@ -13,7 +13,7 @@ import { until } from "../../harness/wait.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** A transaction that puts a key if all keys of a range have been written. */
+/** A transaction that puts a key after comparing every key in a range. */
 function comparing(rangeEnd: string) {
   const [target, result] = [CompareTarget.version, CompareResult.greater];
   const compare = [{ key: bytes("a"), rangeEnd: bytes(rangeEnd), target, result, operand: 0 }];

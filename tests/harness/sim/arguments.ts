@@ -111,7 +111,7 @@ function omitUndefined<T extends object>(object: T): Partial<T> {
   return Object.fromEntries(entries) as Partial<T>;
 }
 
-/** The events that a sweep must reach. */
+/** Returns the coverage events that a seed sweep must trigger at least once. */
 export function eventsOf({ store }: SimArguments): readonly string[] {
   return store ? STORE_EVENTS : RARE_EVENTS;
 }

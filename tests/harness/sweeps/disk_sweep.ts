@@ -150,8 +150,8 @@ export function restartDiskSweep(count: number, seed: number): Promise<SweepRepo
 }
 
 /**
- * Checks `count` images taken at evenly spaced points after the first `before` events. Each image
- * loses a random subset of the unsynced writes.
+ * Checks `count` power-failure disk images, taken at evenly spaced points after the first `before`
+ * recorded file operations. Each image loses a random subset of the unsynced writes.
  */
 async function sweepImages(
   events: readonly DiskEvent[],

@@ -65,7 +65,7 @@ export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
 
 const LOG_FILES = ["", "/raft.db", "/raft.db-wal", "/raft.db-journal", "/lock.db"];
 
-/** The final output line for each fault that SQLite does not report by default. */
+/** Outcome of each injected fault that SQLite would not report by default. */
 export interface HiddenFaults {
   /** Failed journal sync while a new log database switches to WAL mode. */
   readonly logCreation: string | undefined;

@@ -35,7 +35,7 @@ function parseOptions(args: readonly string[]): TortureOptions {
       Math.floor(Math.random() * 2 ** 32),
     )
     .option("--clients <n>", "concurrent clients", integer(1), 10)
-    .option("--keys <n>", "keys in use at a time", integer(1), 6)
+    .option("--keys <n>", "number of keys that the clients share", integer(1), 6)
     .option("--directory <dir>", "parent of the run's directory, which is kept on failure")
     .option("--keep", "also keep the directory on success")
     .parse(args, { from: "user" });

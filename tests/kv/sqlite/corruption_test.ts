@@ -204,7 +204,7 @@ test("open and verify detect a lost row and a resurrected row after a compaction
     await store.compacted();
     store.close();
     assert.deepEqual(problemsOf(directory), []);
-    // Each change adds to the previous one. Both together leave the number of rows unchanged.
+    // The changes are cumulative. Together they leave the number of rows unchanged.
     for (
       const sql of [
         `INSERT INTO history VALUES (6, ${stale.checksum}, x'${stale.hex}')`,

@@ -1,4 +1,7 @@
-/** Applies and reads yield by the rows and bytes they visit, without any effect on their results. */
+/**
+ * Long applies and reads yield the event loop after a bounded amount of work, with the same
+ * results.
+ */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

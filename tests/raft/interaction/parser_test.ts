@@ -47,7 +47,7 @@ test("a # in the expected output is not a comment", () => {
   assert.deepEqual(onlyBlock("a\n----\n# text\n----\n").expected, ["# text", "----"]);
 });
 
-test("a block without a separator is malformed and keeps its line", () => {
+test("a block without a separator is malformed and reports its line number", () => {
   const block = onlyBlock("\ncampaign 1\nok\n");
   assert.match(block.problem ?? "", /needs a line "----"/);
   assert.equal(block.line, 2);

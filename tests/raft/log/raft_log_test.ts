@@ -379,6 +379,6 @@ test("expected storage errors are handled and other errors propagate", () => {
   assert.equal(log.term(1), undefined);
   assert.throws(() => log.lastTerm(), RaftInvariantError);
   assert.throws(() => log.scan(1, 2, 100, () => true), RaftInvariantError);
-  failure = new Error("the disk is on fire");
-  assert.throws(() => log.term(1), /on fire/);
+  failure = new Error("simulated disk failure");
+  assert.throws(() => log.term(1), /simulated disk failure/);
 });

@@ -63,7 +63,7 @@ function outcomeByDefinition(
   const yes = voters.filter((id) => votes[id] === true).length;
   const no = voters.filter((id) => votes[id] === false).length;
   if (yes * 2 > voters.length || voters.length === 0) return "won";
-  // Lost once even all the missing votes could not make a majority.
+  // An election is lost once the outstanding votes can no longer make a majority.
   return (voters.length - no) * 2 > voters.length ? "pending" : "lost";
 }
 

@@ -1,6 +1,5 @@
 /**
- * Finds out which node a data directory belongs to, for a caller that does not know the IDs that
- * opening it requires.
+ * Reads the cluster ID and node ID of a data directory, for callers that need them to open it.
  *
  * @module
  */

@@ -1,6 +1,7 @@
 /**
- * Plays docs/operations/migration.md: moves the Kubernetes API server from etcd to FlareDB and
- * back, with the same flags and certificates. Its clients keep writing and watching throughout.
+ * Runs the steps of docs/operations/migration.md: moves the Kubernetes API server from etcd to
+ * FlareDB and back, with the same flags and certificates. Its clients keep writing and watching
+ * throughout.
  *
  * @module
  */
@@ -24,7 +25,7 @@ const SECRETS_PER_STAGE = 100;
 /** A program and its leading arguments. */
 type Program = readonly string[];
 
-/** The commands that run and move one kind of store. */
+/** The commands that start, export and restore etcd or FlareDB. */
 interface System {
   readonly name: string;
   readonly server: Program;
@@ -131,7 +132,9 @@ async function run([program, ...leading]: Program, ...args: string[]): Promise<v
   await promisify(execFile)(program, [...leading, ...args]);
 }
 
-/** Creates secrets that are numbered from `first`, and returns them as the API server did. */
+/**
+ * Creates secrets that are numbered from `first`, and returns them as the API server returned them.
+ */
 async function createSecrets(server: ApiServer, first: number): Promise<Json[]> {
   const secrets = [];
   for (let number = first; number < first + SECRETS_PER_STAGE; number++) {

@@ -75,7 +75,8 @@ test("a membership change by raft-rs arrives through the log and through its sna
     for (const id of [1, 2]) {
       assert.deepEqual(cluster.node(id).members().map(({ address }) => address), cluster.addresses);
     }
-    // This command has no timestamp. Node 1 repeats the last one in its log, node 2 the snapshot's.
+    // This command has no timestamp. Node 1 reuses the last timestamp in its log, and node 2 that
+    // of its snapshot.
     await cluster.write(RUST);
     await cluster.converge();
     assert.ok(cluster.timestamps.get(1)! > 0, "raft-rs timestamps forwarded proposals");

@@ -73,7 +73,7 @@ function save(endpoint: string, file: string): void {
   run("etcdctl", "--endpoints", endpoint, "--user", "root:secret", "snapshot", "save", file);
 }
 
-/** Exports a store, and checks that etcd serves the same. Then runs `use` on that etcd. */
+/** Exports a store, and checks that etcd serves the same data. Then runs `use` on that etcd. */
 async function checkExport(endpoint: string, use?: (endpoint: string) => Promise<void>) {
   const expected = await describeStore(endpoint);
   await asRoot(endpoint, (client) => exportEtcdSnapshot(client, path("exported.db")));
@@ -83,7 +83,7 @@ async function checkExport(endpoint: string, use?: (endpoint: string) => Promise
   });
 }
 
-/** Saves a snapshot of etcd, and checks that FlareDB serves the same. */
+/** Saves a snapshot of etcd, and checks that FlareDB serves the same data. */
 async function checkImport(etcd: string, file: string): Promise<string[]> {
   const expected = await describeStore(etcd);
   save(etcd, file);

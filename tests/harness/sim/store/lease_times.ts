@@ -9,7 +9,8 @@ import { violated } from "../../../../src/sim/errors.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 
 /**
- * Ratio of store time to simulator time. Simulated clusters use shorter timeouts than real ones.
+ * Speed of the store's clock relative to the simulator's. Simulated clusters use shorter timeouts
+ * than real ones.
  */
 export const PACE = 10;
 

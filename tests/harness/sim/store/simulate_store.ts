@@ -35,7 +35,7 @@ export interface StoreRunOptions {
   /** An integer from 0 to 2^53-1. */
   readonly seed: number;
   /**
-   * Duration of fault injection, in seconds of store time.
+   * Duration of fault injection, in seconds on the simulated store's clock.
    *
    * @default 10
    */
@@ -89,8 +89,9 @@ const CHANGING_WEIGHTS: typeof WEIGHTS = {
 };
 
 /**
- * Maximum lease expiry delay under a stable leader, in seconds of store time. Includes 7 seconds
- * for a keep-alive that is queued behind a lost one and renews the lease after the client left.
+ * Maximum lease expiry delay under a stable leader, in seconds on the simulated store's clock.
+ * Includes 7 seconds for a keep-alive that is queued behind a lost one and renews the lease after
+ * the client left.
  */
 const LEASE_LATE_MAX = 4 + 7;
 

@@ -27,7 +27,9 @@ const COMPARED_INDEXES = 32;
 /** Milliseconds that each clock read adds, so that long operations yield to the event loop. */
 const CLOCK_READ_MS = 0.4;
 
-/** Step sizes, from one row per page to never yielding. Each process draws its own. */
+/**
+ * Values of `stepBytes`, from one row per step to never yielding. Each process picks one at random.
+ */
 const STEP_BYTES = [1, 8, 2048, 1024 * 1024];
 const STEP_MS_MAX = 40;
 

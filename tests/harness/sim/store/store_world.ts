@@ -42,7 +42,7 @@ export class StoreWorld {
     this.counts[event] = (this.counts[event] ?? 0) + times;
   }
 
-  /** Sleeps for `seconds` of store time. */
+  /** Sleeps for `seconds` on the simulated store's clock. */
   sleep(seconds: number): Promise<void> {
     return new Promise((resolve) =>
       this.world.schedule(Math.round(seconds * 1_000_000 / PACE), () => {
