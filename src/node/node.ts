@@ -469,6 +469,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * Registers or updates a node's address (`host:port`) until this node stops, like an entry of
    * `NodeOptions.nodes`. Members are registered automatically.
    *
+   * @throws ConfigError if the ID or the address is invalid.
+   *
    * @example
    * ```ts
    * import { open } from "@flaredb/raft";

@@ -12,7 +12,10 @@ export type SqlArgument = number | bigint | string | boolean | Uint8Array | null
 /** A row, by column name. An INTEGER is a number if it is a safe integer, otherwise a bigint. */
 export type SqlRow = Record<string, number | bigint | string | Uint8Array | null>;
 
-/** Synchronous queries. Each call takes one statement, which is prepared once and cached. */
+/**
+ * Synchronous queries. Each call takes one statement, which is prepared once and cached. A
+ * statement that fails or is not allowed throws `SqlError`.
+ */
 export interface SqlReader {
   /** Returns all rows. */
   all<Row = SqlRow>(sql: string, ...args: SqlArgument[]): Row[];

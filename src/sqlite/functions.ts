@@ -57,7 +57,7 @@ export class Functions {
     define("randomblob", ([bytes]) => this.#random(Math.max(1, Math.trunc(Number(bytes)) || 1)));
     for (const name of ["last_insert_rowid", "changes", "total_changes"]) {
       define(name, () => {
-        throw new SqlError(`${name}() is not deterministic across restarts: use RETURNING or the result of run`);
+        throw new SqlError(`${name}() is not deterministic: use RETURNING or the result of run`);
       });
     }
   }

@@ -157,10 +157,10 @@ test(
     );
     assert.deepEqual(counts, [2, 0, 1, 0]);
     const caught: Work = (db) => assert.throws(() => db.run("INSERT INTO t VALUES (changes())"));
-    assert.throws(() => replica.run(caught), rejected(/is not deterministic across restarts/));
+    assert.throws(() => replica.run(caught), rejected(/is not deterministic/));
     assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [2]);
     for (const name of ["last_insert_rowid", "changes", "total_changes"]) {
-      assert.throws(() => replica.sql(`SELECT ${name}()`), rejected(/is not deterministic across restarts/));
+      assert.throws(() => replica.sql(`SELECT ${name}()`), rejected(/is not deterministic/));
     }
   }),
 );

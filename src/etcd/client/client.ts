@@ -352,6 +352,8 @@ export class EtcdClient {
    * order, despite member failures and partitions: the watch resumes on another endpoint, or waits
    * until one is available.
    *
+   * @throws EtcdError during iteration if the watch fails, for example at a compacted revision.
+   *
    * @example
    * ```ts
    * import { EtcdClient } from "@flaredb/raft/etcd";

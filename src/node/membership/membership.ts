@@ -41,6 +41,8 @@ export abstract class Membership {
   /**
    * Returns the members of a region, from this node's local state.
    *
+   * @throws UnknownRegionError or StoppedError.
+   *
    * @example
    * ```ts
    * import { open } from "@flaredb/raft";
@@ -59,6 +61,8 @@ export abstract class Membership {
 
   /**
    * Returns an unused peer ID for `addLearner`, based on the changes this node has applied.
+   *
+   * @throws UnknownRegionError or StoppedError.
    *
    * @example
    * ```ts

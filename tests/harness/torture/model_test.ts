@@ -109,7 +109,7 @@ test("an unobserved write is inferred from a version gap", async () => {
   assert.equal(await checked(steps, [version(1, 1, 2, 2), version(2, 2, 2, 3)]), undefined);
   assert.match(
     (await checked(steps, [version(1, 1, 2, 2)]))!,
-    /must be version 2 since revision 2/,
+    /must have version 2 and create revision 2/,
   );
   const strange = await checked(steps, [version(1, 1, 2, 2), version(9, 2, 2, 3)]);
   assert.match(strange!, /holds 9, which no client wrote/);

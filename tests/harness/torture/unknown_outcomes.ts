@@ -126,8 +126,8 @@ async function closeGaps({ key, versions, seenAt }: Lifetime, read: ReadVersion)
     const hidden = await read(key, modRevision - 1);
     if (hidden?.version !== number - 1 || hidden.createRevision !== createRevision) {
       throw new Error(
-        `${key} before revision ${modRevision} must be version ${number - 1} since revision ` +
-          `${createRevision}: the store has ${JSON.stringify(hidden)}`,
+        `${key} before revision ${modRevision} must have version ${number - 1} and create ` +
+          `revision ${createRevision}: the store has ${JSON.stringify(hidden)}`,
       );
     }
     versions.set(number - 1, hidden);
