@@ -50,7 +50,9 @@ export async function reservePorts(count: number): Promise<number[]> {
     }
     lock.close();
   }
-  throw new Error(`cannot find ${count} consecutive free ports from ${FIRST_PORT} to ${systemFirstPort()}`);
+  throw new Error(
+    `cannot find ${count} consecutive free ports from ${FIRST_PORT} to ${systemFirstPort()}`,
+  );
 }
 
 /** Returns the start of the ephemeral port range. */

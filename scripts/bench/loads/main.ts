@@ -24,7 +24,12 @@ const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers, s
     .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
     .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
     .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
-    .option("--store-keys <n>", "keys written by the `store` load", integer(300, 1_500_000), 300_000)
+    .option(
+      "--store-keys <n>",
+      "keys written by the `store` load",
+      integer(300, 1_500_000),
+      300_000,
+    )
     .option("--skip <list>", "steps of the `store` load to leave out", subset(OPTIONAL_STEPS), [])
     .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
     .option("--no-etcd", "do not measure etcd")

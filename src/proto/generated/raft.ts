@@ -286,7 +286,7 @@ export interface BootstrapReport {
   readonly disks: readonly BootstrapDisk[];
   /** Whether bootstrap is durably complete. `disks` never changes afterwards. */
   readonly complete: boolean;
-  /** The states that the sender's regions start from. Regions that both nodes list must match. */
+  /** Hashes of the initial state of the sender's regions. Regions that both nodes list must match. */
   readonly states: readonly InitialState[];
 }
 /** @ignore */
@@ -426,7 +426,7 @@ export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec
 
 /** Request ID and member addresses, carried in `ConfChange.context` and `ConfChangeV2.context`. */
 export interface ConfChangeContext {
-  /** The request ID: the proposing peer, its random number per start, and a counter. All may be 0. */
+  /** The request ID: the proposing peer, a random number chosen at its startup, and a counter. All may be 0. */
   readonly proposer: number;
   /** `flaredb.raft.v1.ConfChangeContext.epoch`. */
   readonly epoch: number;
