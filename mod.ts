@@ -43,6 +43,7 @@ export {
   type NewMember,
   type Node,
   type NodeStatus,
+  type NodeSummary,
   type Observer,
   type ProposalOptions,
   type ProposalResult,

@@ -66,7 +66,10 @@ interface MonitoringOptions extends Partial<Pick<AdminTarget, "tls" | "insecure"
   readonly admin?: AdminPort;
 }
 
-type Components = Pick<CounterSources, "storage" | "transport"> & { readonly node: Node };
+interface Components extends Pick<CounterSources, "storage" | "transport"> {
+  readonly node: Node;
+  readonly isMultiRegion: boolean;
+}
 
 /** Owns the monitoring resources of one node. */
 export class Monitoring {
@@ -107,14 +110,15 @@ export class Monitoring {
 
   async #start(components: Components): Promise<void> {
     const { cluster, data, tls, metrics, admin } = this.#options;
-    const { node, storage } = components;
-    const sources = { ...components, ...this.#monitorHost() };
+    const { node, storage, isMultiRegion } = components;
+    const status = () => isMultiRegion ? node.summary() : node.status();
+    const sources = { ...components, node: { status }, ...this.#monitorHost() };
     const durations = () => ({ etcd_disk_wal_fsync_duration_seconds: storage.commitDurations() });
     if (metrics !== undefined) {
       const labels = { raft_cluster: cluster, raft_node: String(node.nodeId) };
       this.#cleanups.push(registerMetrics(metrics, labels, () => {
         try {
-          return raftMetrics(node.status(), allCountersOf(sources), durations());
+          return raftMetrics(status(), allCountersOf(sources), durations());
         } catch (error) {
           // A node that is shutting down must not fail the application's scrape.
           if (!(error instanceof StoppedError)) throw error;

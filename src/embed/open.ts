@@ -202,10 +202,10 @@ export interface OpenMultiRegionOptions<
   Command = Uint8Array,
   Result = unknown,
   Machine = StateMachine<Command, Result>,
-> extends Omit<OpenNodeOptions, "admin" | "metrics" | "initialNodes"> {
+> extends Omit<OpenNodeOptions, "admin" | "initialNodes"> {
   /**
    * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
-   * empty the first time.
+   * empty the first time. If it throws at a start, the other regions run; see `Node.summary`.
    */
   readonly machine: (replica: ReplicaId) => Machine | Promise<Machine>;
   /**
@@ -269,8 +269,8 @@ export async function openMultiRegion(
   if (typeof machine !== "function") {
     throw new ConfigError("machine must be a function that returns a replica's state machine");
   }
-  for (const name of ["admin", "metrics"].filter((name) => name in rest)) {
-    throw new ConfigError(`${name} describes a single region: remove it, or use open()`);
+  if ("admin" in rest) {
+    throw new ConfigError("admin describes a single region: remove it, or use open()");
   }
   const open = async (replica: ReplicaId) => ({
     stateMachine: await machine(replica),
@@ -279,8 +279,7 @@ export async function openMultiRegion(
   });
   const prepared = await prepare((transport) => new GrpcTransport(transport), rest, (members) => ({
     regions: [],
-    // If neither codec is set, the state machines may be durable ones with their own codecs.
-    replicas: { open, destroy, servesSessions: results !== undefined || commands === undefined },
+    replicas: { open, destroy },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(rest.members).map(Number),
   }));
@@ -291,10 +290,10 @@ export async function openMultiRegion(
 async function start(
   { monitoring, nodeOptions }: Awaited<ReturnType<typeof prepare>>,
 ): Promise<Node> {
-  const { storage, transport } = nodeOptions;
+  const { storage, transport, replicas } = nodeOptions;
   const node = await Node.open(nodeOptions);
   try {
-    await monitoring.start({ node, storage, transport });
+    await monitoring.start({ node, storage, transport, isMultiRegion: replicas !== undefined });
   } catch (error) {
     await node.stop();
     throw error;

@@ -13,7 +13,9 @@ export type Counters = Readonly<Record<string, number>>;
 
 /** The components that have counters. */
 export interface CounterSources {
-  readonly node: { status(): NodeStatus };
+  readonly node: {
+    status(): Pick<NodeStatus, "nodeCounters"> & Partial<Pick<NodeStatus, "counters">>;
+  };
   readonly storage: { counters(): object; commitDurations(): Histogram };
   readonly transport: { counters(): object };
   readonly certificates: Record<"peer" | "client", { readonly daysLeft: number } | undefined>;
@@ -23,7 +25,7 @@ export interface CounterSources {
 /** Collects all counters. A value is undefined if it is not applicable or not yet measured. */
 export function allCountersOf(sources: CounterSources): Partial<Counters> {
   const { node, storage, transport, certificates, space: { freeFraction } } = sources;
-  const { counters, nodeCounters } = node.status();
+  const { counters = {}, nodeCounters } = node.status();
   const transactionSeconds = storage.commitDurations().latestMedian;
   const components = {
     node: {

@@ -6,7 +6,7 @@
  */
 
 import type { Histogram } from "../base/histogram.ts";
-import type { NodeStatus } from "../node/mod.ts";
+import type { NodeStatus, NodeSummary } from "../node/mod.ts";
 import type { Counters } from "./counters.ts";
 
 /** Label values by name. */
@@ -71,14 +71,19 @@ type Status =
   & Pick<NodeStatus, "commitIndex" | "lastApplied">
   & Partial<NodeStatus>;
 
-/** Collects the metrics that every node has, whatever its state machine. */
+/**
+ * Collects the metrics that every node has, whatever its state machine.
+ *
+ * @param status The status of a node's only region, or the summary of a multi-region node.
+ */
 export function raftMetrics(
-  status: Status,
+  status: Status | NodeSummary,
   counters: Partial<Counters>,
   durations: Partial<Record<keyof typeof DURATIONS, Histogram>>,
 ): Metrics {
   const metrics = new Metrics();
-  addStatus(metrics, status);
+  if ("regions" in status) addSummary(metrics, status);
+  else addStatus(metrics, status);
   for (const [name, help, ...parts] of ETCD_COUNTERS) {
     const known = parts.map((part) => counters[part]).filter((count) => count !== undefined);
     if (known.length > 0) metrics.add(name, help, known.reduce((a, b) => a + b));
@@ -88,6 +93,15 @@ export function raftMetrics(
   }
   addInternalCounters(metrics, counters);
   return metrics;
+}
+
+function addSummary(metrics: Metrics, summary: NodeSummary): void {
+  const { regions, leaders, quiesced, leaderless, failures } = summary;
+  metrics.add("flaredb_regions", "Open replicas on this node.", regions);
+  metrics.add("flaredb_regions_led", "Replicas that lead their region.", leaders);
+  metrics.add("flaredb_regions_quiesced", "Quiesced replicas.", quiesced);
+  metrics.add("flaredb_regions_leaderless", "Replicas that know no leader.", leaderless);
+  metrics.add("flaredb_regions_failed", "Replicas that failed to open.", failures.size);
 }
 
 function addStatus(metrics: Metrics, status: Status): void {

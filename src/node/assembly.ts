@@ -24,11 +24,17 @@ import type { NodeOptions } from "./contract/options.ts";
 import type { Region } from "./region/region.ts";
 import { Router } from "./region/routing.ts";
 import { ClientSessions } from "./sessions/client_session.ts";
+import { REGION_SESSIONS_FEATURE, SESSIONS_FEATURE } from "./sessions/operation.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
 import type { SnapshotStore } from "./snapshots/store.ts";
 import type { NodeContext } from "./region/node_context.ts";
-import { NodeCounters, type NodeStatus, SessionCounters } from "./contract/status.ts";
+import {
+  NodeCounters,
+  type NodeStatus,
+  type NodeSummary,
+  SessionCounters,
+} from "./contract/status.ts";
 import { LeaderTasks } from "./region/leader_tasks.ts";
 import { LeaderTransfers } from "./region/leader_transfers.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
@@ -71,7 +77,7 @@ export function createComponents(
   fail: (error: RaftError) => void,
 ): NodeComponents {
   const { nodeId, logger, clock, snapshots } = checked;
-  const { transport, replicas, nodes = {} } = options;
+  const { transport, replicas } = options;
   const { electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
   const directory = new PeerDirectory();
   const counters = new NodeCounters();
@@ -115,7 +121,7 @@ export function createComponents(
     roundTicks: electionTick,
     begin,
   });
-  const requests = new ApplicationRequests({ ...shared, nodes });
+  const requests = new ApplicationRequests(shared);
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
     const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
@@ -127,8 +133,6 @@ export function createComponents(
   };
   const refreshMembers = monitor.refreshMembers.bind(monitor);
   const { requestTimeoutMs, regions } = checked;
-  const servesSessions = (replicas !== undefined && replicas.servesSessions !== false) ||
-    regions.some(({ stateMachine }) => stateMachine.resultCodec !== undefined);
   const handshakeWaitMs = electionTick * checked.tickMs;
   const calls = new Calls({
     ...shared,
@@ -164,7 +168,7 @@ export function createComponents(
       scheduler,
       respond,
       mayBeAbsent,
-      servesSessions,
+      sessionFeatures: sessionFeaturesOf(options, checked),
     }),
     eventLoop: new EventLoop({ ...shared, sender, tasks, scheduler }),
     tasks,
@@ -172,6 +176,14 @@ export function createComponents(
   };
   const lifecycle: RegionLifecycle = new RegionLifecycle(components);
   return { ...components, lifecycle };
+}
+
+/** Advertises support for all regions only if all state machines are known to have it. */
+function sessionFeaturesOf({ replicas }: NodeOptions, { regions }: CheckedNodeOptions): string[] {
+  const serving = regions.filter(({ stateMachine }) => stateMachine.resultCodec !== undefined);
+  if (replicas === undefined && serving.length === 0) return [];
+  const servesAll = replicas === undefined && serving.length === regions.length;
+  return [servesAll ? SESSIONS_FEATURE : REGION_SESSIONS_FEATURE];
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
@@ -234,6 +246,17 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     waitsFor: bootstrap.waitsFor,
     nodeCounters: { ...counters },
   };
+}
+
+/** Counts the regions of a node by state. */
+export function summaryOf({ regions, lifecycle, counters }: NodeComponents): NodeSummary {
+  const summary = { regions: regions.size, leaders: 0, quiesced: 0, leaderless: 0 };
+  for (const { peer } of regions.values()) {
+    if (peer.state === "leader") summary.leaders++;
+    if (peer.isQuiesced) summary.quiesced++;
+    if (peer.leader === NO_PEER) summary.leaderless++;
+  }
+  return { ...summary, failures: new Map(lifecycle.failures), nodeCounters: { ...counters } };
 }
 
 /**

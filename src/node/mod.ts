@@ -75,6 +75,7 @@ export {
   type IncomingSnapshotStatus,
   NodeCounters,
   type NodeStatus,
+  type NodeSummary,
   type OutgoingSnapshotStatus,
   PeerCounters,
   type PeerStatus,

@@ -40,9 +40,10 @@ import {
   startTicking,
   statusOf,
   stopComponents,
+  summaryOf,
 } from "./assembly.ts";
 import type { ClientSession } from "./sessions/client_session.ts";
-import type { NodeStatus } from "./contract/status.ts";
+import type { NodeStatus, NodeSummary } from "./contract/status.ts";
 
 /**
  * One process of a cluster.
@@ -319,11 +320,11 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   /**
    * Creates this node's replica of a region. Resolves once it is durable, after which every start
    * reopens it. Call it on each initial member with the same `members`, or with `join` on a node
-   * that is to be added to a running region. Does nothing if the replica exists, so a failed call
-   * can be repeated. See `docs/guides/regions.md`.
+   * that is to be added to a running region. Does nothing if the replica is open, and reopens one
+   * that failed to open, so a failed call can be repeated. See `docs/guides/regions.md`.
    *
    * @throws ConfigError if an option is invalid, `NodeOptions.replicas` is not set, the node hosts
-   * another replica of the region, or `peerId` is not above that of a destroyed one.
+   * another or a removed replica of the region, or `peerId` is not above that of a destroyed one.
    * @throws RecoveryError if the state machine is not empty, or this node is not in `members`.
    * @throws SnapshotStoreError or StateMachineError if a destroyed replica's data cannot be deleted.
    * @throws StorageError, StoppedError, or TimedOutError while the cluster is not bootstrapped.
@@ -349,7 +350,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * looks like a lost disk, so use `replace` or `remove` to take one replica out of a region.
    *
    * @throws StorageError or StoppedError. After a restart the replica is either intact or gone.
-   * @throws StateMachineError if `ReplicaFactory.destroy` throws. The replica is gone.
+   * @throws StateMachineError if `ReplicaFactory.destroy` throws. The replica is gone, and
+   * repeating the call deletes its data.
    *
    * @example
    * ```ts
@@ -382,6 +384,25 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    */
   regionIds(): number[] {
     return [...this.#components.regions.keys()].sort((a, b) => a - b);
+  }
+
+  /**
+   * Counts this node's regions by state, and lists the replicas that failed to open.
+   *
+   * @example
+   * ```ts
+   * import { openMultiRegion } from "@flaredb/raft";
+   *
+   * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
+   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
+   * for (const [regionId, cause] of node.summary().failures) {
+   *   throw new Error(`region ${regionId} failed to open`, { cause });
+   * }
+   * ```
+   */
+  summary(): NodeSummary {
+    return summaryOf(this.#components);
   }
 
   /**
@@ -467,7 +488,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
 
   /**
    * Registers or updates a node's address (`host:port`) until this node stops, like an entry of
-   * `NodeOptions.nodes`. Members are registered automatically.
+   * `NodeOptions.nodes`, and accepts its `request` calls. Members are registered automatically.
    *
    * @throws ConfigError if the ID or the address is invalid.
    *

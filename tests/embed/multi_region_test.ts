@@ -4,6 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
+import { Registry } from "prom-client";
 import { json, type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
 import { verifyDataDirectory } from "../../src/backup/verify.ts";
 import { diagnoseDirectory } from "../../src/cli/repair/doctor_data_directory.ts";
@@ -77,18 +78,48 @@ fullTest("sessions are refused while a member's node has no result codec", {
         ...nodeOptions(directory, ports, id),
         members: { 1: `127.0.0.1:${ports[0]}`, 2: `127.0.0.1:${ports[1]}` },
         machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
-        commands: json<number>(),
         results: id === 1 ? json<number>() : undefined,
       })
     ));
     try {
       const members = [{ peerId: 1 }, { peerId: 2 }];
       await Promise.all(nodes.map((node) => node.createRegion({ ...options, members })));
-      await nodes[0].propose(1, options);
+      await nodes[0].propose(Uint8Array.of(1), options);
       await assert.rejects(nodes[0].openSession(options), { code: "SESSIONS_UNSUPPORTED" });
     } finally {
       await Promise.all(nodes.map((node) => node.stop({ handoverMs: 0 })));
     }
+  }));
+
+test("metrics count the regions by state until the node stops", () =>
+  withDirectory(async (directory) => {
+    const metrics = new Registry();
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion({
+      ...own,
+      metrics,
+      machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
+    });
+    try {
+      for (const regionId of [1, 2]) {
+        await node.createRegion({ regionId, members: [{ peerId: 1 }] });
+      }
+      await node.createRegion({ regionId: 3, members: [{ peerId: 1 }, { peerId: 2 }] });
+      await until("two regions quiesce", () => node.summary().quiesced === 2);
+      const lines = (await metrics.metrics()).split("\n")
+        .map((line) => line.replace('{raft_cluster="tenants",raft_node="1"}', ""));
+      assert.deepEqual(lines.filter((line) => line.startsWith("flaredb_regions")), [
+        "flaredb_regions 3",
+        "flaredb_regions_led 2",
+        "flaredb_regions_quiesced 2",
+        "flaredb_regions_leaderless 1",
+        "flaredb_regions_failed 0",
+      ]);
+      assert.ok(lines.includes("etcd_server_leader_changes_seen_total 2"));
+    } finally {
+      await node.stop();
+    }
+    assert.deepEqual(metrics.getMetricsAsArray(), []);
   }));
 
 test("a corrupt tombstone prevents the start", () =>
@@ -140,7 +171,8 @@ test("openMultiRegion() rejects invalid options before it creates any region", (
     const own = nodeOptions(directory, await reservePorts(1), 1);
     const cases: [object, RegExp][] = [
       [{ machine: {} }, /machine must be a function/],
-      [{ metrics: {} }, /metrics describes a single region/],
+      [{ admin: {} }, /admin describes a single region/],
+      [{ metrics: {} }, /must be a prom-client Registry/],
       [{ electionTick: 1 }, /electionTick must be/],
       [{ limits: { pendingReadsMax: 0 } }, /pendingReadsMax must be/],
     ];

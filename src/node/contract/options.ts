@@ -117,7 +117,8 @@ export type ReplicaMachine = Pick<RegionOptions, "stateMachine" | "commands" | "
 export interface ReplicaFactory {
   /**
    * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
-   * empty the first time. An exception fails that call or the start.
+   * empty the first time. An exception fails that call. At a start, it leaves the replica
+   * closed and listed in `NodeSummary.failures`.
    */
   open(replica: ReplicaId): ReplicaMachine | Promise<ReplicaMachine>;
   /**
@@ -125,12 +126,6 @@ export interface ReplicaFactory {
    * machines that persist their own state. Called again at each start, so it must be idempotent.
    */
   destroy?(replica: ReplicaId): void | Promise<void>;
-  /**
-   * Whether the state machines have a result codec, which client sessions need. If false, the other
-   * members reject new sessions, because a session entry would stop this node.
-   * @default true
-   */
-  readonly servesSessions?: boolean | undefined;
 }
 
 /** Options for `Node.createRegion`. `deadlineMs` and `signal` limit only the wait for bootstrap. */
@@ -172,7 +167,7 @@ export interface NodeOptions {
   readonly initialNodes?: readonly number[];
   /**
    * Peer addresses (`host:port`) by node ID. They are the default for members without an address,
-   * and stay known while no region is shared with the node.
+   * and stay known while no region is shared with the node. These nodes may call `Node.request`.
    * @default {}
    */
   readonly nodes?: Readonly<Record<number, string>>;
@@ -316,7 +311,7 @@ export interface SessionOptions extends RequestOptions {
    */
   readonly attemptMs?: number;
   /**
-   * Sends keep-alives while the session is idle, until it is closed.
+   * Sends keep-alives while the session is idle, until it is closed or the replica is destroyed.
    * @default true
    */
   readonly keepsAlive?: boolean;

@@ -211,3 +211,19 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
   /** Node counters since startup. */
   readonly nodeCounters: Readonly<NodeCounters>;
 }
+
+/** The state of a node across all of its regions. */
+export interface NodeSummary {
+  /** Number of open replicas. */
+  readonly regions: number;
+  /** Number of replicas that lead their region. */
+  readonly leaders: number;
+  /** Number of quiesced replicas. */
+  readonly quiesced: number;
+  /** Number of replicas that know no leader: their election is running or queued. */
+  readonly leaderless: number;
+  /** Stored replicas that failed to open, with the error, by region ID. They keep their data. */
+  readonly failures: ReadonlyMap<number, Error>;
+  /** Node counters since startup. */
+  readonly nodeCounters: Readonly<NodeCounters>;
+}

@@ -101,15 +101,18 @@ export class MemberForwarding {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
     }
     const { members, clock } = this.#deps;
-    const isMember = members.list(region.peer).some(({ nodeId }) => nodeId === fromNodeId);
+    const isMember = members.hasMemberOn(region.peer, fromNodeId);
     if (request.kind === "role") {
       const nodeId = members.nodeOf(region.peer, request.peerId);
       if (!isMember && nodeId !== 0 && nodeId !== fromNodeId) {
         throw new NodeRequestError(`node ${fromNodeId} may not query peer ${request.peerId}`);
       }
       if (nodeId === fromNodeId) members.moved(region.peer, request.peerId, request.address);
-      const role = roleOf(region, request.peerId);
-      return encodeMemberRole({ role, members: members.records(region.peer) });
+      return encodeMemberRole({
+        role: roleOf(region, request.peerId),
+        members: members.records(region.peer),
+        servesSessions: region.sessions !== undefined,
+      });
     }
     if (!isMember) {
       const text = `node ${fromNodeId} is not a member of region ${region.regionId}`;

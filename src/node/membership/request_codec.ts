@@ -31,6 +31,8 @@ export interface MemberRole {
   readonly role: "voter" | "learner" | "none" | "removed";
   /** Member addresses known to the responder. */
   readonly members: readonly MemberRecord[];
+  /** Set if the responder's replica supports client sessions. */
+  readonly servesSessions?: boolean;
 }
 
 /**
@@ -130,11 +132,8 @@ export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
 }
 
 /** Encodes a `MemberRoleResponse`. */
-export function encodeMemberRole({ role, members }: MemberRole): Uint8Array {
-  return pb.MemberRoleResponse.encode({
-    role: ROLES.indexOf(role),
-    members,
-  });
+export function encodeMemberRole({ role, members, servesSessions }: MemberRole): Uint8Array {
+  return pb.MemberRoleResponse.encode({ role: ROLES.indexOf(role), members, servesSessions });
 }
 
 /**
@@ -146,7 +145,8 @@ export function decodeMemberRole(bytes: Uint8Array): MemberRole {
   const response = decodePayload(pb.MemberRoleResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
-  return { role, members: response.members.map(readMember) };
+  const { members, servesSessions } = response;
+  return { role, members: members.map(readMember), ...(servesSessions && { servesSessions }) };
 }
 
 function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {

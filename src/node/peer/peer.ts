@@ -372,7 +372,7 @@ export class Peer {
   /** Returns whether a follower was active within the last `timeouts` election timeouts. */
   isAlive(peerId: PeerId, timeouts = 1): boolean {
     // A quiesced leader does not observe that a follower has gone silent.
-    if (timeouts === 1 && this.#quiescence?.isDown(peerId)) return false;
+    if (timeouts === 1 && this.#quiescence?.isUnresponsive(peerId)) return false;
     return this.#activity.isAlive(peerId, timeouts);
   }
 

@@ -47,6 +47,8 @@ export class Quiescence {
   #idleTicks = 0;
   /** On a leader: the followers that answered a heartbeat since it was last active. */
   #confirmedBy: PeerId[] = [];
+  /** The followers that had not answered when this replica last quiesced as leader, nor since. */
+  #unresponsive: PeerId[] = [];
   /** On a follower: ticks since the last message from a leader. */
   #silentTicks = 0;
   /** The leader whose latest message was a quiesce message, or 0. */
@@ -77,6 +79,11 @@ export class Quiescence {
     return this.#stateOf(peerId) === "down";
   }
 
+  /** Returns whether a follower is down, or its replica did not answer before the last sleep. */
+  isUnresponsive(peerId: PeerId): boolean {
+    return this.isDown(peerId) || this.#unresponsive.includes(peerId);
+  }
+
   wake(): void {
     this.#isQuiesced = false;
     this.#idleTicks = 0;
@@ -84,6 +91,9 @@ export class Quiescence {
 
   /** Wakes the replica for a message, if needed. Returns whether the core must process it. */
   admits({ type, from, reject }: Message): boolean {
+    if (this.#unresponsive.length > 0) {
+      this.#unresponsive = this.#unresponsive.filter((peerId) => peerId !== from);
+    }
     // Responses to the last heartbeats arrive after the leader has quiesced.
     if (type === "heartbeat-response" && !reject) {
       if (!this.#confirmedBy.includes(from)) this.#confirmedBy.push(from);
@@ -173,6 +183,8 @@ export class Quiescence {
     messages: Message[],
   ): void {
     this.#isQuiesced = true;
+    this.#unresponsive = [...progress!.keys()]
+      .filter((peerId) => peerId !== from && !this.#confirmedBy.includes(peerId));
     const [term, index] = [hardState.currentTerm, this.#deps.liveness.incarnation];
     for (const [to, { matchIndex }] of progress!) {
       if (to === from || matchIndex < commit) continue;

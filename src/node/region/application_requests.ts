@@ -16,8 +16,6 @@ export interface ApplicationRequestDeps {
   readonly transport: Pick<Transport, "request">;
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
-  /** `NodeOptions.nodes`, which count as members. */
-  readonly nodes: Readonly<Record<number, string>>;
 }
 
 /** Implements `Node.request` and `Node.serveRequests`. */
@@ -37,16 +35,15 @@ export class ApplicationRequests {
   /**
    * Handles a `PeerRequest`, or returns undefined if it is of another kind.
    *
-   * @throws NodeRequestError if the sender is not a member or no handler is set.
+   * @throws NodeRequestError if the sender is neither a member nor a registered node, or no
+   * handler is set.
    */
   respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> | undefined {
     const { application } = decodePayload(PeerRequest, request);
     if (application === undefined) return undefined;
-    const { regions, members, nodes } = this.#deps;
-    const isMember = fromNodeId in nodes ||
-      [...regions.values()].some(({ peer }) =>
-        members.list(peer).some(({ nodeId }) => nodeId === fromNodeId)
-      );
+    const { regions, members } = this.#deps;
+    const isMember = members.hasNode(fromNodeId) ||
+      [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, fromNodeId));
     if (!isMember) throw new NodeRequestError(`node ${fromNodeId} is not a member`);
     if (this.handler === undefined) throw new NodeRequestError("no request handler is set");
     return this.handler(application);

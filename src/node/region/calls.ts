@@ -22,9 +22,11 @@ import {
   type WaitingCaller,
 } from "../contract/events.ts";
 import type { ReadOptions, RequestOptions } from "../contract/options.ts";
+import { requestMemberRole } from "../membership/request_codec.ts";
 import type { Region } from "./region.ts";
 import {
   encodeSessionOperation,
+  REGION_SESSIONS_FEATURE,
   type SessionOperation,
   SESSIONS_FEATURE,
 } from "../sessions/operation.ts";
@@ -199,17 +201,34 @@ export class Calls {
    * entry permanently stops a member without support, so a region's first one needs confirmation
    * from all members. Later ones do not: sessions must stay available while a member is down.
    *
+   * @param answers Responses of the nodes whose support depends on the region. Pass it only once
+   * the replica's member list is current.
    * @throws SessionError if a member is known to lack support.
    */
-  #unconfirmedNode({ sessions, peer }: Region, operation: SessionOperation): number | undefined {
+  #unconfirmedNode(
+    { regionId, sessions, peer }: Region,
+    operation: SessionOperation,
+    answers?: ReadonlyMap<number, boolean>,
+  ): number | undefined {
     if (sessions === undefined) {
       const text = "client sessions are not supported: the state machine has no resultCodec";
       throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
     }
     if (sessions.wasUsed && operation.kind !== "open") return undefined;
-    const { lacking, unknown } = this.#deps.members.support(peer, SESSIONS_FEATURE);
-    if (lacking === undefined) return sessions.wasUsed ? undefined : unknown;
-    const text = `node ${lacking} does not support client sessions: upgrade or remove it`;
+    const { members, transport } = this.#deps;
+    const supports = (nodeId: number): boolean | undefined => {
+      const features = transport.featuresOf(nodeId);
+      if (!features?.includes(REGION_SESSIONS_FEATURE)) return features?.includes(SESSIONS_FEATURE);
+      // A node that is known but not a member may have no replica that could answer.
+      return answers && (!members.hasMemberOn(peer, nodeId) || answers.get(nodeId));
+    };
+    const nodes = members.otherNodes(peer);
+    const lacking = nodes.find((nodeId) => supports(nodeId) === false);
+    if (lacking === undefined) {
+      return sessions.wasUsed ? undefined : nodes.find((nodeId) => !supports(nodeId));
+    }
+    const text = `node ${lacking} does not support client sessions in region ${regionId}: ` +
+      "upgrade or remove it";
     throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
   }
 
@@ -220,15 +239,27 @@ export class Calls {
     deadline: number,
     submit: () => Promise<Result>,
   ): Promise<Result> {
-    const { clock, handshakeWaitMs } = this.#deps;
+    const { clock, transport, handshakeWaitMs } = this.#deps;
     // This replica may not have applied an earlier session or the member's removal yet.
     await this.read(options);
     // Leave the caller half of its remaining time to write without a session.
     const end = this.now() + Math.min(handshakeWaitMs, (deadline - this.now()) / 2);
+    const answers = new Map<number, boolean>();
     for (;;) {
-      const nodeId = this.#unconfirmedNode(this.region(options.regionId), operation);
+      const region = this.region(options.regionId);
+      const nodeId = this.#unconfirmedNode(region, operation, answers);
       // `submit` rejects a cancelled call without proposing it.
       if (nodeId === undefined || options.signal?.aborted) return await submit();
+      if (transport.featuresOf(nodeId)?.includes(REGION_SESSIONS_FEATURE)) {
+        const { regionId, peerId } = region;
+        const timeoutMs = Math.max(1, Math.ceil(end - this.now()));
+        const response = await requestMemberRole(transport, nodeId, regionId, peerId, timeoutMs)
+          .catch(() => undefined);
+        if (response !== undefined) {
+          answers.set(nodeId, response.servesSessions === true);
+          continue;
+        }
+      }
       if (this.now() >= end) {
         const text = `node ${nodeId} is unreachable and may not support client sessions: ` +
           "start or remove it before opening the first session";

@@ -7,6 +7,7 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
+import { StorageError } from "../../storage/errors.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
   RecoveryError,
@@ -30,6 +31,7 @@ import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "./recovery.ts";
 import type { Region } from "./region.ts";
 import {
+  type CheckedMachine,
   type CheckedRegion,
   checkMachine,
   checkPlacement,
@@ -54,50 +56,51 @@ export interface LifecycleDeps extends NodeContext, HostRegionOptions {
 
 /** Owns the regions of a node and their state machines. */
 export class RegionLifecycle {
+  /** Stored replicas that failed to open, with the error, by region ID. */
+  readonly failures = new Map<number, Error>();
   readonly #deps: LifecycleDeps;
   /** State machines that have not been closed, by region ID. */
-  readonly #machines = new Map<number, DurableStateMachine>();
+  readonly #machines = new Map<number, CheckedMachine>();
   /** The latest unfinished creation or destruction, by region ID. Never rejects. */
   readonly #changes = new Map<number, Promise<unknown>>();
 
   constructor(deps: LifecycleDeps) {
     this.#deps = deps;
-    for (const { regionId, stateMachine } of deps.checked.regions) {
-      this.#machines.set(regionId, stateMachine);
-    }
+    for (const region of deps.checked.regions) this.#machines.set(region.regionId, region);
   }
 
   /**
-   * Opens the configured and the stored regions, and deletes what destroyed ones left behind. See
-   * `hostRegion` for errors.
+   * Opens the configured and the stored regions, and deletes what destroyed ones left behind. A
+   * stored region that fails to open is added to `failures`. See `hostRegion` for other errors.
    */
   async openAll(isBootstrapped: boolean): Promise<void> {
     const { options: { storage, replicas }, regions, snapshots } = this.#deps;
     const configured = await this.#withoutDestroyed(this.#deps.checked.regions);
     const ids = new Set(configured.map(({ regionId }) => regionId));
-    const stored = replicas === undefined ? [] : storage.regionIds().filter((id) => !ids.has(id));
+    const stored = replicas === undefined
+      ? []
+      : storage.regionIds().filter((id) => !ids.has(id) && !this.failures.has(id));
     const sources = [...configured, ...stored];
     for (let start = 0; start < sources.length; start += OPEN_BATCH) {
+      const batch = sources.slice(start, start + OPEN_BATCH);
       const opened = await Promise.allSettled(
-        sources.slice(start, start + OPEN_BATCH).map(async (source) => {
-          const checked = typeof source === "number"
-            ? await this.#openMachine(this.#storedPlacement(source))
-            : source;
-          return await this.#open(checked, isBootstrapped);
-        }),
+        batch.map(async (source) =>
+          typeof source === "number"
+            ? await this.#openStored(this.#storedPlacement(source), isBootstrapped)
+            : await this.#open(source, isBootstrapped)
+        ),
       );
-      for (const result of opened) {
-        if (result.status === "rejected") throw result.reason;
-        this.#host(result.value);
+      for (const [position, result] of opened.entries()) {
+        const source = batch[position];
+        if (result.status === "fulfilled") this.#host(result.value);
+        else if (typeof source !== "number" || !this.failures.has(source)) throw result.reason;
       }
     }
-    // A stored region that the options omit needs its snapshots at a later start.
-    const omitted = storage.regionIds().filter((id) => !regions.has(id));
-    const listed = await Promise.all(omitted.map((id) => snapshots.list(id)));
-    await snapshots.clean([
-      ...[...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
-      ...listed.flatMap(({ valid }) => valid),
-    ]);
+    // A stored region that failed to open, or that the options omit, needs its snapshots later.
+    await snapshots.clean(
+      [...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
+      new Set(storage.regionIds().filter((id) => !regions.has(id))),
+    );
   }
 
   /** Implements `Node.createRegion`. */
@@ -131,11 +134,12 @@ export class RegionLifecycle {
     }
     await this.#change(regionId, async () => {
       const stored = storage.region(regionId)?.peerId;
-      if (stored === undefined || stored !== (peerId ?? stored)) return;
+      if (peerId !== undefined && peerId !== stored) return;
       const region = regions.get(regionId);
       if (region !== undefined) return await this.#destroy(region);
-      // The replica failed to open, or the options omit it.
-      await this.#write(storage.destroyRegion(regionId));
+      // The replica failed to open, the options omit it, or an earlier call left data behind.
+      if (stored !== undefined) await this.#write(storage.destroyRegion(regionId));
+      this.failures.delete(regionId);
       await this.#purge(regionId);
     });
   }
@@ -143,7 +147,7 @@ export class RegionLifecycle {
   /** Waits for unfinished changes, and returns the state machines that remain to be closed. */
   async drain(): Promise<DurableStateMachine[]> {
     await Promise.all(this.#changes.values());
-    return [...this.#machines.values()];
+    return [...this.#machines.values()].map(({ stateMachine }) => stateMachine);
   }
 
   /** Serializes the creation and destruction of a region's replicas. */
@@ -163,13 +167,36 @@ export class RegionLifecycle {
     const { regions, options: { storage }, members } = this.#deps;
     const { regionId, peerId, join } = placement;
     const existing = storage.region(regionId)?.peerId;
-    if (existing !== undefined && existing !== peerId) {
+    if (existing === undefined) {
+      await this.#store(placement);
+      const region = await this.#openWhileRunning(placement);
+      // One member campaigns immediately. Rotating by region ID spreads the leaders over the nodes.
+      const { voters } = region.peer.status();
+      const campaigns = !join && voters[regionId % voters.length] === peerId;
+      if (this.#host(region) && campaigns) region.inbox.push({ type: "campaign" });
+      return;
+    }
+    const peer = regions.get(regionId)?.peer;
+    if (peer?.isRemoved(existing)) {
+      throw new ConfigError(
+        `peer ${existing} of region ${regionId} was removed, and this node is about to destroy ` +
+          `it: retry afterwards, with an unused peerId above ${existing}`,
+      );
+    }
+    if (existing !== peerId) {
       throw new ConfigError(
         `this node already hosts peer ${existing} of region ${regionId}: destroy it before ` +
           `creating peer ${peerId}`,
       );
     }
-    if (regions.has(regionId)) return members.learn(regions.get(regionId)!.peer, placement.members);
+    if (peer !== undefined) members.learn(peer, placement.members);
+    else this.#host(await this.#openWhileRunning(this.#storedPlacement(regionId)));
+  }
+
+  /** Opens the state machine of a new replica, and stores the replica. */
+  async #store(placement: Placement): Promise<void> {
+    const { storage } = this.#deps.options;
+    const { regionId, peerId } = placement;
     if (this.#isDestroyed(placement)) {
       const destroyed = storage.tombstones().get(regionId);
       throw new ConfigError(
@@ -178,26 +205,49 @@ export class RegionLifecycle {
       );
     }
     const init = regionInitOf(placement, true);
-    if (existing === undefined) await this.#purge(regionId);
-    const checked = await this.#openMachine(placement);
-    let region: Region;
+    await this.#purge(regionId);
     try {
-      if (existing === undefined) {
-        checkEmpty(checked);
-        this.#throwIfStopped(false);
-        await this.#write(storage.createRegion(init));
-      }
-      region = await this.#open(checked, true);
-      this.#throwIfStopped(true);
+      checkEmpty(await this.#openMachine(placement));
+      this.#throwIfStopped(false);
+      await this.#write(storage.createRegion(init));
     } catch (error) {
-      members.release(regionId);
       await this.#closeMachine(regionId);
       throw error;
     }
-    // One member campaigns immediately. Rotating by region ID spreads the leaders over the nodes.
-    const voters = init.initial!.confState.voters;
-    const campaigns = !join && voters[regionId % voters.length] === peerId;
-    if (this.#host(region) && campaigns) region.inbox.push({ type: "campaign" });
+  }
+
+  /** Opens a stored replica on a running node, and stops the node if the disk fails. */
+  async #openWhileRunning(placement: Placement): Promise<Region> {
+    const { regionId } = placement;
+    this.failures.delete(regionId);
+    const region = await this.#openStored(placement, true).catch((error) => {
+      if (!this.failures.has(regionId)) this.#deps.fail(error);
+      throw error;
+    });
+    this.#throwIfStopped(true);
+    return region;
+  }
+
+  /** Opens a stored replica. Any error except that of the shared storage is added to `failures`. */
+  async #openStored(placement: Placement, isBootstrapped: boolean): Promise<Region> {
+    const { regionId, peerId } = placement;
+    let checked: CheckedRegion | undefined;
+    try {
+      checked = await this.#openMachine(placement);
+      return await this.#open(checked, isBootstrapped);
+    } catch (error) {
+      if (checked !== undefined && error instanceof StorageError) throw error;
+      const failure = error instanceof Error ? error : new Error(errorMessage(error));
+      this.failures.set(regionId, failure);
+      this.#deps.logger.error(
+        `region ${regionId} peer ${peerId}: failed to open, and keeps its data: ` +
+          `${failure.message}; to retry, repeat createRegion or restart the node`,
+      );
+      this.#dropPlaceholder(regionId);
+      this.#deps.members.release(regionId);
+      await this.#closeMachine(regionId);
+      throw error;
+    }
   }
 
   async #destroy(region: Region): Promise<void> {
@@ -233,14 +283,15 @@ export class RegionLifecycle {
 
   /** Skips configured replicas that were destroyed, and completes interrupted destructions. */
   async #withoutDestroyed(configured: readonly CheckedRegion[]): Promise<CheckedRegion[]> {
-    const { options: { storage }, notifier } = this.#deps;
+    const { options: { storage }, notifier, logger } = this.#deps;
     for (const { regionId, peerId } of configured.filter((region) => this.#isDestroyed(region))) {
       const text = `peer ${peerId} of region ${regionId} was destroyed: remove it from the options`;
       notifier.warnOnce(`destroyed ${regionId}`, text);
       await this.#closeMachine(regionId);
     }
     for (const [regionId, peerId] of storage.tombstones()) {
-      if (storage.region(regionId) === undefined) await this.#deleteData({ regionId, peerId });
+      if (storage.region(regionId) !== undefined) continue;
+      await this.#deleteData({ regionId, peerId }).catch((error) => logger.error(error.message));
     }
     return configured.filter((region) => !this.#isDestroyed(region));
   }
@@ -258,11 +309,20 @@ export class RegionLifecycle {
     return { regionId, peerId: log.peerId, members: known, join: true };
   }
 
+  /** Opens a replica's state machine, unless it is open already. */
   async #openMachine(placement: Placement): Promise<CheckedRegion> {
     const { regionId, peerId } = placement;
-    const machine = checkMachine(await this.#deps.options.replicas!.open({ regionId, peerId }));
-    this.#machines.set(regionId, machine.stateMachine);
-    return { ...placement, ...machine };
+    if (!this.#machines.has(regionId)) {
+      const opened = await this.#deps.options.replicas!.open({ regionId, peerId });
+      try {
+        this.#machines.set(regionId, checkMachine(opened));
+      } catch (error) {
+        await Promise.allSettled([Promise.resolve().then(() => opened.stateMachine.close?.())]);
+        throw error;
+      }
+    }
+    const { stateMachine, commands } = this.#machines.get(regionId)!;
+    return { ...placement, stateMachine, commands };
   }
 
   #open(checked: CheckedRegion, isBootstrapped: boolean): Promise<Region> {
@@ -273,18 +333,28 @@ export class RegionLifecycle {
   /** Adds a region, replacing its placeholder. Returns the result of `Scheduler.add`. */
   #host(region: Region): boolean {
     const { regions, members, scheduler } = this.#deps;
-    const placeholder = regions.get(region.regionId);
-    if (placeholder !== undefined) scheduler.remove(placeholder);
+    this.#dropPlaceholder(region.regionId);
     regions.set(region.regionId, region);
     members.refresh(region.peer);
     return scheduler.add(region);
+  }
+
+  /** Removes the region that stood in until bootstrap, if there is one. */
+  #dropPlaceholder(regionId: number): void {
+    const { regions, scheduler, calls } = this.#deps;
+    const placeholder = regions.get(regionId);
+    if (placeholder === undefined) return;
+    regions.delete(regionId);
+    scheduler.remove(placeholder);
+    // Otherwise an event in its inbox would schedule it again.
+    rejectEnded(placeholder.stop(undefined, calls.now()));
   }
 
   async #closeMachine(regionId: number): Promise<void> {
     const machine = this.#machines.get(regionId);
     this.#machines.delete(regionId);
     try {
-      await machine?.close?.();
+      await machine?.stateMachine.close?.();
     } catch (error) {
       this.#deps.logger.warn(`failed to close the state machine of region ${regionId}: ${error}`);
     }
@@ -304,7 +374,7 @@ export class RegionLifecycle {
     } catch (cause) {
       throw new StateMachineError(
         `cannot delete the data of destroyed region ${replica.regionId}: ${errorMessage(cause)}; ` +
-          "the next start will retry",
+          "the next start will retry, as will destroyRegion",
         { cause },
       );
     }

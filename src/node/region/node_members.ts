@@ -40,6 +40,11 @@ export class NodeMembers {
     this.#nodes.set(nodeId, address);
   }
 
+  /** Returns whether a node was registered with `addNode`. */
+  hasNode(nodeId: number): boolean {
+    return this.#nodes.has(nodeId);
+  }
+
   /** Fills in a member's address from its node's, if it has none. */
   withAddress<Given extends CheckedMember>(member: Given): Given {
     const { address = this.#nodes.get(member.nodeId) } = member;
@@ -121,13 +126,14 @@ export class NodeMembers {
     return members;
   }
 
-  /** Returns a peer ID that, as far as this node knows, has never been used. */
+  /**
+   * Returns a peer ID above all that this node knows to have been used. A lower one could be
+   * rejected by the tombstone of a removed member.
+   */
   nextPeerId(peer: Peer): PeerId {
     const known = [peer.id, ...this.#directory.peers(peer.regionId)];
     const { voters, learners } = peer.status();
-    let id = Math.max(...known, ...voters, ...learners) + 1;
-    while (peer.isRemoved(id)) id++;
-    return id;
+    return Math.max(...known, ...voters, ...learners, peer.members.removed.at(-1) ?? 0) + 1;
   }
 
   /** Returns the node that hosts a peer, or 0 if unknown. */
@@ -141,14 +147,9 @@ export class NodeMembers {
     return [...new Set(nodes)].filter((nodeId) => nodeId !== 0 && nodeId !== this.#nodeId);
   }
 
-  /** Finds a member's node that lacks a feature, and one that has not completed a handshake yet. */
-  support(peer: Peer, feature: string): { lacking?: number; unknown?: number } {
-    const nodes = this.otherNodes(peer);
-    const supports = (nodeId: number) => this.#transport.featuresOf(nodeId)?.includes(feature);
-    return {
-      lacking: nodes.find((nodeId) => supports(nodeId) === false),
-      unknown: nodes.find((nodeId) => supports(nodeId) === undefined),
-    };
+  /** Returns whether a node hosts a member of the replica's current configuration. */
+  hasMemberOn(peer: Peer, nodeId: number): boolean {
+    return this.list(peer).some((member) => member.nodeId === nodeId);
   }
 
   /** Returns the IDs and addresses of all members whose node is known. */

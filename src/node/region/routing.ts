@@ -21,7 +21,6 @@ import type { Region } from "./region.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "../scheduling/liveness.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
-import { SESSIONS_FEATURE } from "../sessions/operation.ts";
 import type { NodeContext } from "./node_context.ts";
 
 /**
@@ -43,8 +42,8 @@ export interface RouterDeps extends NodeContext {
   readonly scheduler: Scheduler;
   /** Returns whether messages for a region are expected although this node does not host it. */
   readonly mayBeAbsent: (regionId: number) => boolean;
-  /** Whether any local state machine supports client sessions. */
-  readonly servesSessions: boolean;
+  /** The handshake features that describe this node's support for client sessions. */
+  readonly sessionFeatures: readonly string[];
   /** Handles an RPC from another node. */
   readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
 }
@@ -59,7 +58,7 @@ export class Router implements TransportHandler {
   constructor(deps: RouterDeps) {
     this.#deps = deps;
     this.features = [
-      ...deps.servesSessions ? [SESSIONS_FEATURE] : [],
+      ...deps.sessionFeatures,
       ...deps.scheduler.liveness ? [QUIESCENCE_FEATURE] : [],
     ];
   }

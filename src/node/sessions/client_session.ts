@@ -12,6 +12,7 @@ import {
   SessionError,
   StoppedError,
   TimedOutError,
+  UnknownRegionError,
 } from "../contract/errors.ts";
 import type { ProposalResult } from "../contract/events.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
@@ -135,9 +136,11 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     if (node.now() - this.#usedAt < timeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
     this.#usedAt = node.now();
     // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
-    this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) =>
-      this.#detectExpiry(error)
-    );
+    this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) => {
+      // The local replica was destroyed. The session may still be in use on other members.
+      if (error instanceof UnknownRegionError) this.#deps.closed();
+      this.#detectExpiry(error);
+    });
   }
 
   async #attempt<Outcome>(

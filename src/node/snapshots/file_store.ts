@@ -20,6 +20,7 @@ import {
   type Footer,
   isSnapshotName,
   readFooter,
+  regionIdOf,
   SEALED,
   sealedNames,
   serialOf,
@@ -103,9 +104,10 @@ export class FileSnapshotStore implements SnapshotStore {
     return { valid, corrupt };
   }
 
-  async clean(kept: readonly StoredSnapshot[]): Promise<void> {
+  async clean(kept: readonly StoredSnapshot[], keptRegions?: ReadonlySet<number>): Promise<void> {
     const locations = new Set(kept.map(({ location }) => location));
     for (const name of await this.#names()) {
+      if (keptRegions?.has(regionIdOf(name))) continue;
       const path = join(this.#directory, name);
       if (!locations.has(path)) await this.#changes.remove(path);
     }

@@ -53,6 +53,11 @@ export function isSnapshotName(name: string): boolean {
   return /^region-\d+-\d+-\d+\.(snapshot|arriving)$/.test(name);
 }
 
+/** Returns the ID of the region that a snapshot file belongs to. */
+export function regionIdOf(name: string): number {
+  return Number(name.split("-")[1]);
+}
+
 /** Returns the serial number that distinguishes snapshot files with the same index. */
 export function serialOf(name: string): number {
   return parseInt(name.split("-")[3]);

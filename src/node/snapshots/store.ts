@@ -67,8 +67,8 @@ export interface SnapshotStore {
    * @throws SnapshotStoreError if they cannot be read.
    */
   list(regionId: number): Promise<StoredSnapshots>;
-  /** Deletes all snapshots except those in `kept`. */
-  clean(kept: readonly StoredSnapshot[]): Promise<void>;
+  /** Deletes all snapshots except those in `kept`, and those of the regions in `keptRegions`. */
+  clean(kept: readonly StoredSnapshot[], keptRegions?: ReadonlySet<number>): Promise<void>;
   /**
    * Durably deletes the sealed snapshots of a region, even those that are being read.
    *

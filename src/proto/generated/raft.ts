@@ -29,7 +29,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
+  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"servesSessions":{"id":3,"type":"bool","options":{"protoName":"serves_sessions"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap"]}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
@@ -330,6 +330,8 @@ export interface MemberRoleResponse {
   readonly role: number;
   /** `flaredb.raft.v1.MemberRoleResponse.members`. */
   readonly members: readonly Member[];
+  /** Whether the responder's replica can apply client session entries. */
+  readonly servesSessions: boolean;
 }
 /** @ignore */
 export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleResponse");

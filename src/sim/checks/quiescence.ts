@@ -73,8 +73,23 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
   async "the leader's node crashes"(drill) {
     const host = drill.cluster.hostOf(drill.leader);
     host.crash(true);
+    await drill.forgetsLeader();
     await drill.newLeader();
     host.start();
+  },
+  async "all nodes restart, and the other region has no quorum"(drill) {
+    const { cluster, region } = drill;
+    const members = membersOf(region);
+    drill.filter(
+      members,
+      members,
+      (message) => isNodeHeartbeat(message) || region.allReplicas.has(message.from),
+    );
+    // The other region's replicas may take the election slots, and must give them up.
+    const hosts = members.map((replica) => cluster.hostOf(replica));
+    for (const host of hosts) host.crash(true);
+    for (const host of hosts) host.start();
+    await drill.newLeader();
   },
   async "the leader's node restarts, and its replica cannot reach the others"(drill) {
     const host = drill.cluster.hostOf(drill.leader);
@@ -247,6 +262,22 @@ class Drill {
     const nodeOf = (id: number): number => cluster.nodeOf(regionId, id);
     const request = operatorRequest(change, oracle, cluster.world.coverage, nodeOf, Infinity);
     host.push(regionId, { type: "change-members", request });
+  }
+
+  /**
+   * Checks that the followers abandon a crashed leader as soon as its node counts as down. Until
+   * then they ignore vote requests, so waiting for their own timers would double the failover time.
+   */
+  forgetsLeader(): Promise<void> {
+    const { cluster, leader, electionTick } = this;
+    const { now, environment: { tickUs, turnMaxUs } } = cluster.world;
+    const running = this.followers.filter((replica) => cluster.hostOf(replica).isAwake);
+    // Drop delayed packets, which would count as signs of life. Replayed ones take two ticks.
+    for (const { nodeId } of running) cluster.network.reset(leader.nodeId, nodeId);
+    return waitFor(cluster, now + (electionTick + 4) * tickUs + turnMaxUs, () => {
+      const late = running.find(({ peer }) => peer?.quiescedLeader === leader.peerId);
+      return late && `${this.#options.name}: ${late.name} still follows it`;
+    });
   }
 
   newLeader(): Promise<void> {

@@ -67,6 +67,11 @@ export type CrashPoint = "before-sending" | "while-sending" | "before-writing" |
 /** Runs an action in a simulated process: deferred while paused, dropped after a crash. */
 type Enter = (action: () => void) => void;
 
+/** Per-mille probability that a stored replica's state machine fails to open at a start. */
+const OPEN_FAILURE_PER_MILLE = 100;
+
+class InjectedOpenError extends Error {}
+
 /** One process and its disk. */
 export class Host {
   readonly id: number;
@@ -193,7 +198,11 @@ export class Host {
       stateMachine: createMachine({ replica, write, idle: () => this.#idle(enter) }),
     });
     const replicas: ReplicaFactory = {
-      open: ({ regionId }) => machineOf(this.replicas.get(regionId)!),
+      open: ({ regionId }) => {
+        const mayFail = !this.isUp && environment.faultIntervalUs !== Infinity;
+        if (mayFail && this.#random.hits(OPEN_FAILURE_PER_MILLE)) throw new InjectedOpenError();
+        return machineOf(this.replicas.get(regionId)!);
+      },
     };
     this.transport = new HostTransport({
       nodeId: this.id,
@@ -238,14 +247,15 @@ export class Host {
     return { regionId, peerId, join: joins, members };
   }
 
-  /** Creates the replicas that this node should have, and destroys those marked for destruction. */
+  /** Creates or reopens this node's replicas, and destroys those marked for destruction. */
   reconcile(): void {
     if (!this.isAwake) return;
     const { lifecycle, regions } = this.#components!;
     for (const replica of this.replicas.values()) {
       const { regionId, isDoomed, isDestroyed } = replica;
-      if (this.#changing.has(regionId) || isDoomed !== regions.has(regionId)) continue;
-      if (isDestroyed || (replica.isCreated && !isDoomed)) continue;
+      const isDue = lifecycle.failures.has(regionId) ||
+        (isDoomed ? regions.has(regionId) : !regions.has(regionId) && !replica.isCreated);
+      if (!isDue || isDestroyed || this.#changing.has(regionId)) continue;
       const { incarnation } = this;
       this.#changing.add(regionId);
       this.#world.requestFlush();
@@ -339,7 +349,11 @@ export class Host {
   /** Marks the node as up and wraps each peer so that all its effects are checked. */
   #begin(components: NodeComponents): void {
     if (this.#components !== components) return;
-    const { regions, scheduler } = components;
+    const { regions, scheduler, lifecycle } = components;
+    for (const error of lifecycle.failures.values()) {
+      if (!(error instanceof InjectedOpenError)) throw error;
+      this.#world.coverage.add("replicas that failed to open");
+    }
     for (const { peer } of regions.values()) this.#attach(peer);
     const [add, remove] = [scheduler.add.bind(scheduler), regions.delete.bind(regions)];
     scheduler.add = (region) => {

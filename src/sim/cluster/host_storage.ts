@@ -179,10 +179,16 @@ export class HostSnapshots extends MemorySnapshotStore {
     return Promise.resolve({ valid: files.map((file) => this.#removable(file)), corrupt: [] });
   }
 
-  override clean(kept: readonly StoredSnapshot[] = []): Promise<void> {
+  override clean(
+    kept: readonly StoredSnapshot[] = [],
+    keptRegions?: ReadonlySet<number>,
+  ): Promise<void> {
     const metadata = new Set(kept.map((snapshot) => snapshot.metadata));
     return this.#write(() => {
-      for (const file of this.#files) if (!metadata.has(file.metadata)) this.#files.delete(file);
+      for (const file of this.#files) {
+        if (metadata.has(file.metadata) || keptRegions?.has(file.regionId)) continue;
+        this.#files.delete(file);
+      }
     });
   }
 

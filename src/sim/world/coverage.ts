@@ -94,6 +94,7 @@ export const RARE_EVENTS = [
   "quiesced leaders lost",
   "replicas created on running nodes",
   "replicas created over a tombstone",
+  "replicas that failed to open",
   "removed replicas destroyed",
   "members destroyed",
   "crashes while a replica is created or destroyed",

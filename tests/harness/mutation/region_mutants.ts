@@ -32,6 +32,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "targets = [...voters, ...votersOutgoing];",
       "",
     ],
+    ["quiescence: a follower does not forget a lost leader", "this.#deps.core.forgetLeader();", ""],
     ["quiescence: the leader ignores lagging followers", "!isCaughtUp || ", ""],
     [
       "quiescence: a dead follower keeps the leader awake",
@@ -73,6 +74,11 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "false",
     ],
     [
+      "quiescence: a region without a quorum keeps its election slot",
+      "this.#ticks - since < SLOT_TIMEOUTS * electionTick",
+      "true",
+    ],
+    [
       "quiescence: the session clock stops",
       "if (nextTickAt !== Infinity) this.#alarms.set(region, nextTickAt);",
       "",
@@ -100,6 +106,11 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "lifecycle: created regions are not reopened",
       "const sources = [...configured, ...stored];",
       "const sources = configured;",
+    ],
+    [
+      "lifecycle: a replica that fails to open loses its snapshots",
+      "new Set(storage.regionIds().filter((id) => !regions.has(id))),",
+      "",
     ],
   ]),
 ];

@@ -1,16 +1,19 @@
 /** Tests creating and destroying regions on running nodes. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Member, NodeOptions, ReplicaId } from "../../../src/node/mod.ts";
+import { json, type Member, type NodeOptions, type ReplicaId } from "../../../src/node/mod.ts";
+import { createConfState } from "../../../src/raft/mod.ts";
 import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
+import type { TransportHandler } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../tls/support.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { Gate, gated } from "../support/gated_storage.ts";
 import { command, emptyState, ListMachine, type ListState } from "../support/machines.ts";
+import { snapshotMessage } from "../support/snapshot_messages.ts";
 
 const regionId = 7;
 const THREE: Member[] = [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }];
@@ -22,6 +25,8 @@ class Application {
   readonly states = new Map<number, ListState>();
   readonly machines: ListMachine[] = [];
   failsToDestroy = false;
+  /** Peer IDs whose state machine cannot be opened. */
+  readonly broken = new Set<number>();
 
   /** Returns the options of nodes 1 to `count`, without any region. */
   options(count: number): Partial<NodeOptions> {
@@ -29,6 +34,7 @@ class Application {
       Array.from({ length: count }, (_, at) => [at + 1, "memory:1"]),
     );
     const open = ({ peerId }: ReplicaId) => {
+      if (this.broken.has(peerId)) throw new Error("the file is corrupt");
       if (!this.states.has(peerId)) this.states.set(peerId, emptyState());
       this.machines.push(new ListMachine(this.states.get(peerId)));
       return { stateMachine: this.machines.at(-1)! };
@@ -110,6 +116,47 @@ test("neither messages nor a repeated creation revive a destroyed replica", () =
     ]);
   }));
 
+test("neither messages nor snapshots create a replica where none has existed", () =>
+  withNodes(2, async (cluster, app) => {
+    const [node, other] = [cluster.node(1), cluster.node(2)];
+    await node.createRegion(ALONE);
+    await other.destroyRegion(regionId);
+    await cluster.complete(node.addLearner({ peerId: 2 }, { regionId }));
+    await cluster.ticks(5);
+    await cluster.crash(1);
+    const sender = await cluster.stranger(1);
+    const message = snapshotMessage({ from: 1, to: 2, index: 90, term: 9 });
+    const chunks = { async *[Symbol.asyncIterator]() {} };
+    const outcome = await sender.sendSnapshot(2, { regionId, message, chunks }).done;
+    await sender.close();
+    assert.match(JSON.stringify(outcome), /is not hosted by node 2/);
+    assert.deepEqual([cluster.disk(2).regions.size, app.texts(2)], [0, undefined]);
+  }));
+
+test("a removed replica that is not destroyed yet does not satisfy a creation", () =>
+  withNodes(3, async (cluster, app) => {
+    await createOnThree(cluster);
+    const leader = await cluster.leader(undefined, regionId);
+    const [via, node] = [cluster.node(leader), cluster.node(cluster.others(leader)[0])];
+    await via.transferLeader(node.nodeId, { regionId });
+    await cluster.complete(node.remove(node.nodeId, { regionId }));
+    const back = { regionId, peerId: node.nodeId, members: via.members(regionId), join: true };
+    await assert.rejects(node.createRegion(back), /was removed, and this node is about to destroy/);
+    await cluster.until("it is destroyed", () => !app.states.has(node.nodeId));
+    await assert.rejects(node.createRegion(back), /was destroyed on this node/);
+  }));
+
+test("nextPeerId() is above the tombstone of every removed member", () =>
+  withNodes(2, async (cluster, app) => {
+    const [via, node] = [cluster.node(1), cluster.node(2)];
+    const members = [{ peerId: 1 }, { peerId: 9, nodeId: 2 }];
+    await Promise.all([via, node].map((each) => each.createRegion({ regionId, members })));
+    await cluster.complete(via.remove(9, { regionId }));
+    await cluster.until("it is destroyed", () => !app.states.has(9));
+    const peerId = via.nextPeerId(regionId);
+    await node.createRegion({ regionId, peerId, members: via.members(regionId), join: true });
+  }));
+
 test("a destroyed region stays destroyed although the options list it", async () => {
   await withResource(await TestCluster.open({ nodes: 1, regionIds: [1, 2] }), async (cluster) => {
     await cluster.node(1).destroyRegion(2);
@@ -160,6 +207,123 @@ test("the next start deletes the data that a destruction left behind", () =>
     assert.deepEqual([(await cluster.start(1)).regionIds(), app.states.size], [[], 0]);
   }));
 
+test("data that cannot be deleted does not prevent the start, and a repeated call deletes it", () =>
+  withNodes(1, async (cluster, app) => {
+    await cluster.node(1).createRegion(ALONE);
+    app.failsToDestroy = true;
+    await assert.rejects(cluster.node(1).destroyRegion(regionId), /the file is busy/);
+    await cluster.crash(1);
+    const node = await cluster.start(1);
+    assert.ok(cluster.logger.lines.some((line) => /^error .*the file is busy/.test(line)));
+    await assert.rejects(node.destroyRegion(regionId), /the file is busy/);
+    app.failsToDestroy = false;
+    await node.destroyRegion(regionId);
+    assert.equal(app.states.size, 0);
+  }));
+
+test("a replica that fails to open keeps its state, and the other regions start", () =>
+  withNodes(1, async (cluster, app) => {
+    for (const id of [1, 2, 3]) {
+      await cluster.node(1).createRegion({ regionId: id, members: [{ peerId: id, nodeId: 1 }] });
+      await cluster.node(1).propose(command("a"), { regionId: id });
+    }
+    await cluster.crash(1);
+    const stored = structuredClone(cluster.disk(1).regions.get(1)!.log.state);
+    app.broken.add(1);
+    app.states.get(2)!.lastApplied = 99;
+    const node = await cluster.start(1);
+    await node.propose(command("b"), { regionId: 3 });
+    const { failures } = node.summary();
+    assert.deepEqual([node.regionIds(), [...failures.keys()].sort()], [[3], [1, 2]]);
+    assert.match(failures.get(2)!.message, /has applied index 99/);
+    assert.ok(cluster.logger.lines.some((line) => /^error region 1 .*is corrupt/.test(line)));
+    assert.equal(app.machines.filter(({ closed }) => !closed).length, 1);
+    await assert.rejects(node.read({ regionId: 1 }), { code: "UNKNOWN_REGION" });
+
+    const again = { regionId: 1, members: [{ peerId: 1 }] };
+    await assert.rejects(node.createRegion(again), /the file is corrupt/);
+    await assert.rejects(node.createRegion({ ...SUCCESSOR, regionId: 1 }), /already hosts peer 1/);
+    assert.deepEqual(cluster.disk(1).regions.get(1)!.log.state, stored);
+    app.broken.clear();
+    await node.createRegion(again);
+    await cluster.complete(node.propose(command("b"), { regionId: 1 }));
+    await node.destroyRegion(2);
+    assert.deepEqual([app.texts(1), node.summary().failures.size], [["a", "b"], 0]);
+  }));
+
+test("a quiesced leader knows that a removal would leave a closed replica in the quorum", () =>
+  withNodes(3, async (cluster, app) => {
+    await createOnThree(cluster);
+    // A second region keeps the node heartbeats going.
+    const members = [1, 2, 3].map((nodeId) => ({ peerId: 10 + nodeId, nodeId }));
+    for (const node of cluster.nodes.values()) await node.createRegion({ regionId: 8, members });
+    const leader = await cluster.leader(undefined, regionId);
+    const [closed, healthy] = cluster.others(leader);
+    await cluster.ticks(6);
+    await cluster.crash(closed);
+    app.broken.add(closed);
+    await cluster.start(closed);
+    await cluster.ticks(15);
+    const removal = () => cluster.complete(cluster.node(leader).remove(healthy, { regionId }));
+    await assert.rejects(removal(), { code: "QUORUM_AT_RISK" });
+    app.broken.clear();
+    await cluster.node(closed).createRegion({ regionId, members: THREE });
+    await cluster.ticks(6);
+    await removal();
+  }));
+
+test("a state machine that is rejected as invalid is closed", async () => {
+  const stateMachine = new ListMachine();
+  const node = { regions: [], replicas: { open: () => ({ stateMachine, commands: json() }) } };
+  await withResource(await TestCluster.open({ nodes: 1, node }), async (cluster) => {
+    await assert.rejects(cluster.node(1).createRegion(ALONE), /codecs cannot be used/);
+    assert.equal(stateMachine.closed, true);
+  });
+});
+
+test("a region that was stored before bootstrap opens its state machine once", async () => {
+  const app = new Application();
+  const cluster = await TestCluster.open({
+    nodes: 2,
+    node: app.options(2),
+    storage(inner, peerId) {
+      // As in a restored data directory.
+      const confState = createConfState({ voters: [1, 2] });
+      void inner.createRegion({ regionId, peerId, initial: { index: 1, term: 1, confState } });
+      return inner;
+    },
+  });
+  await withResource(cluster, () => {
+    assert.equal(cluster.node(1).status(regionId).waitsFor, undefined);
+  });
+  assert.deepEqual(app.machines.map(({ closed }) => closed), [true, true]);
+});
+
+test("an event that arrives as bootstrap completes does not start the placeholder", async () => {
+  let handler: TransportHandler;
+  const cluster = await TestCluster.open({
+    started: [2, 3],
+    storage(inner, nodeId) {
+      const create = inner.createRegion.bind(inner);
+      inner.createRegion = (init) => {
+        if (nodeId === 1) handler.unreachable(2);
+        return create(init);
+      };
+      return inner;
+    },
+  });
+  await withResource(cluster, async () => {
+    const transport = cluster.network.transport(1);
+    const start = transport.start.bind(transport);
+    transport.start = (given) => start(handler = given);
+    await cluster.start(1, { transport });
+    await cluster.leader();
+    await cluster.ticks(25);
+    const { messagesSent } = cluster.node(1).status().nodeCounters;
+    assert.equal(messagesSent, cluster.node(1).status().counters.messagesSent);
+  });
+});
+
 test("concurrent creations and destructions of a region take effect in call order", () =>
   withNodes(1, async (cluster, app) => {
     const node = cluster.node(1);
@@ -202,6 +366,74 @@ test("a disk failure during a creation stops the node", () =>
     await assert.rejects(cluster.node(1).createRegion(ALONE), { code: "STORAGE_FULL" });
     assert.equal((await cluster.node(1).stopped)?.code, "STORAGE_FULL");
   }));
+
+test("a disk failure while a new replica opens stops the node", async () => {
+  const storage = (inner: NodeStorage) => {
+    const create = inner.createRegion.bind(inner);
+    inner.createRegion = async (init) => {
+      const created = await create(init);
+      cluster.disk(1).failNextWrite = new StorageError("STORAGE_FULL", "the disk is full");
+      return created;
+    };
+    return inner;
+  };
+  const node = new Application().options(1);
+  const cluster: TestCluster = await TestCluster.open({ nodes: 1, node, storage });
+  await withResource(cluster, async () => {
+    await assert.rejects(cluster.node(1).createRegion(ALONE), { code: "STORAGE_FULL" });
+    assert.equal((await cluster.complete(cluster.node(1).stopped))?.code, "STORAGE_FULL");
+  });
+});
+
+test("a session stops its keep-alives once its replica is destroyed", async () => {
+  const open = () => ({
+    stateMachine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
+    results: json(),
+  });
+  const options = { nodes: 1, node: { regions: [], replicas: { open } } };
+  await withResource(await TestCluster.open(options), async (cluster) => {
+    const node = cluster.node(1);
+    await node.createRegion(ALONE);
+    await node.openSession({ regionId, timeoutMs: 1_500 });
+    await node.destroyRegion(regionId);
+    await cluster.ticks(6);
+    await node.createRegion(SUCCESSOR);
+    await cluster.ticks(12);
+    assert.equal(node.status(regionId).counters.proposals, 0);
+  });
+});
+
+test("sessions are refused only in a region where a member has no result codec", async () => {
+  const open = ({ regionId, peerId }: ReplicaId) => ({
+    stateMachine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
+    results: regionId === 1 && peerId === 2 ? undefined : json(),
+  });
+  const node = { ...new Application().options(3), replicas: { open } };
+  await withResource(await TestCluster.open({ node }), async (cluster) => {
+    for (const regionId of [1, 2, 3]) {
+      for (const id of regionId === 3 ? [1, 2] : [1, 2, 3]) {
+        await cluster.node(id).createRegion({ regionId, members: THREE });
+      }
+    }
+    const openIn = (regionId: number) =>
+      cluster.complete(cluster.node(1).openSession({ regionId }));
+    await assert.rejects(openIn(1), /node 2 does not support client sessions in region 1/);
+    await openIn(2);
+    await assert.rejects(openIn(3), /node 3 is unreachable and may not support/);
+  });
+});
+
+test("a node accepts the requests of a node that addNode() registered", async () => {
+  const node = { ...new Application().options(1), initialNodes: [1] };
+  await withResource(await TestCluster.open({ nodes: 1, node }), async (cluster) => {
+    const [first, joined] = [cluster.node(1), await cluster.start(2)];
+    await settle();
+    first.serveRequests((request) => Promise.resolve(request));
+    await assert.rejects(joined.request(1, command("a"), 1_000), /node 2 is not a member/);
+    first.addNode(2, "memory:1");
+    assert.deepEqual([...await joined.request(1, command("a"), 1_000)], [...command("a")]);
+  });
+});
 
 test("stop() waits for a creation in progress, and closes its state machine", async () => {
   const [app, gate] = [new Application(), new Gate()];
@@ -256,7 +488,9 @@ test("a replica that was stored but failed to open can be destroyed", async () =
 });
 
 /** Runs `body` on a node with snapshot files, whose region has applied and compacted "abc". */
-function withCompactedRegion(body: (cluster: TestCluster, files: () => string[]) => Promise<void>) {
+function withCompactedRegion(
+  body: (cluster: TestCluster, files: () => string[], directory: string) => Promise<void>,
+) {
   return withDirectory(async (directory) => {
     mkdirSync(join(directory, "1"));
     const open = () => {
@@ -274,7 +508,8 @@ function withCompactedRegion(body: (cluster: TestCluster, files: () => string[])
       for (const text of "abc") await cluster.node(1).propose(command(text), { regionId });
       const isCompacted = () => cluster.node(1).status(regionId).firstIndex > 2;
       await cluster.until("the log is compacted", isCompacted);
-      await body(cluster, () => readdirSync(join(directory, "1", "snapshots")));
+      const snapshots = join(directory, "1", "snapshots");
+      await body(cluster, () => readdirSync(snapshots), snapshots);
     });
   });
 }
@@ -313,6 +548,18 @@ test("a start without the replicas option keeps the snapshots of the created reg
     assert.equal(files().length, 1);
     const { result } = await (await cluster.start(1)).propose(command("!"), { regionId });
     assert.equal(result, "abc!");
+  }));
+
+test("a replica that fails to open keeps its snapshot files, even corrupt ones", () =>
+  withCompactedRegion(async (cluster, files, directory) => {
+    await cluster.crash(1);
+    truncateSync(join(directory, files()[0]), 3);
+    await cluster.start(1, { replicas: { open: () => ({ stateMachine: new ListMachine() }) } });
+    assert.match(
+      cluster.node(1).summary().failures.get(regionId)!.message,
+      /entries in between are missing/,
+    );
+    assert.equal(files().length, 1);
   }));
 
 fullTest(
