@@ -7,7 +7,6 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
-import { StorageError } from "../../storage/errors.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
   RecoveryError,
@@ -236,7 +235,8 @@ export class RegionLifecycle {
       checked = await this.#openMachine(placement);
       return await this.#open(checked, isBootstrapped);
     } catch (error) {
-      if (checked !== undefined && error instanceof StorageError) throw error;
+      const isStorageError = error instanceof RaftError && error.code.startsWith("STORAGE_");
+      if (checked !== undefined && isStorageError) throw error;
       const failure = error instanceof Error ? error : new Error(errorMessage(error));
       this.failures.set(regionId, failure);
       this.#deps.logger.error(
