@@ -30,8 +30,10 @@ async def main():
             async with b.lock(b"printer", ttl=60) as second:
                 waited = time.monotonic() - start
                 held = [await first.is_acquired(), await second.is_acquired()]
+            acquired = await b.lock(b"printer", ttl=60).acquire(timeout=1)
     print(f"both clients are in the critical section after {waited:.0f} s; lock held: {held}")
-    return held == [True, False]
+    print(f"an explicit acquire returns {acquired}")
+    return held == [True, False] and not acquired
 
 
 sys.exit(0 if asyncio.run(main()) else 1)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # PyPI boltdb 0.0.2 with bbolt 1.5.0: bbolt silently ignores a transaction that this port of Bolt
-# committed to its file. The port writes 0 as the meta page's checksum, so bbolt falls back to the
-# previous meta page.
+# committed to its file. The port writes 0 as the meta page's checksum, which the original Bolt
+# accepts. bbolt does not, and falls back to the previous meta page.
 # Expected: both libraries read "new".
 # Observed: Python reads "new" and Go reads "old".
 # Workaround: open bbolt files only with `readonly=True`.
@@ -51,7 +51,7 @@ import sys
 
 from boltdb import BoltDB
 
-db = BoltDB("data.db")
+db = BoltDB("data.db", readonly=sys.argv[1] == "read")
 if sys.argv[1] == "write":
     with db.update() as tx:
         tx.bucket(b"config").put(b"mode", b"new")

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # PyPI etcd3aio 0.3.0 with etcd 3.7.4: `Election.observe` reports a waiting candidate as the new
-# leader, and reports nothing when that candidate takes over. It is documented to yield "whenever a
-# new leader is elected", but yields every put under the election's prefix.
+# leader, and reports nothing when that candidate takes over. Its documentation treats every put
+# under the election's prefix as a new leader, but a candidate puts its key before it waits.
 # Expected: the last observed value is the leader's: a, a, a, b.
 # Observed: it is the newest candidate's: a, b, c, c.
-# Workaround: watch the election's prefix, and call `leader` after every event.
+# Workaround: watch the prefix `__etcd3aio:election/NAME/`, and call `leader` after every event.
 # Requires Python 3.11 or later with venv, and Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
@@ -27,11 +27,18 @@ async def main():
     async with Etcd3Client(["127.0.0.1:23791"]) as client:
         await client.kv.get("ready")
         election = client.election("primary")
-        values, leaders, observed = [], [], []
+        values, leaders, observed, watched = [], [], [], []
 
         async def observe():
             async for response in election.observe():
                 values.extend(event.kv.value.decode() for event in response.events)
+
+        async def watch():
+            prefix = "__etcd3aio:election/primary"
+            async for _ in client.watch.watch(prefix + "/", range_end=prefix + "0"):
+                for kv in (await election.leader()).kvs:
+                    if [kv.value.decode()] != watched[-1:]:
+                        watched.append(kv.value.decode())
 
         async def campaign(name, resign):
             async with client.election("primary", value=name.encode(), ttl=60):
@@ -43,7 +50,7 @@ async def main():
             observed.append(values[-1])
             print(f"{step}: the leader is {leaders[-1]}, observe last reported {observed[-1]}")
 
-        observer = asyncio.create_task(observe())
+        observers = [asyncio.create_task(observe()), asyncio.create_task(watch())]
         await asyncio.sleep(1)
         resign = {name: asyncio.Event() for name in "abc"}
         async with asyncio.TaskGroup() as campaigns:
@@ -52,10 +59,13 @@ async def main():
                 await record(f"{name} campaigns")
             resign["a"].set()
             await record("a resigns")
+            workaround = "".join(watched)
+            print(f"leaders seen with the workaround: {watched}")
             resign["b"].set()
             resign["c"].set()
-        observer.cancel()
-    return leaders == list("aaab") and observed == list("abcc")
+        for observer in observers:
+            observer.cancel()
+    return leaders == list("aaab") and observed == list("abcc") and workaround == "ab"
 
 
 sys.exit(0 if asyncio.run(main()) else 1)

@@ -28,6 +28,8 @@ import (
 	"go.uber.org/zap"
 )
 
+const server, proxy = "127.0.0.1:23791", "127.0.0.1:23793"
+
 var ctx, _ = context.WithTimeout(context.Background(), 2*time.Minute)
 
 func must[T any](value T, err error) T {
@@ -41,9 +43,9 @@ func connect(endpoint string) *clientv3.Client {
 	return must(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()}))
 }
 
-// Writes 1,500 revisions and watches them through the proxy, up to one later write.
-func replay(key string, shared bool) (events int) {
-	etcd, proxy := connect("127.0.0.1:23791"), "127.0.0.1:23793"
+// Writes 1,500 revisions and watches them at `endpoint`, up to one later write.
+func replay(endpoint, key string, shared bool) (events int) {
+	etcd := connect(server)
 	first := must(etcd.Put(ctx, key, "")).Header.Revision
 	for range 1499 {
 		must(etcd.Put(ctx, key, ""))
@@ -52,7 +54,7 @@ func replay(key string, shared bool) (events int) {
 		<-connect(proxy).Watch(ctx, key, clientv3.WithCreatedNotify())
 	}
 	next := first
-	for response := range connect(proxy).Watch(ctx, key, clientv3.WithRev(first)) {
+	for response := range connect(endpoint).Watch(ctx, key, clientv3.WithRev(first)) {
 		must(0, response.Err())
 		if events == 0 {
 			time.Sleep(time.Second)
@@ -73,9 +75,10 @@ func replay(key string, shared bool) (events int) {
 }
 
 func main() {
-	shared, alone := replay("a", true), replay("b", false)
-	fmt.Printf("events with another watcher: %d, without: %d\n", shared, alone)
-	if shared != 1001 || alone != 1501 {
+	shared, alone := replay(proxy, "a", true), replay(proxy, "b", false)
+	direct := replay(server, "c", true)
+	fmt.Printf("events with another watcher: %d, without: %d, directly: %d\n", shared, alone, direct)
+	if shared != 1001 || alone != 1501 || direct != 1501 {
 		os.Exit(1)
 	}
 }

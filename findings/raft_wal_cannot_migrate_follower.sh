@@ -4,7 +4,7 @@
 # "not found" for the missing vote, which raft accepts and `CopyStable` does not.
 # Expected: both members of a healthy cluster migrate.
 # Observed: the follower fails with "failed to read int key LastVoteTerm: not found".
-# Workaround: copy the keys yourself, and skip those that return `ErrKeyNotFound`.
+# Workaround: copy the three keys yourself, and skip missing ones, as `copyStable` does below.
 # Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
@@ -35,6 +35,11 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+type storage interface {
+	raft.LogStore
+	raft.StableStore
+}
+
 type member struct {
 	*raft.Raft
 	name      string
@@ -42,14 +47,29 @@ type member struct {
 	transport *raft.InmemTransport
 }
 
-func start(name string) member {
+func open(name string, store storage) (*raft.Raft, *raft.InmemTransport) {
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogOutput = raft.ServerID(name), io.Discard
-	store := must(boltdb.NewBoltStore(name + ".db"))
 	_, transport := raft.NewInmemTransport(raft.ServerAddress(name))
 	snapshots := raft.NewInmemSnapshotStore()
-	node := must(raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, transport))
+	return must(raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, transport)), transport
+}
+
+func start(name string) member {
+	store := must(boltdb.NewBoltStore(name + ".db"))
+	node, transport := open(name, store)
 	return member{node, name, store, transport}
+}
+
+func copyStable(to, from raft.StableStore) {
+	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
+		if value, err := from.GetUint64([]byte(key)); err != boltdb.ErrKeyNotFound {
+			must(0, to.SetUint64([]byte(key), must(value, err)))
+		}
+	}
+	if value, err := from.Get([]byte("LastVoteCand")); err != boltdb.ErrKeyNotFound {
+		must(0, to.Set([]byte("LastVoteCand"), must(value, err)))
+	}
 }
 
 func main() {
@@ -68,9 +88,13 @@ func main() {
 		log, ctx := must(wal.Open(m.name)), context.Background()
 		must(0, migrate.CopyLogs(ctx, log, m.store, 1<<20, nil))
 		fmt.Printf("%s: %v\n", m.name, migrate.CopyStable(ctx, log, m.store, nil, nil, nil))
+		copyStable(log, m.store)
+		node, _ := open(m.name, log)
+		intact := node.CurrentTerm() == m.CurrentTerm() && node.LastIndex() == m.LastIndex()
+		fmt.Printf("restarts with its term and log after the workaround: %v\n", intact)
 	}
 }
 END
 seen=$(go run .)
 echo "$seen"
-[[ $seen == $'a: <nil>\nb: failed to read int key LastVoteTerm: not found' ]]
+[[ $seen == "a: <nil>"*true*"b: failed to read int key LastVoteTerm: not found"*true ]]
