@@ -131,6 +131,20 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly responseBytesMax?: number;
   /**
+   * Maximum total size in bytes of the values that one transaction rewrites with `ignoreValue`.
+   *
+   * @default {33554432}
+   */
+  readonly ignoreValueBytesMax?: number;
+  /**
+   * Size in bytes of the store's write-ahead log at which a client's backup is aborted.
+   *
+   * @default {268435456}
+   */
+  readonly backupWalBytesMax?: number;
+  /** Limits on client connections, calls and their memory. */
+  readonly limits?: EtcdServerOptions["limits"];
+  /**
    * Maximum number of operations per transaction.
    *
    * @default {128}

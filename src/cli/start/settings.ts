@@ -206,6 +206,28 @@ const STORE = {
     default: "128",
     help: "maximum number of operations per transaction",
   },
+  "max-ignore-value-bytes": {
+    type: integer("n", 1),
+    own: true,
+    help: "maximum size of the values that a transaction rewrites with ignore_value " +
+      "(default: 32 MiB)",
+  },
+  "max-backup-wal-bytes": {
+    type: integer("n", 1),
+    own: true,
+    help: "abort a backup when the store's write-ahead log exceeds this size (default: 256 MiB)",
+  },
+  "max-connections": {
+    type: integer("n", 1),
+    own: true,
+    help: "maximum number of client connections (default: 4096)",
+  },
+  "max-calls": {
+    type: integer("n", 1),
+    own: true,
+    help: "maximum number of concurrent client calls and streams (default: 16384, less with " +
+      "under 2 GiB of memory)",
+  },
   "quota-backend-bytes": {
     type: integer("n", Number.MIN_SAFE_INTEGER),
     default: "0",

@@ -22,10 +22,10 @@ export const ETCD_STATUS_TEXTS = {
     memberBadUrls: "etcdserver: given member URLs are invalid",
   },
   RESOURCE_EXHAUSTED: {
-    tooMuchKept: "flaredb: a transaction rewrites more than 32 MiB with ignore_value: split it",
+    tooMuchKept: "flaredb: the transaction rewrites too much data with ignore_value: split it, " +
+      "or raise --max-ignore-value-bytes (ignoreValueBytesMax)",
     responseTooLarge: "flaredb: the response is too large: use limit, or raise " +
       "--max-response-bytes (responseBytesMax); any writes in the request were applied",
-    tooManyComparedKeys: "flaredb: a write transaction compares too many keys: narrow its ranges",
     noSpace: "etcdserver: mvcc: database space exceeded",
     tooManyRequests: "etcdserver: too many requests",
   },

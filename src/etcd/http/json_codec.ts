@@ -19,8 +19,8 @@ export class JsonError extends Error {}
 /** Maximum number of values in a request body, counted as commas and opening brackets. */
 export const JSON_VALUES_MAX = 250_000;
 
-/** Maximum nesting of objects and arrays. A nested transaction takes three levels. */
-export const JSON_DEPTH_MAX = 150;
+/** Maximum nesting of objects and arrays. Each of 129 nested transactions takes three levels. */
+export const JSON_DEPTH_MAX = 400;
 
 /** Maximum number of messages in the body of a streaming request. */
 const MESSAGES_MAX = 1000;
@@ -129,8 +129,15 @@ export function fromJson({ type }: Codec<object>, body: string, isStream: boolea
   const parts = splitWithinLimits(body);
   const texts = isStream ? parts : [body || "{}"];
   // `Codec.encode` limits most fields to safe integers, but a client may send all 64 bits.
-  return texts.map((text) => type.encode(toMessage(type, parse(text))).finish());
+  const encode: Encoder = type.encode.bind(type);
+  // The initial depth replaces protobufjs's process-wide recursion limit with `JSON_DEPTH_MAX`.
+  return texts.map((text) =>
+    encode(toMessage(type, parse(text)), undefined, -JSON_DEPTH_MAX).finish()
+  );
 }
+
+/** Signature of the encoders that protobufjs generates. */
+type Encoder = (message: object, writer?: protobuf.Writer, depth?: number) => protobuf.Writer;
 
 /** Splits a body into its top-level values, and enforces the limits before anything is parsed. */
 function splitWithinLimits(body: string): string[] {

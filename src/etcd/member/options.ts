@@ -8,13 +8,14 @@ import { ETCD_VERSION, VERSION } from "../../base/version.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
-import type { KvOutcome, KvStore } from "../../kv/mod.ts";
+import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
 import { checkInteger, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../../raft/mod.ts";
 import { listenEndpoints } from "../../transport/address.ts";
 import type { RequestLatency } from "./request_latency.ts";
 import type { Counters } from "../api/messages.ts";
 import type { JwtOptions } from "../auth/jwt.ts";
+import { SNAPSHOT_LOG_BYTES_DEFAULT } from "../services/snapshot_deadline.ts";
 import type { Tracing } from "./tracing.ts";
 
 /** The node status fields that the server uses. */
@@ -232,6 +233,22 @@ export interface EtcdServerOptions {
    */
   readonly responseBytesMax?: number;
   /**
+   * Maximum total size in bytes of the values that one transaction rewrites with `ignoreValue`. The
+   * setting of the member that receives the request applies. Every member then blocks for a
+   * checkpoint of that size, 2 to 5 ms per MiB, which must stay below the election timeout.
+   *
+   * @default 32 MiB
+   */
+  readonly ignoreValueBytesMax?: number;
+  /**
+   * Size in bytes of the store's write-ahead log at which a client's backup is aborted. The log grows
+   * if the history is compacted during the backup. Its checkpoint blocks this member for 2 to 5 ms
+   * per MiB.
+   *
+   * @default 256 MiB
+   */
+  readonly backupWalBytesMax?: number;
+  /**
    * Database size in bytes at which writes are rejected, like etcd's `--quota-backend-bytes`. 0
    * means 2 GiB, and a negative value disables the quota.
    *
@@ -411,6 +428,8 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     node: options.tracing?.node(options.node) ?? options.node,
     requestBytesMax: options.requestBytesMax ?? 1.5 * 1024 * 1024,
     responseBytesMax: options.responseBytesMax ?? memoryBudget(RESPONSE_BYTES_DEFAULT),
+    ignoreValueBytesMax: options.ignoreValueBytesMax ?? IGNORE_VALUE_BYTES_DEFAULT,
+    backupWalBytesMax: options.backupWalBytesMax ?? SNAPSHOT_LOG_BYTES_DEFAULT,
     quotaBackendBytes: options.quotaBackendBytes ?? 0,
     requestTimeoutMs: options.requestTimeoutMs ?? TIMEOUT_DEFAULTS.requestTimeoutMs,
     txnOperationsMax: options.txnOperationsMax ?? 128,
@@ -433,6 +452,8 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
   const limits = [
     "requestBytesMax",
     "responseBytesMax",
+    "ignoreValueBytesMax",
+    "backupWalBytesMax",
     "requestTimeoutMs",
     "txnOperationsMax",
     "leaseTtlMin",

@@ -29,7 +29,6 @@ const FAILURES: Readonly<Partial<Record<KvFailure["reason"], StatusError>>> = {
   "compacted": EtcdStatus.compacted,
   "future-revision": EtcdStatus.futureRevision,
   "too-much-kept": EtcdStatus.tooMuchKept,
-  "too-many-compared": EtcdStatus.tooManyComparedKeys,
 };
 
 /**

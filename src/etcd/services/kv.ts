@@ -24,6 +24,7 @@ import {
   type TxnOperation,
   type TxnRequest,
   withCaller,
+  withIgnoreValueLimit,
 } from "../../kv/mod.ts";
 import { type Call, CallRejection, type Respond, type StatusError } from "../../grpc/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
@@ -277,15 +278,19 @@ export class EtcdHandlers extends MemberHandlers {
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
   ): void {
-    const { node, store } = this.#options;
+    const { node, store, ignoreValueBytesMax } = this.#options;
     const caller = this.authenticator.of(call);
+    const costly = isCostly(write);
+    if (costly && write.kind === "txn") {
+      command = withIgnoreValueLimit(command, ignoreValueBytesMax);
+    }
     const called = withCaller(command, caller);
     const propose = (deadlineMs: number) =>
       this.quota.charge(
-        storedBytes(write, store),
+        storedBytes(write, store, ignoreValueBytesMax),
         () => node.propose(called, { deadlineMs, session }),
       );
-    (isCostly(write) ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
+    (costly ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
       ({ term, result }) => {
         this.#awaitingNode--;
         this.#readOutcome(result, term, store.as(caller), call, respond);

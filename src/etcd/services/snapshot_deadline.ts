@@ -6,28 +6,35 @@
  * @module
  */
 
-/** Maximum number of concurrent client snapshots. Further requests are rejected. */
+/** Maximum number of concurrent client snapshots. Further requests are queued. */
 export const CLIENT_SNAPSHOTS_MAX = 2;
 
-/** Minimum download rate of a snapshot client, averaged over each window. */
+/** Minimum download rate of a snapshot client while others are queued, averaged over each window. */
 export const SNAPSHOT_BYTES_PER_SECOND_MIN: number = 1024 * 1024;
 
 /** Length of the window over which the download rate is measured. */
 const WINDOW_MS = 60_000;
 
 /**
- * Maximum size of the store's write-ahead log during a client snapshot. The checkpoint that follows
- * blocks the event loop for 2 to 5 ms per MiB.
+ * Default limit on the store's write-ahead log during a client snapshot. The checkpoint that
+ * follows blocks the event loop for 2 to 5 ms per MiB.
  */
-export const SNAPSHOT_LOG_BYTES_MAX: number = 256 * 1024 * 1024;
+export const SNAPSHOT_LOG_BYTES_DEFAULT: number = 256 * 1024 * 1024;
 
 /** Interval between checks of the write-ahead log size. */
 const CHECK_INTERVAL_MS = 1_000;
 
+/** A limit on the write-ahead log, with the name of its option for the error message. */
+export interface LogLimit {
+  readonly bytes: number;
+  readonly option: string;
+}
+
 /** Monitors the download rate and write-ahead log growth of one snapshot stream. */
 export class SnapshotMonitor {
   readonly #logBytes: () => number;
-  readonly #logBytesBefore: number;
+  readonly #logBytesMax: number;
+  readonly #advice: string;
   #windowStart: number;
   #windowBytes = 0;
   #checkedAt: number;
@@ -36,20 +43,26 @@ export class SnapshotMonitor {
    * @param logBytes returns the size of the write-ahead log.
    * @param now the current time in milliseconds on a monotonic clock.
    */
-  constructor(logBytes: () => number, now: number) {
+  constructor(logBytes: () => number, now: number, limit?: LogLimit) {
     this.#logBytes = logBytes;
-    this.#logBytesBefore = logBytes();
+    // Tolerate a write-ahead log that is already larger: later writes shrink it.
+    this.#logBytesMax = Math.max(limit?.bytes ?? SNAPSHOT_LOG_BYTES_DEFAULT, logBytes());
+    this.#advice = limit === undefined ? "" : `: retry, or raise ${limit.option}`;
     this.#windowStart = this.#checkedAt = now;
   }
 
-  /** Records the total bytes sent so far. Returns the reason to abort the stream, if any. */
-  record(bytes: number, now: number): string | undefined {
+  /**
+   * Records the total bytes sent so far. Returns the reason to abort the stream, if any.
+   *
+   * @param isContended whether other snapshots are queued.
+   */
+  record(bytes: number, now: number, isContended: boolean): string | undefined {
     const elapsedMs = now - this.#windowStart;
     if (elapsedMs >= WINDOW_MS) {
       const perSecond = (bytes - this.#windowBytes) * 1000 / elapsedMs;
-      if (perSecond < SNAPSHOT_BYTES_PER_SECOND_MIN) {
+      if (isContended && perSecond < SNAPSHOT_BYTES_PER_SECOND_MIN) {
         return `the client read ${Math.floor(perSecond / 1024)} KiB/s, below the minimum of ` +
-          `${SNAPSHOT_BYTES_PER_SECOND_MIN / 1024} KiB/s`;
+          `${SNAPSHOT_BYTES_PER_SECOND_MIN / 1024} KiB/s while other snapshots are queued`;
       }
       this.#windowStart = now;
       this.#windowBytes = bytes;
@@ -57,8 +70,38 @@ export class SnapshotMonitor {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return undefined;
     this.#checkedAt = now;
     const logBytes = this.#logBytes();
-    // Tolerate a write-ahead log that was already this large: later writes shrink it.
-    if (logBytes <= Math.max(SNAPSHOT_LOG_BYTES_MAX, this.#logBytesBefore)) return undefined;
-    return `the write-ahead log grew to ${Math.floor(logBytes / 2 ** 20)} MiB during the transfer`;
+    if (logBytes <= this.#logBytesMax) return undefined;
+    return `the write-ahead log grew to ${Math.floor(logBytes / 2 ** 20)} MiB during the transfer` +
+      this.#advice;
+  }
+}
+
+/** Limits concurrent snapshots. Unlike with `p-limit`, a cancelled call leaves the queue at once. */
+export class Slots {
+  #free = CLIENT_SNAPSHOTS_MAX;
+  readonly #queue = new Set<() => void>();
+
+  get isContended(): boolean {
+    return this.#queue.size > 0;
+  }
+
+  /** Resolves with true once the caller has a slot, or with false if `signal` aborts first. */
+  take(signal: AbortSignal): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (signal.aborted) return resolve(false);
+      if (this.#free > 0) {
+        this.#free--;
+        return resolve(true);
+      }
+      const admit = (): void => resolve(true);
+      this.#queue.add(admit);
+      signal.addEventListener("abort", () => this.#queue.delete(admit) && resolve(false));
+    });
+  }
+
+  release(): void {
+    const [next] = this.#queue;
+    if (this.#queue.delete(next)) next();
+    else this.#free++;
   }
 }

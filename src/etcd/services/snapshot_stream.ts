@@ -18,7 +18,7 @@ import {
 import { type BackupChunk, backupChunks } from "../../node/backup/format.ts";
 import type { StoreView } from "../../kv/mod.ts";
 import { METHODS } from "../api/methods.ts";
-import { CLIENT_SNAPSHOTS_MAX, SnapshotMonitor } from "./snapshot_deadline.ts";
+import { type LogLimit, Slots, SnapshotMonitor } from "./snapshot_deadline.ts";
 import {
   type CheckedServerOptions,
   type MemberOptions,
@@ -32,13 +32,15 @@ export interface BackupSource {
   readonly estimatedBytes: number;
   /** Returns the size of the write-ahead log that grows while the backup is open. */
   readonly logBytes: () => number;
+  /** Configured limit on that size, and the option that sets it. */
+  readonly logLimit?: LogLimit;
   /** Recycles the buffer of a chunk that has been sent. */
   readonly recycle?: (bytes: Uint8Array) => void;
 }
 
 /** Opens a backup of the key-value store through a caller's view. */
 export function storeBackup(
-  { store, clusterId }: CheckedServerOptions,
+  { store, clusterId, backupWalBytesMax }: CheckedServerOptions,
   view: StoreView,
 ): BackupSource {
   const description = {
@@ -54,6 +56,7 @@ export function storeBackup(
     recycle: (bytes) => snapshot.recycle?.(bytes),
     estimatedBytes: store.size().inUseBytes,
     logBytes: () => store.logBytes(),
+    logLimit: { bytes: backupWalBytesMax, option: "--max-backup-wal-bytes (backupWalBytesMax)" },
   };
 }
 
@@ -62,21 +65,17 @@ export function snapshotMethod(
   options: MemberOptions,
   open: (call: Call) => BackupSource,
 ): StreamMethod<undefined, Uint8Array> {
-  let inFlight = 0;
+  const slots = new Slots();
   return {
     kind: "stream",
     decode: () => undefined,
     encode: (response) => response,
     handle: async (call) => {
-      if (inFlight === CLIENT_SNAPSHOTS_MAX) {
-        const details = `${inFlight} client snapshots are already in progress: try again later`;
-        throw new CallRejection({ code: GrpcStatus.RESOURCE_EXHAUSTED, details });
-      }
-      inFlight++;
+      if (!await slots.take(call.signal)) return;
       try {
-        await serveSnapshot(call, options, open(call));
+        await serveSnapshot(call, options, open(call), slots);
       } finally {
-        inFlight--;
+        slots.release();
       }
     },
   };
@@ -85,9 +84,10 @@ export function snapshotMethod(
 async function serveSnapshot(
   call: StreamCall<undefined, Uint8Array>,
   { snapshotStallMs, logger }: MemberOptions,
-  { chunks, estimatedBytes, logBytes, recycle }: BackupSource,
+  { chunks, estimatedBytes, logBytes, logLimit, recycle }: BackupSource,
+  slots: Slots,
 ): Promise<void> {
-  const monitor = new SnapshotMonitor(logBytes, performance.now());
+  const monitor = new SnapshotMonitor(logBytes, performance.now(), logLimit);
   const abort = (reason: string): never => {
     logger.warn(`Aborted the snapshot for ${call.peer} after ${sentBytes} bytes: ${reason}`);
     const details = `snapshot aborted: ${reason}`;
@@ -111,7 +111,7 @@ async function serveSnapshot(
     if (drained !== undefined && await isStalled(drained, snapshotStallMs)) {
       abort(`the client read nothing for ${snapshotStallMs} ms`);
     }
-    const tooSlow = monitor.record(sentBytes, performance.now());
+    const tooSlow = monitor.record(sentBytes, performance.now(), slots.isContended);
     if (tooSlow !== undefined) abort(tooSlow);
     await nextTurn();
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { KEPT_BYTES_MAX, type PutRequest, type TxnOperation } from "../../kv/mod.ts";
+import type { PutRequest, TxnOperation } from "../../kv/mod.ts";
 import type { ReadableStore } from "../member/options.ts";
 import { ROW_OVERHEAD_BYTES } from "../member/quota.ts";
 
@@ -29,13 +29,18 @@ export function isCostly(write: TxnOperation): boolean {
  * A transaction counts its larger branch. Returns 0 if there is no put, since deletions are exempt
  * from the quota.
  */
-export function storedBytes(write: TxnOperation, store: Pick<ReadableStore, "valueBytes">): number {
+export function storedBytes(
+  write: TxnOperation,
+  store: Pick<ReadableStore, "valueBytes">,
+  ignoreValueBytesMax: number,
+): number {
   // The store rejects a transaction that rewrites more, so the excess must not raise an alarm.
   const kept = sumOverPuts(
     write,
     ({ key, ignoreValue }) => ignoreValue ? store.valueBytes(key) : 0,
   );
-  return Math.min(kept, KEPT_BYTES_MAX) + sumOverPuts(write, suppliedBytes);
+  return (write.kind === "txn" ? Math.min(kept, ignoreValueBytesMax) : kept) +
+    sumOverPuts(write, suppliedBytes);
 }
 
 /** Returns the size of a put's row. */

@@ -232,7 +232,8 @@ export class GrpcServer {
       const { used } = address.connections;
       const left = limits.connectionsMax - connections.used;
       const text = `rejected a connection from ${remoteAddress}: this address uses ${used} of ` +
-        `${limits.connectionsMax} connections, and the remaining ${left} are reserved for others`;
+        `${limits.connectionsMax} connections, and the remaining ${left} are reserved for others; ` +
+        "the option is --max-connections (connectionsMax)";
       this.#rejections.add("connections", text);
       return false;
     }
@@ -277,7 +278,7 @@ export class GrpcServer {
       const { budgets: { streams }, limits } = this.#context;
       const text =
         `rejected a call from ${connection.peer}: ${streams.used} calls are in flight, ` +
-        `and the server limit is ${limits.streamsMax}`;
+        `and the server limit is ${limits.streamsMax}; the option is --max-calls (streamsMax)`;
       this.#rejections.add("streams", text);
       return rejectStream(stream, TOO_MANY_CALLS);
     }
@@ -383,7 +384,7 @@ const MALFORMED_TIMEOUT: StatusError = {
 
 const TOO_MANY_CALLS: StatusError = {
   code: GrpcStatus.RESOURCE_EXHAUSTED,
-  details: "grpc: too many concurrent calls",
+  details: "grpc: too many concurrent calls: retry, or raise --max-calls (streamsMax)",
 };
 
 function unknownEncoding(encoding: string): StatusError {

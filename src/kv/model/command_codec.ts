@@ -87,6 +87,14 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
   return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
 
+/**
+ * Attaches a limit on the bytes that an encoded transaction rewrites with `ignoreValue`. It is part
+ * of the log entry, so members with different settings reach the same result.
+ */
+export function withIgnoreValueLimit(command: Uint8Array, ignoreValueBytesMax: number): Uint8Array {
+  return joinBytes([command, ENVELOPE.encode({ ignoreValueBytesMax })]);
+}
+
 /** A malformed or unsupported command. All members of the same version reject it identically. */
 export interface CommandRejection {
   /** Union discriminant. */
@@ -98,7 +106,11 @@ export interface CommandRejection {
 }
 
 /** A command and its caller, which is absent for an unauthenticated request. */
-export type CommandWithCaller = KvCommand & { readonly caller?: Caller };
+export type CommandWithCaller = KvCommand & {
+  readonly caller?: Caller;
+  /** See {@linkcode withIgnoreValueLimit}. */
+  readonly ignoreValueBytesMax?: number;
+};
 
 /** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
 export function decodeCommand(bytes: Uint8Array): CommandWithCaller | CommandRejection {
@@ -131,7 +143,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     if (version === COMMAND_VERSION) throw error;
     return unknownVersion(version);
   }
-  const { version, caller, request: field } = envelope;
+  const { version, caller, ignoreValueBytesMax, request: field } = envelope;
   if (version !== COMMAND_VERSION) return unknownVersion(version);
   if (field === undefined) {
     return {
@@ -141,6 +153,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
+  if (ignoreValueBytesMax > 0) return { ...command, caller, ignoreValueBytesMax };
   return caller === undefined ? command : { ...command, caller };
 }
 

@@ -74,7 +74,6 @@ export type KvReadErrorCode =
   | "KV_COMPACTED" // The revision has been compacted.
   | "KV_FUTURE_REVISION" // The revision does not exist yet.
   | "KV_RESPONSE_TOO_LARGE" // The response exceeds the size limit.
-  | "KV_COMPARES_TOO_MUCH" // A write transaction compares too many keys.
   // A snapshot restore or compaction invalidated the read while it was in progress.
   | "KV_READ_INTERRUPTED";
 
@@ -94,8 +93,6 @@ function readFailure(code: KvReadErrorCode, found: number, limit: number): strin
       return `Cannot read at revision ${found} as the store is at revision ${limit}`;
     case "KV_RESPONSE_TOO_LARGE":
       return `The response exceeds ${limit} bytes: set a limit on the range request`;
-    case "KV_COMPARES_TOO_MUCH":
-      return "The write transaction compares too many keys: narrow its comparisons";
     case "KV_READ_INTERRUPTED":
       return "The read was interrupted by a snapshot restore or compaction: retry it";
   }

@@ -14,8 +14,11 @@ import {
   type TxnRequest,
 } from "./types.ts";
 
-/** Maximum nesting depth of transactions. */
-export const TXN_DEPTH_MAX = 16;
+/**
+ * Maximum nesting depth of transactions. It is the deepest that etcd accepts by default: each of
+ * 128 operations nests another transaction.
+ */
+export const TXN_DEPTH_MAX = 129;
 
 /** Message levels that the deepest transaction needs: two per transaction, plus an envelope. */
 export const TXN_MESSAGE_DEPTH: number = 2 * TXN_DEPTH_MAX + 1;

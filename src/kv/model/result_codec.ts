@@ -6,14 +6,18 @@
 
 import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../proto/mod.ts";
+import { TXN_MESSAGE_DEPTH } from "./request_codec.ts";
 import type { KvFailureReason, KvOutcome, OutcomeSuccess } from "./types.ts";
+
+/** The outcome of a deletion nests two levels deeper than its request. */
+const OUTCOME = pb.Outcome.with({ depthMax: TXN_MESSAGE_DEPTH + 2 });
 
 /** The store's `StateMachine.resultCodec`. Both functions throw `WireError` on invalid input. */
 export const RESULT_CODEC = {
   /** Encodes deterministically. Copies the result, so that a session retains no shared buffer. */
-  encode: (outcome: KvOutcome): Uint8Array => pb.Outcome.encode(toProto(outcome)).slice(),
+  encode: (outcome: KvOutcome): Uint8Array => OUTCOME.encode(toProto(outcome)).slice(),
   /** Decodes the output of `encode`. */
-  decode: (bytes: Uint8Array): KvOutcome => fromProto(pb.Outcome.decode(bytes)),
+  decode: (bytes: Uint8Array): KvOutcome => fromProto(OUTCOME.decode(bytes)),
 };
 
 function toProto(outcome: KvOutcome): pb.Outcome {

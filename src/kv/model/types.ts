@@ -200,7 +200,6 @@ export type KvFailureReason =
   | "corrupt"
   | "compacted"
   | "future-revision"
-  | "too-many-compared"
   | "too-much-kept"
   | AuthFailureReason;
 

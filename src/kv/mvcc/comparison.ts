@@ -4,9 +4,9 @@
  * @module
  */
 
-import { KvReadError } from "../model/errors.ts";
+import type { VersionId, VersionSlots } from "../index/version_slots.ts";
 import { compareBytes, keyRangeOf } from "../model/key_range.ts";
-import { type IncrementalRead, RangeCursor } from "./range_cursor.ts";
+import { type IncrementalRead, PAGE_ROWS } from "./range_cursor.ts";
 import {
   type Compare,
   CompareResult,
@@ -15,31 +15,8 @@ import {
   NO_BYTES,
   NO_LEASE,
 } from "../model/types.ts";
-import { pairOf, type Version } from "./version.ts";
+import { pairOf } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
-
-/** Compared value bytes that count as one extra key against the comparison limit. */
-const COUNTED_VALUE_BYTES = 4 * 1024;
-
-/** Limits the total work of one transaction's comparisons. */
-export class ComparisonLimit {
-  #keys: number;
-
-  /** @param keys Maximum number of keys. Each 4 KiB of a compared value counts as an extra key. */
-  constructor(keys: number) {
-    this.#keys = keys;
-  }
-
-  /**
-   * Charges a compared version to the limit.
-   *
-   * @throws KvReadError if the limit is exceeded.
-   */
-  charge({ value }: Version): void {
-    this.#keys -= 1 + Math.floor((value?.length ?? 0) / COUNTED_VALUE_BYTES);
-    if (this.#keys < 0) throw new KvReadError("KV_COMPARES_TOO_MUCH");
-  }
-}
 
 /** Whether a comparison loads the stored value. */
 export function needsValue({ target }: Compare): boolean {
@@ -48,32 +25,43 @@ export function needsValue({ target }: Compare): boolean {
 
 /**
  * Evaluates a comparison as of `history` row `last`, stopping at the first key that fails.
- *
- * @throws KvReadError if the comparison exceeds `limit`.
+ * Only a comparison of values reads rows; the index answers the others.
  */
 export function* evaluateCompare(
   versions: VersionTable,
   compare: Compare,
   last: number,
-  limit: ComparisonLimit,
 ): IncrementalRead<boolean> {
-  const range = keyRangeOf(compare.key, compare.rangeEnd);
+  let range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
     versions.meter.add(1, compare.key.length);
     const version = versions.find(compare.key, last, needsValue(compare));
     return version === undefined ? absentHolds(compare) : pairHolds(compare, pairOf(version));
   }
-  const cursor = new RangeCursor(versions, range, last, needsValue(compare));
   let isEmpty = true;
-  while (!cursor.isDone) {
-    for (const version of cursor.read()) {
-      limit.charge(version);
-      if (!pairHolds(compare, pairOf(version))) return false;
-      isEmpty = false;
-    }
-    if (!cursor.isDone) yield;
+  for (;;) {
+    const { found, rest } = versions.scan(range, last, PAGE_ROWS, needsValue(compare));
+    const holds = needsValue(compare)
+      ? versions.pairs(found).every((pair) => pairHolds(compare, pair))
+      : found.every((id) => pairHolds(compare, indexedPair(versions.index.versions, id)));
+    isEmpty &&= found.length === 0;
+    if (!holds || rest === undefined) return holds && (!isEmpty || absentHolds(compare));
+    versions.meter.add(1, rest.key.length);
+    range = rest;
+    yield;
   }
-  return !isEmpty || absentHolds(compare);
+}
+
+/** Returns a version without its key and value. */
+function indexedPair(versions: VersionSlots, id: VersionId): KeyValue {
+  return {
+    key: NO_BYTES,
+    createRevision: versions.createRevision(id),
+    modRevision: versions.revision(id),
+    version: versions.version(id),
+    value: NO_BYTES,
+    lease: versions.lease(id),
+  };
 }
 
 /** Field values used when comparing a missing key. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { ComparisonLimit, evaluateCompare } from "./comparison.ts";
+import { evaluateCompare } from "./comparison.ts";
 import { KvReadError } from "../model/errors.ts";
 import { readRange, type ReadState } from "./range.ts";
 import { type IncrementalRead, responseBytes, type ResponseSize } from "./range_cursor.ts";
@@ -75,9 +75,8 @@ export function* readTransaction(
   size: ResponseSize,
 ): IncrementalRead<TxnResult> {
   let succeeded = true;
-  const unlimited = new ComparisonLimit(Infinity);
   for (const compare of request.compare) {
-    succeeded = yield* evaluateCompare(versions, compare, state.sequence, unlimited);
+    succeeded = yield* evaluateCompare(versions, compare, state.sequence);
     if (!succeeded) break;
     yield;
   }

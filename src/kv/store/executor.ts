@@ -10,7 +10,7 @@ import type { AuthFailureReason } from "../model/auth_messages.ts";
 import { ANONYMOUS } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
-import { ComparisonLimit, evaluateCompare } from "../mvcc/comparison.ts";
+import { evaluateCompare } from "../mvcc/comparison.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { PAGE_ROWS } from "../mvcc/range_cursor.ts";
@@ -19,7 +19,6 @@ import type { Meta } from "../sqlite/schema.ts";
 import {
   type DeleteRangeOutcome,
   type DeleteRangeRequest,
-  type KvCommand,
   type KvFailure,
   type KvFailureReason,
   type KvHash,
@@ -40,17 +39,11 @@ import { tombstone, type VersionTable } from "../mvcc/version_table.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
 
 /**
- * Maximum number of live keys that one command may compare, since later writes wait for it.
- * Tombstones do not count and the limit is not configurable, because all members must reach the
- * same result.
+ * Default for the total size of the values that one transaction may rewrite with `ignoreValue`. The
+ * request size does not bound it, and the checkpoint that follows blocks the event loop. A command
+ * can carry another limit; see `withIgnoreValueLimit`.
  */
-export const COMPARED_KEYS_MAX = 4_096;
-
-/**
- * Maximum total size of the values that one transaction may rewrite with `ignoreValue`, which the
- * request size does not bound. Not configurable, because all members must reach the same result.
- */
-export const KEPT_BYTES_MAX: number = 32 * 1024 * 1024;
+export const IGNORE_VALUE_BYTES_DEFAULT: number = 32 * 1024 * 1024;
 
 /** Failure messages for commands blocked by an alarm. */
 const ALARM_MESSAGES = {
@@ -125,14 +118,14 @@ export class Executor {
     return undefined;
   }
 
-  *#dispatch(command: KvCommand, entry: { term: number; index: number }): Execution {
+  *#dispatch(command: CommandWithCaller, entry: { term: number; index: number }): Execution {
     switch (command.kind) {
       case "put":
         return this.#checkPut(command.request) ?? this.#put(command.request);
       case "delete-range":
         return this.#checkKey(command.request.key) ?? (yield* this.#deleteRange(command.request));
       case "txn":
-        return yield* this.#transaction(command.request);
+        return yield* this.#transaction(command.request, command.ignoreValueBytesMax);
       case "compact":
         return this.#compact(command.request.revision);
       case "bump-revision":
@@ -320,39 +313,34 @@ export class Executor {
    * Executes a transaction. All comparisons, including nested ones, see the state before the
    * transaction. Operations are validated before anything is written.
    */
-  *#transaction(request: TxnRequest): Execution {
+  *#transaction(request: TxnRequest, keptBytesMax = IGNORE_VALUE_BYTES_DEFAULT): Execution {
     const path: boolean[] = [];
-    try {
-      yield* this.#compareAll(request, path, new ComparisonLimit(COMPARED_KEYS_MAX));
-    } catch (error) {
-      if (!(error instanceof KvReadError)) throw error;
-      return this.#failure("too-many-compared", error.message);
-    }
-    const failure = yield* this.#checkBranch(request, path.values(), { bytes: 0 });
+    yield* this.#compareAll(request, path);
+    const failure = yield* this.#checkBranch(request, path.values(), { bytesLeft: keptBytesMax });
     return failure ?? (yield* this.#runBranch(request, path.values()));
   }
 
   /** Evaluates the comparisons depth-first and appends each branch decision to `path`. */
-  *#compareAll(request: TxnRequest, path: boolean[], limit: ComparisonLimit): Execution<void> {
+  *#compareAll(request: TxnRequest, path: boolean[]): Execution<void> {
     // Decoding and authorization have visited both branches.
     this.#meter.add(request.compare.length + request.success.length + request.failure.length);
     let succeeded = true;
     for (const compare of request.compare) {
       if (this.#meter.isSpent) yield;
-      succeeded = yield* evaluateCompare(this.#versions, compare, this.#meta.sequence, limit);
+      succeeded = yield* evaluateCompare(this.#versions, compare, this.#meta.sequence);
       if (!succeeded) break;
     }
     path.push(succeeded);
     for (const operation of succeeded ? request.success : request.failure) {
-      if (operation.kind === "txn") yield* this.#compareAll(operation.request, path, limit);
+      if (operation.kind === "txn") yield* this.#compareAll(operation.request, path);
     }
   }
 
-  /** @param kept Running total for {@linkcode KEPT_BYTES_MAX}. */
+  /** @param kept Remaining allowance for the values of `ignoreValue` puts. */
   *#checkBranch(
     request: TxnRequest,
     path: Iterator<boolean>,
-    kept: { bytes: number },
+    kept: { bytesLeft: number },
   ): Execution<KvFailure | undefined> {
     const operations = path.next().value === true ? request.success : request.failure;
     for (const operation of operations) {
@@ -365,13 +353,13 @@ export class Executor {
     return undefined;
   }
 
-  #checkKept(operation: TxnOperation, kept: { bytes: number }): KvFailure | undefined {
+  #checkKept(operation: TxnOperation, kept: { bytesLeft: number }): KvFailure | undefined {
     if (operation.kind !== "put" || !operation.request.ignoreValue) return undefined;
-    kept.bytes += this.#versions.valueBytes(operation.request.key);
-    if (kept.bytes <= KEPT_BYTES_MAX) return undefined;
+    kept.bytesLeft -= this.#versions.valueBytes(operation.request.key);
+    if (kept.bytesLeft >= 0) return undefined;
     return this.#failure(
       "too-much-kept",
-      `Cannot rewrite more than ${KEPT_BYTES_MAX} bytes with ignoreValue: split the transaction`,
+      "Cannot rewrite more than ignoreValueBytesMax bytes with ignoreValue: split the transaction",
     );
   }
 

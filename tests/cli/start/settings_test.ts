@@ -90,6 +90,16 @@ test("etcd's units are converted, and the last of a repeated flag counts", async
   assert.deepEqual([data, options.strictReconfigCheck], [resolve("b"), false]);
 });
 
+test("the flags that errors name raise their limits", async () => {
+  const { options: { ignoreValueBytesMax, backupWalBytesMax, limits } } = await read(
+    "--max-ignore-value-bytes=1 --max-backup-wal-bytes=2 --max-connections=3 --max-calls=4",
+  );
+  assert.deepEqual(
+    [ignoreValueBytesMax, backupWalBytesMax, limits],
+    [1, 2, { connectionsMax: 3, streamsMax: 4 }],
+  );
+});
+
 test("variables set what flags do not; empty ones set nothing, and unknown ones warn", async () => {
   const { options, warnings } = await read("--max-txn-ops=5", {
     ETCD_NAME: "n",

@@ -48,6 +48,20 @@ test("responses match those recorded from etcd", () =>
     }
   }));
 
+test("a transaction may nest as deeply as in etcd", () =>
+  withServer(async ({ address, client }) => {
+    const nest = (levels: number): object =>
+      levels === 1
+        ? { success: [{ request_delete_range: { key: base64("a"), prev_kv: true } }] }
+        : { success: [{ request_txn: nest(levels - 1) }] };
+    await client.put("a", "deepest");
+    const deepest = await post(address, "kv/txn", nest(128));
+    assert.ok((await deepest.text()).includes(base64("deepest")));
+    const deeper = await post(address, "kv/txn", nest(129));
+    assert.equal(deeper.status, 400);
+    await deeper.body?.cancel();
+  }));
+
 test("malformed and mistyped JSON requests are rejected", () =>
   withServer(async ({ address }) => {
     const bodies = [
@@ -230,7 +244,7 @@ test("values and nesting are limited, in unknown fields too", () => {
     assert.equal(read(list(JSON_VALUES_MAX - 1)).length, 1);
     assert.throws(() => read(list(JSON_VALUES_MAX)), /more than 250000 values/);
     assert.equal(read(nested(JSON_DEPTH_MAX - 1)).length, 1);
-    assert.throws(() => read(nested(JSON_DEPTH_MAX)), /more than 150 levels/);
+    assert.throws(() => read(nested(JSON_DEPTH_MAX)), /more than 400 levels/);
     assert.equal(read(JSON.stringify(`"${nested(JSON_DEPTH_MAX)}\\`)).length, 1);
   }
 });

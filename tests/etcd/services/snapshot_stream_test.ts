@@ -11,7 +11,7 @@ import {
   type EtcdServerOptions,
 } from "../../../src/etcd/mod.ts";
 import { METHODS } from "../../../src/etcd/api/methods.ts";
-import { SnapshotMonitor } from "../../../src/etcd/services/snapshot_deadline.ts";
+import { Slots, SnapshotMonitor } from "../../../src/etcd/services/snapshot_deadline.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { LoopbackProxy } from "../../transport/loopback_proxy.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -136,7 +136,7 @@ test("snapshotStallMs must be a positive integer within the timer range", () => 
 });
 
 fullTest(
-  "a third concurrent snapshot is rejected until another ends",
+  "a third concurrent snapshot waits until another ends",
   () =>
     withServer(async ({ client, address }) => {
       await fill(client, 128);
@@ -147,35 +147,67 @@ fullTest(
             await new Promise((resolve) => call.once("data", resolve));
           }
           for (const call of [first, second]) call.pause();
-          const third = () => withCall(address, (call) => readAll(call));
-          await assert.rejects(third(), {
-            code: grpc.status.RESOURCE_EXHAUSTED,
-            details: "2 client snapshots are already in progress: try again later",
+          let isStarted = false;
+          const third = withCall(address, async (call) => {
+            const blobs: Uint8Array[] = [];
+            for await (const blob of call) isStarted = blobs.push(blob) > 0;
+            return Buffer.concat(blobs).length;
           });
+          // These round trips would give an admitted snapshot time to start.
+          for (let count = 0; count < 20; count++) await client.put("meanwhile", "1");
+          assert.equal(isStarted, false);
           first.on("error", () => {});
           first.cancel();
-          await until("a free snapshot slot", () => third().then(() => true, () => false));
+          assert.ok(await third > 128 * VALUE_BYTES);
           second.on("error", () => {});
           second.cancel();
         }));
     }),
 );
 
-test("a snapshot is aborted if the client is too slow or the write-ahead log grows too large", () => {
+test("a snapshot is aborted if it is too slow while others are queued, or the write-ahead log grows too large", () => {
   const megabytes = (count: number) => count * 2 ** 20;
   let logBytes = megabytes(10);
   const monitor = new SnapshotMonitor(() => logBytes, 0);
-  assert.equal(monitor.record(megabytes(1), 59_999), undefined);
-  assert.equal(monitor.record(megabytes(60), 60_000), undefined);
+  assert.equal(monitor.record(megabytes(1), 59_999, true), undefined);
+  assert.equal(monitor.record(megabytes(60), 60_000, true), undefined);
   logBytes = megabytes(256);
-  assert.equal(monitor.record(megabytes(61), 100_000), undefined);
-  const slow = /^the client read 1023 KiB\/s, below the minimum of 1024 KiB\/s$/;
-  assert.match(monitor.record(megabytes(119.95), 120_000) ?? "", slow);
+  assert.equal(monitor.record(megabytes(61), 100_000, true), undefined);
+  const slow = /^the client read 1023 KiB\/s, below the minimum of 1024 KiB\/s while other/;
+  assert.match(monitor.record(megabytes(119.95), 120_000, true) ?? "", slow);
   logBytes++;
-  assert.match(new SnapshotMonitor(() => 0, 0).record(0, 60_000) ?? "", /read 0 KiB/);
+  assert.match(new SnapshotMonitor(() => 0, 0).record(0, 60_000, true) ?? "", /read 0 KiB/);
   const other = new SnapshotMonitor(() => logBytes, 0);
-  assert.equal(other.record(megabytes(1), 1_000), undefined, "the log was already this large");
+  assert.equal(
+    other.record(megabytes(1), 1_000, true),
+    undefined,
+    "the log was already this large",
+  );
   logBytes += megabytes(1);
-  assert.equal(other.record(megabytes(1), 1_999), undefined);
-  assert.match(other.record(megabytes(1), 2_000) ?? "", /^the write-ahead log grew to 257 MiB/);
+  assert.equal(other.record(megabytes(1), 1_999, true), undefined);
+  assert.match(
+    other.record(megabytes(1), 2_000, true) ?? "",
+    /^the write-ahead log grew to 257 MiB/,
+  );
+});
+
+test("a slow snapshot continues if none is queued, up to the configured log size", () => {
+  let logBytes = 0;
+  const monitor = new SnapshotMonitor(() => logBytes, 0, { bytes: 2 ** 30, option: "--limit" });
+  logBytes = 2 ** 30;
+  assert.equal(monitor.record(1, 60_000, false), undefined);
+  logBytes++;
+  assert.match(monitor.record(2, 61_000, false) ?? "", /grew to 1024 MiB .* raise --limit$/);
+});
+
+test("a call that is cancelled in the queue neither takes a slot nor counts as queued", async () => {
+  const slots = new Slots();
+  const { signal } = new AbortController();
+  const cancelled = new AbortController();
+  const taken = [signal, signal, cancelled.signal].map((signal) => slots.take(signal));
+  assert.equal(slots.isContended, true);
+  cancelled.abort();
+  assert.deepEqual([await Promise.all(taken), slots.isContended], [[true, true, false], false]);
+  slots.release();
+  assert.equal(await slots.take(signal), true);
 });

@@ -65,7 +65,7 @@ test("range deletions and kept values are costly at any depth, and only puts use
   ];
   for (const all of [writes, writes.map(nested).map(nested)]) {
     assert.deepEqual(all.map(isCostly), [false, true, false, true]);
-    assert.deepEqual(all.map((write) => storedBytes(write, { valueBytes: () => 1000 })), [
+    assert.deepEqual(all.map((write) => storedBytes(write, { valueBytes: () => 1000 }, 2000)), [
       257,
       1257,
       0,
@@ -73,3 +73,20 @@ test("range deletions and kept values are costly at any depth, and only puts use
     ]);
   }
 });
+
+test("ignoreValueBytesMax limits a transaction, and the error names the option", () =>
+  withServer(async ({ client, store }) => {
+    const keeping = (...keys: string[]) => ({
+      compare: [],
+      success: keys.map((key): TxnOperation => ({
+        kind: "put",
+        request: putRequest({ key: bytes(key), ignoreValue: true }),
+      })),
+      failure: [],
+    });
+    for (const key of ["a", "b", "c"]) await client.put(key, "12345");
+    await client.txn(keeping("a", "b"));
+    const { revision } = store;
+    await assert.rejects(client.txn(keeping("a", "b", "c")), /raise --max-ignore-value-bytes/);
+    assert.equal(store.revision, revision);
+  }, { ignoreValueBytesMax: 10 }));

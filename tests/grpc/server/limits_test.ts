@@ -83,7 +83,8 @@ test("repeated rejections at the connection limit are logged once", () =>
     for (let count = 0; count < 3; count++) await closed(await open(address));
     assert.deepEqual(warnings, [
       "rejected a connection from 127.0.0.1: this address uses 2 of 2 connections, " +
-      "and the remaining 0 are reserved for others",
+      "and the remaining 0 are reserved for others; the option is --max-connections " +
+      "(connectionsMax)",
     ]);
   }, { connectionsMax: 2 }));
 
@@ -99,7 +100,7 @@ test("calls above the server-wide limit are rejected until other calls finish", 
     const rejected = await client.call("/test/Wait", body);
     assert.deepEqual([rejected.status, rejected.message], [
       "8",
-      "grpc: too many concurrent calls",
+      "grpc: too many concurrent calls: retry, or raise --max-calls (streamsMax)",
     ]);
     for (const respond of waiting.splice(0)) respond();
     for (const call of first) assert.equal((await call).status, "0");

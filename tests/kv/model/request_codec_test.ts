@@ -8,11 +8,14 @@ import {
   type Compare,
   decodeCommand,
   encodeCommand,
+  type OutcomeSuccess,
   putRequest,
+  rangeRequest,
   TXN_DEPTH_MAX,
   type TxnOperation,
   type TxnRequest,
 } from "../../../src/kv/mod.ts";
+import { RESULT_CODEC } from "../../../src/kv/model/result_codec.ts";
 import {
   compares,
   deleteRangeRequests,
@@ -226,14 +229,28 @@ test("transactions above the nesting limit are rejected", () => {
   assert.deepEqual(decodeCommand(deeper), {
     kind: "rejected",
     reason: "malformed-command",
-    message: "Cannot decode TxnRequest.success as messages must be nested at most 33 deep",
+    message: "Cannot decode TxnRequest.success as messages must be nested at most 259 deep",
   });
   const empty = nest({ compare: [], success: [], failure: [] }, TXN_DEPTH_MAX);
   assert.deepEqual(decodeCommand(encodeCommand("txn", empty)), {
     kind: "rejected",
     reason: "malformed-command",
-    message: "Cannot decode transaction: nested deeper than 16",
+    message: "Cannot decode transaction: nested deeper than 129",
   });
+});
+
+test("the outcome of the deepest transaction can be cached in a session", () => {
+  const previous = {
+    revision: 1,
+    sequence: 1,
+    base: 1,
+    request: rangeRequest({ key: bytes("a") }),
+  };
+  let outcome: OutcomeSuccess = { kind: "delete-range", revision: 2, deleted: 1, previous };
+  for (let depth = 0; depth < TXN_DEPTH_MAX; depth++) {
+    outcome = { kind: "txn", revision: 2, succeeded: true, outcomes: [outcome] };
+  }
+  assert.deepEqual(RESULT_CODEC.decode(RESULT_CODEC.encode(outcome)), outcome);
 });
 
 function nest(request: TxnRequest, levels: number): TxnRequest {

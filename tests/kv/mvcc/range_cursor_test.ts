@@ -1,4 +1,4 @@
-/** Chunked range reads, deferred transaction reads, and response and comparison limits. */
+/** Chunked range reads, deferred transaction reads, response limits and comparisons. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -20,7 +20,6 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../../../src/kv/mod.ts";
-import { COMPARED_KEYS_MAX } from "../../../src/kv/store/executor.ts";
 import { RESULT_CODEC } from "../../../src/kv/model/result_codec.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "../support.ts";
@@ -236,20 +235,28 @@ function compareAll(target: keyof typeof CompareTarget, operand: Compare["operan
   return { compare, success: [], failure: [] };
 }
 
-test("a comparison stops at the first failing key and is limited to COMPARED_KEYS_MAX keys", () =>
+test("a range comparison checks every key, however many there are", () =>
   withStore((store) => {
-    fill(store, COMPARED_KEYS_MAX);
-    const run = (request: TxnRequest) => applyAll(store, encodeCommand("txn", request))[0];
-    const holds = { kind: "txn", revision: store.revision, succeeded: true, results: [] };
-    assert.deepEqual(run(compareAll("version", 0)), holds);
-    put(store, "z", "one more");
-    const rejected = run(compareAll("version", 0));
-    assert.equal(rejected.kind === "failure" && rejected.reason, "too-many-compared");
-    const failed = run(compareAll("version", 1));
-    assert.equal(failed.kind === "txn" && failed.succeeded, false);
-    // Read-only transactions have no comparison limit, because they yield between chunks.
-    const read = store.as(MEMBER).readTransaction(compareAll("version", 0), 1_000);
-    assert.equal(readWith(read, () => {}).succeeded, true);
+    const count = 5_000;
+    fill(store, count);
+    const holds = (request: TxnRequest) => {
+      const [written] = applyAll(store, encodeCommand("txn", request));
+      const read = readWith(store.as(MEMBER).readTransaction(request), () => {});
+      assert.deepEqual(written, read);
+      return read.succeeded;
+    };
+    const versions = compareAll("version", 0);
+    const unleased = compareAll("lease", -1n);
+    const values = compareAll("value", bytes(""));
+    assert.deepEqual([versions, unleased, values].map(holds), [true, true, true]);
+    const before = (target: "create" | "mod"): TxnRequest => {
+      const { compare: [compare], ...rest } = compareAll(target, count + 2);
+      return { ...rest, compare: [{ ...compare, result: CompareResult.less }] };
+    };
+    assert.deepEqual([before("create"), before("mod")].map(holds), [true, true]);
+    put(store, nameOf(count - 1), "");
+    assert.deepEqual([before("create"), before("mod"), values].map(holds), [true, false, false]);
+    assert.equal(holds(compareAll("version", 1)), false);
   }, { stepBytes: 2 ** 30 }));
 
 test("a comparison loads values only when its target is the value", () =>

@@ -11,8 +11,8 @@ import {
   CompareTarget,
   deleteRangeRequest,
   encodeCommand,
+  IGNORE_VALUE_BYTES_DEFAULT,
   type IncrementalRead,
-  KEPT_BYTES_MAX,
   type KvOutcome,
   KvStore,
   MEMBER,
@@ -22,6 +22,7 @@ import {
   rangeRequest,
   SortTarget,
   type TxnOperation,
+  withIgnoreValueLimit,
 } from "../../../src/kv/mod.ts";
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { STEP_PAUSE_MS } from "../../../src/kv/mvcc/work_meter.ts";
@@ -88,6 +89,12 @@ const CHEAP_APPLIES: Applies = {
 const APPLIES: Applies = {
   "a deletion of long keys": [LONG_KEYS, [encode(deletion)]],
   "a range comparison of long keys": [LONG_KEYS, [encode(comparison)]],
+  "a range comparison of many keys": [putsOf(keysOf(1024 * STEPS)).map(encode), [
+    encode(comparison),
+  ]],
+  "a range comparison of values": [LARGE_VALUES, [
+    encode(txn([], [{ ...differs(CompareTarget.value, NO_BYTES)(ALL.key), ...ALL }])),
+  ]],
   "a revocation of long keys": [LONG_KEYS, [encodeCommand("lease-revoke", { id: LEASE })]],
   "a list of value comparisons": [LARGE_VALUES, [
     encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
@@ -260,20 +267,23 @@ test("ignoreValue puts and early commits count towards the next checkpoint", asy
 });
 
 fullTest(
-  "a transaction whose ignoreValue puts exceed KEPT_BYTES_MAX changes nothing",
+  "a transaction whose ignoreValue puts exceed the default limit changes nothing",
   () =>
     withStore(async (store) => {
       const extra = [bytes("z")];
       await apply(
         store,
-        putsOf(KEYS, { value: new Uint8Array(KEPT_BYTES_MAX / STEPS) }).map(encode),
+        putsOf(KEYS, { value: new Uint8Array(IGNORE_VALUE_BYTES_DEFAULT / STEPS) }).map(encode),
       );
       await apply(store, putsOf(extra, { value: bytes("1") }).map(encode));
       const { revision } = store;
       const excessive = txn([...keeping, txn(putsOf(extra, { ignoreValue: true }))]);
-      const [rejected, accepted] = await apply(store, [excessive, txn(keeping)].map(encode));
+      const [rejected, accepted, raised] = await apply(store, [
+        ...[excessive, txn(keeping)].map(encode),
+        withIgnoreValueLimit(encode(excessive), IGNORE_VALUE_BYTES_DEFAULT + 1),
+      ]);
       assert.equal(rejected.kind === "failure" && rejected.reason, "too-much-kept");
-      assert.deepEqual([accepted.kind, store.revision], ["txn", revision + 1]);
+      assert.deepEqual([accepted.kind, raised.kind, store.revision], ["txn", "txn", revision + 2]);
     }),
 );
 
