@@ -40,7 +40,7 @@ export class EtcdServer {
   readonly #options: CheckedServerOptions;
   readonly #server: GrpcServer;
   readonly #probes: HttpHandler;
-  #bound = { client: [] as string[], metrics: [] as string[] };
+  #bound = { client: [] as string[], http: [] as string[], metrics: [] as string[] };
   /** Background tasks: lease expiry, automatic compaction and corruption checks. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
@@ -80,10 +80,13 @@ export class EtcdServer {
    * @throws ListenError if an address cannot be bound. The server is then closed.
    */
   async start(): Promise<string> {
-    const { listen, metricsListen } = this.#options;
+    const { listen, httpListen, metricsListen } = this.#options;
     try {
-      const client = await listenOn(this.#server, listen);
-      this.#bound = { client, metrics: await listenOn(this.#server, metricsListen, this.#probes) };
+      this.#bound = {
+        client: await listenOn(this.#server, listen, httpListen.length > 0 ? "grpc" : undefined),
+        http: await listenOn(this.#server, httpListen, "http"),
+        metrics: await listenOn(this.#server, metricsListen, this.#probes),
+      };
     } catch (error) {
       await this.close();
       throw error;
@@ -92,8 +95,8 @@ export class EtcdServer {
     return this.#bound.client[0];
   }
 
-  /** Returns the addresses of `listen` and `metricsListen` with their bound ports, once started. */
-  addresses(): { readonly client: readonly string[]; readonly metrics: readonly string[] } {
+  /** Returns the addresses of `listen`, `httpListen` and `metricsListen` with their bound ports. */
+  addresses(): Readonly<Record<"client" | "http" | "metrics", readonly string[]>> {
     return this.#bound;
   }
 

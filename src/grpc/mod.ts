@@ -12,5 +12,5 @@ export type { CallCounts, ServerCounts, Traffic } from "./server/call_counts.ts"
 export type { ServerTls } from "./server/listener.ts";
 export * from "./server/methods.ts";
 export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./server/request_reader.ts";
-export { GrpcServer, type GrpcServerOptions } from "./server/server.ts";
+export { GrpcServer, type GrpcServerOptions, type ListenOptions } from "./server/server.ts";
 export * from "./status.ts";

@@ -46,7 +46,10 @@ export async function openCertificates(options: ResolvedOptions): Promise<OpenCe
   if (tls.peerAuto) {
     await selfSign(tls.peer!, [self.peer ?? [], options.peerListen].flat(), options);
   }
-  if (tls.clientAuto) await selfSign(tls.client!, [self.client!, ...options.clientListen], options);
+  if (tls.clientAuto) {
+    const addresses = [self.client!, ...options.clientListen, ...options.clientHttpListen];
+    await selfSign(tls.client!, addresses, options);
+  }
   const peerRevocations = await openRevocations(tls.peer, logger);
   const clientRevocations = await openRevocations(tls.client, logger);
   const opened: (CertificateFiles | undefined)[] = [];

@@ -76,6 +76,14 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly clientListen?: string | readonly string[];
   /**
+   * Client listeners for the JSON gateway, health checks, metrics and the dashboard, in the forms and
+   * with the TLS settings of `clientListen`. They serve no gRPC and are not advertised. If there are
+   * any, `clientListen` serves only gRPC, as with etcd's `--listen-client-http-urls`.
+   *
+   * @default {[]}
+   */
+  readonly clientHttpListen?: readonly string[];
+  /**
    * URLs of additional listeners that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
    * `https` and `unixs` use the client TLS settings.
    *
@@ -201,7 +209,7 @@ export interface ServerOptions extends SecurityOptions {
 }
 
 type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
-type ListenOption = "peerListen" | "clientListen" | "metricsListen";
+type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
 
 /**
  * Server options with defaults applied. With auto-TLS, `tls.peer` and `tls.client` name the files
@@ -235,6 +243,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   const listen = {
     peerListen: listeners("peerListen", self.peer ?? []),
     clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
+    clientHttpListen: listeners("clientHttpListen", []),
     metricsListen: listeners("metricsListen", []),
   };
   checkSecurity({ ...options, ...listen });

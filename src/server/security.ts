@@ -197,6 +197,7 @@ export interface ServerAddresses {
   readonly members: readonly { readonly peer?: string }[];
   readonly peerListen: string | readonly string[];
   readonly clientListen: string | readonly string[];
+  readonly clientHttpListen?: readonly string[];
   readonly metricsListen?: readonly string[];
 }
 
@@ -204,6 +205,7 @@ const OPTION_NAMES = {
   members: "members",
   peerListen: "peerListen",
   clientListen: "clientListen",
+  clientHttpListen: "clientHttpListen",
   metricsListen: "metricsListen",
   peerTls: "tls.peer",
   peerCa: "tls.peer.ca",
@@ -242,7 +244,7 @@ export function checkSecurity(
   optionNames: Partial<OptionNames> = {},
 ): void {
   const names = { ...OPTION_NAMES, ...optionNames };
-  const { tls = {}, members, metricsListen = [] } = options;
+  const { tls = {}, members, clientHttpListen = [], metricsListen = [] } = options;
   checkTls(tls, names);
   const hasPeerTls = tls.peer !== undefined || tls.peerAuto === true;
   const hasClientTls = tls.client !== undefined || tls.clientAuto === true;
@@ -254,7 +256,13 @@ export function checkSecurity(
       members.flatMap(({ peer }) => peer ? listenEndpoints(inMembers, peer, hasPeerTls) : []),
     ],
   ] as const;
-  const clients = listenEndpoints(names.clientListen, options.clientListen, hasClientTls);
+  const clients = [
+    [names.clientListen, listenEndpoints(names.clientListen, options.clientListen, hasClientTls)],
+    [
+      names.clientHttpListen,
+      clientHttpListen.flatMap((url) => listenEndpoints(names.clientHttpListen, url, hasClientTls)),
+    ],
+  ] as const;
   for (const address of metricsListen) listenEndpoints(names.metricsListen, address, hasClientTls);
   for (const [name, endpoints] of peers) {
     const peer = endpoints.find(needsProtection);
@@ -264,9 +272,10 @@ export function checkSecurity(
         `Use ${names.peerTls}, or ${names.insecurePeer} on a trusted network`,
     );
   }
-  const client = clients.find(needsProtection);
-  if (client === undefined) return;
-  const listener = `${names.clientListen} is ${client.text}`;
+  const [listener] = clients.flatMap(([name, endpoints]) =>
+    endpoints.filter(needsProtection).map(({ text }) => `${name} is ${text}`)
+  );
+  if (listener === undefined) return;
   if (!hasClientTls && !options.insecureClient) {
     throw new ConfigError(
       `client traffic on a non-loopback address requires TLS: ${listener}. ` +
@@ -365,10 +374,11 @@ export function describeTrust(tls: ServerTls, clusterId: string): string | undef
  * Returns the non-loopback listeners that accept unauthenticated connections, each with the reason.
  */
 export function unprotectedListeners(options: SecurityOptions & ServerAddresses): string[] {
-  const { tls = {}, metricsListen = [] } = options;
+  const { tls = {}, clientHttpListen = [], metricsListen = [] } = options;
   const ports = [
     ["peer", options.peerListen, protectionOf(tls, "peer")],
     ["client", options.clientListen, protectionOf(tls, "client")],
+    ["client HTTP", clientHttpListen, protectionOf(tls, "client")],
     ["metrics", metricsListen, protectionOf(tls, "client")],
   ] as const;
   return ports.flatMap(([port, addresses, { hasTls, isMutual }]) =>

@@ -42,6 +42,8 @@ export interface RunningServer {
   readonly ready: Promise<boolean>;
   /** URLs of the client listeners with their bound ports, in the order of `clientListen`. */
   readonly clientUrls: readonly string[];
+  /** URLs of the client HTTP listeners with their bound ports, in the order of `clientHttpListen`. */
+  readonly clientHttpUrls: readonly string[];
   /** URLs of the peer listeners with their bound ports, in the order of `peerListen`. */
   readonly peerUrls: readonly string[];
   /** URLs of the metrics listeners with their bound ports, in the order of `metricsListen`. */
@@ -108,6 +110,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     return {
       ready,
       clientUrls: urlsOf(bound.client, tls.client !== undefined),
+      clientHttpUrls: urlsOf(bound.http, tls.client !== undefined),
       peerUrls: urlsOf(bound.peer, tls.peer !== undefined),
       metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
       stopped: Promise.race([
@@ -126,7 +129,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
 }
 
 /** Listen addresses with their bound ports. */
-type BoundAddresses = Readonly<Record<"peer" | "client" | "metrics", readonly string[]>>;
+type BoundAddresses = Readonly<Record<"peer" | "client" | "http" | "metrics", readonly string[]>>;
 
 /** This node's advertised addresses, where they depend on a bound port. */
 interface OwnAddresses {
@@ -156,11 +159,18 @@ function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): C
 
 function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
   const { tls, logger } = options;
-  const listen = { peerListen: bound.peer, clientListen: bound.client };
+  const listen = {
+    peerListen: bound.peer,
+    clientListen: bound.client,
+    clientHttpListen: bound.http,
+  };
   const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
   for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
   const trust = describeTrust(tls, options.clusterId);
   if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
+  if (bound.http.length > 0) {
+    logger.info(`serving HTTP clients on ${describeListeners(bound.http, tls, "client")}`);
+  }
   if (bound.metrics.length > 0) {
     logger.info(`serving metrics on ${describeListeners(bound.metrics, tls, "client")}`);
   }
@@ -328,6 +338,7 @@ async function openApi(
       }),
     }),
     listen: options.clientListen,
+    httpListen: options.clientHttpListen,
     metricsListen: options.metricsListen,
     tls: certificates.clientTls,
     ...(hostNames && { hostNames }),

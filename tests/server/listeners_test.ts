@@ -146,6 +146,39 @@ fullTest(
 );
 
 fullTest(
+  "client HTTP listeners serve all HTTP routes, and leave only gRPC to the client listeners",
+  withSite(async (site) => {
+    const server = await site.serve({ clientHttpListen: [HTTP] });
+    const [[grpc], [http]] = [server.clientUrls, server.clientHttpUrls];
+    const client = site.client(grpc);
+    await client.put("a", "1");
+    assert.deepEqual((await client.memberList()).members[0].clientUrls, [grpc]);
+    await assert.rejects(site.client(http).get("a", { deadlineMs: 500 }));
+    const range = { method: "POST", body: '{"key":"YQ=="}' };
+    for (const path of ["/health", "/readyz", "/metrics", "/version", "/v3/kv/range"]) {
+      const statuses: number[] = [];
+      for (const url of [http, grpc]) {
+        const response = await fetch(url + path, path.startsWith("/v3") ? range : {});
+        await response.arrayBuffer();
+        statuses.push(response.status);
+      }
+      assert.deepEqual(statuses, [200, 415], path);
+    }
+    assert.equal(await statusOf(`${http}/health`), 421, "an unknown host name");
+  }),
+);
+
+test("client HTTP listeners need the same protection as client listeners", () => {
+  const resolve = (address: string) =>
+    resolveOptions({ ...SINGLE, data: "unused", clientHttpListen: [address] });
+  assert.throws(() => resolve("10.0.0.1:2382"), /requires TLS: clientHttpListen is 10\.0\.0\.1/);
+  assert.throws(() => resolve(HTTPS), /clientHttpListen has the TLS address/);
+  assert.deepEqual(unprotectedListeners(resolve("http://10.0.0.1:2382")), [
+    "client HTTP listener http://10.0.0.1:2382 has no TLS",
+  ]);
+});
+
+fullTest(
   "serve() replaces a stale socket file, but no live socket or regular file",
   withSite(async (site) => {
     const [live, stale] = ["live", "stale"].map((name) => join(site.directory, name));

@@ -37,14 +37,17 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
   const member = settings.id === undefined
     ? namedMember(settings, joins)
     : numberedMember(settings, settings.id, data, joins);
-  const metricsListen = settings["listen-metrics-urls"];
+  const listen = {
+    clientHttpListen: settings["listen-client-http-urls"],
+    metricsListen: settings["listen-metrics-urls"],
+  };
   return {
     data,
     name: settings.name,
     advertiseClientUrls: settings["advertise-client-urls"],
-    metricsListen,
+    ...listen,
     ...member,
-    ...securityOptions(settings, { members: [], ...member, metricsListen }),
+    ...securityOptions(settings, { members: [], ...member, ...listen }),
     ...timing(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],
     storageWriter: settings["storage-writer"],

@@ -23,6 +23,7 @@ import type { Terminal } from "../common/terminal.ts";
 import { etcdOptions } from "./etcd_options.ts";
 import { explainServerError } from "./server_errors.ts";
 import type { Settings } from "./settings.ts";
+import { notifySystemd } from "./systemd.ts";
 
 const STOP_DEADLINE_MS = 8_000;
 
@@ -84,6 +85,7 @@ async function run(
   const { logger, signal } = options;
   const server = await open(options);
   if (server === undefined) return EXIT_CODE.ok;
+  void server.ready.then((isReady) => isReady ? notifySystemd(logger) : undefined);
   const shutdown = shutdownRequested(signal, withStandardInput);
   const failure = await Promise.race([
     shutdown.then((reason) => logger.info(reason)),

@@ -20,6 +20,7 @@ const FLAG_NAMES = {
   members: "--members",
   peerListen: "--listen-peer-urls or --peer-listen",
   clientListen: "--listen-client-urls or --client-listen",
+  clientHttpListen: "--listen-client-http-urls",
   metricsListen: "--listen-metrics-urls",
   peerTls: "--peer-cert-file (see `flaredb cert`)",
   peerCa: "--peer-trusted-ca-file",

@@ -66,6 +66,11 @@ const MEMBER = {
     help: "client listeners: http, https, unix or unixs URLs, or HOST:PORT (default: this " +
       "node's address in --members, or 127.0.0.1:2379)",
   },
+  "listen-client-http-urls": {
+    type: URLS,
+    help: "listeners for the JSON gateway, health checks and metrics; --listen-client-urls then " +
+      "serves only gRPC",
+  },
   "advertise-client-urls": {
     type: URLS,
     help: "client URLs in the member list (default: those of the listeners)",
@@ -465,8 +470,9 @@ export const UNSUPPORTED: readonly Unsupported[] = [
     isError: true,
   },
   {
-    flags: ["listen-client-http-urls", "enable-grpc-gateway=true"],
-    reason: "every client listener serves both gRPC and JSON",
+    flags: ["enable-grpc-gateway=true"],
+    reason:
+      "the JSON gateway is always served; --listen-client-http-urls can confine it to loopback",
     isError: true,
   },
   {

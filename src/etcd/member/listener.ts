@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { GrpcServer, HttpHandler, ServerTls } from "../../grpc/mod.ts";
+import type { GrpcServer, ListenOptions, ServerTls } from "../../grpc/mod.ts";
 import { allowListRejection, clientCheck } from "../../tls/mod.ts";
 import { endpointsOf, withPort } from "../../transport/address.ts";
 import { ListenError } from "../api/errors.ts";
@@ -27,18 +27,18 @@ export function serverTls({ tls, clusterId }: MemberOptions): ServerTls | "insec
 /**
  * Starts listeners and returns their addresses with the bound ports.
  *
- * @param onlyHttp If set, the listeners serve only this handler.
+ * @param only See {@linkcode ListenOptions.only}.
  * @throws ListenError if an address cannot be bound.
  */
 export async function listenOn(
   server: GrpcServer,
   addresses: string | readonly string[],
-  onlyHttp?: HttpHandler,
+  only?: ListenOptions["only"],
 ): Promise<string[]> {
   const bound: string[] = [];
   for (const { text, address, isSecure } of endpointsOf(addresses)) {
     try {
-      const port = await server.listen(address, { isPlaintext: isSecure === false, onlyHttp });
+      const port = await server.listen(address, { isPlaintext: isSecure === false, only });
       bound.push(withPort(text, port));
     } catch (cause) {
       throw new ListenError(text, cause as Error);

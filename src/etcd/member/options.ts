@@ -212,6 +212,12 @@ export interface EtcdServerOptions {
    */
   readonly listen: string | readonly string[];
   /**
+   * Addresses that serve all HTTP routes and no gRPC. If there are any, `listen` serves only gRPC.
+   *
+   * @default {[]}
+   */
+  readonly httpListen?: readonly string[];
+  /**
    * Addresses that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
    *
    * @default {[]}
@@ -435,6 +441,7 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     txnOperationsMax: options.txnOperationsMax ?? 128,
     limits: options.limits ?? {},
     hostNames: options.hostNames ?? [],
+    httpListen: options.httpListen ?? [],
     metricsListen: options.metricsListen ?? [],
     snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
     corruptCheckMs: options.corruptCheckMs ?? 0,
@@ -466,6 +473,8 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
   checkInteger("corruptCheckMs", checked.corruptCheckMs, 0, TIMER_MS_MAX);
   const hasTls = options.tls !== "insecure";
   listenEndpoints("listen", checked.listen, hasTls);
-  for (const address of checked.metricsListen) listenEndpoints("metricsListen", address, hasTls);
+  for (const name of ["httpListen", "metricsListen"] as const) {
+    for (const address of checked[name]) listenEndpoints(name, address, hasTls);
+  }
   return checked;
 }

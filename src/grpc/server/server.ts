@@ -81,8 +81,13 @@ export interface ListenOptions {
    * @default false
    */
   readonly isPlaintext?: boolean;
-  /** Serves only this handler and no gRPC. It must be read-only, because any `Host` is accepted. */
-  readonly onlyHttp?: HttpHandler;
+  /**
+   * Restricts the listener to gRPC calls, or to the server's HTTP handler. Another handler replaces
+   * both. It must be read-only, because any `Host` is then accepted.
+   *
+   * @default serves both
+   */
+  readonly only?: "grpc" | "http" | HttpHandler;
 }
 
 /** Settings of one listener. */
@@ -199,12 +204,13 @@ export class GrpcServer {
    * Adds a listener on `host:port` or `unix://path`, and returns the bound port, or 0 for a Unix
    * socket. Rejects with the system error.
    */
-  async listen(address: string, { isPlaintext, onlyHttp }: ListenOptions = {}): Promise<number> {
+  async listen(address: string, { isPlaintext, only }: ListenOptions = {}): Promise<number> {
     const tls = isPlaintext ? "insecure" : this.#tls;
+    const handler = only === "grpc" ? onlyGrpc : only === "http" ? undefined : only;
     // DNS rebinding cannot reach a Unix socket.
-    const isKnown = onlyHttp || address.startsWith("unix://") ? () => true : this.#isKnownAs;
-    const http = new HttpAdapter(onlyHttp ?? this.#http, tls !== "insecure", isKnown);
-    const port: Port = { tls, http, servesGrpc: onlyHttp === undefined };
+    const isKnown = handler || address.startsWith("unix://") ? () => true : this.#isKnownAs;
+    const http = new HttpAdapter(handler ?? this.#http, tls !== "insecure", isKnown);
+    const port: Port = { tls, http, servesGrpc: only === undefined || only === "grpc" };
     const listener = new Listener(tls, this.#context.limits.firstByteTimeoutMs, {
       accepted: (socket) => this.#accept(socket, port),
       serveConnection: (socket, version) => this.#serveConnection(socket, version, port),
@@ -390,6 +396,10 @@ const TOO_MANY_CALLS: StatusError = {
 function unknownEncoding(encoding: string): StatusError {
   const details = `grpc: requests compressed with ${encoding} are not supported`;
   return { code: GrpcStatus.UNIMPLEMENTED, details };
+}
+
+function onlyGrpc() {
+  return textResponse(415, "this port serves only gRPC: use an HTTP listener\n");
 }
 
 function notFound() {

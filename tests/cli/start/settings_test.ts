@@ -65,6 +65,14 @@ test("the arguments of kubeadm's pod are accepted, for etcd 3.5 and 3.6", async 
   }
 });
 
+test("--listen-client-http-urls is accepted as a flag and in the file", async () => {
+  const url = "http://127.0.0.1:2382";
+  const flag = await read(`--listen-client-http-urls=${url}`);
+  for (const { options, warnings } of [flag, await readFile(`listen-client-http-urls: ${url}`)]) {
+    assert.deepEqual([options.clientHttpListen, warnings], [[url], []]);
+  }
+});
+
 test("without settings, one member listens on loopback", async () => {
   const { options: { data, clientListen, peerListen, join }, warnings } = await read("");
   assert.deepEqual(
