@@ -46,7 +46,10 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
     return { header: methods.handlers.header(), hash };
   });
   methods.add(METHODS.hashKv, async (request, call) => {
-    const found = await methods.storeOf(call).hashKv(request.revision);
+    const view = methods.storeOf(call);
+    // As in etcd, a compaction does not change the hash at its own revision.
+    const found = await view.compactionHash(request.revision) ??
+      await view.hashKv(request.revision);
     const { hash, revision, compactedRevision } = found;
     const header = methods.handlers.header();
     return { header, hash, compactRevision: compactedRevision, hashRevision: revision };

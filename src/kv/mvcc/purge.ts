@@ -10,12 +10,17 @@
  * Rows are deleted in write order. Each page is then rewritten once, and a tombstone outlives the
  * versions that it hides, wherever a crash interrupts the pass.
  *
+ * As in etcd, a pass also hashes the history that it compacts. The index has each row's checksum, so
+ * that reads nothing either.
+ *
  * @module
  */
 
 import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
 import type { VersionId } from "../index/version_slots.ts";
+import type { KvHash } from "../model/types.ts";
+import { extendHash } from "../sqlite/row_checksum.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import type { VersionTable } from "./version_table.ts";
 
@@ -30,6 +35,13 @@ const ISOLATED_ROW_BYTES = 2 * PAGE_BYTES;
 
 /** Deletes compacted rows within the caller's transaction. */
 export class Purge {
+  /**
+   * Compacted revision before the latest compaction. Undefined if none has been applied since the
+   * store was opened, in which case some of its rows may be gone already.
+   */
+  previousRevision: number | undefined;
+  /** Hash of the history up to the last complete pass, as it was just before that compaction. */
+  lastHash: KvHash | undefined;
   readonly #versions: VersionTable;
   readonly #meta: Meta;
   /** Compacted revision of the current pass. A later compaction waits for the next pass. */
@@ -38,6 +50,8 @@ export class Purge {
   #doneRevision = 0;
   /** Next row of the current pass, or 0 between passes. */
   #position = 0;
+  /** `previousRevision` of the current pass, and the hash of the rows that it has visited. */
+  #hashing: { readonly compactedRevision: number; hash: number } | undefined;
 
   constructor(versions: VersionTable, meta: Meta) {
     this.#versions = versions;
@@ -64,30 +78,45 @@ export class Purge {
   }
 
   #step(): number {
-    if (this.#position === 0) this.#targetRevision = this.#meta.compactedRevision;
+    if (this.#position === 0) this.#startPass();
+    const hashing = this.#hashing;
     const { index } = this.#versions;
     const { versions } = index;
     const ids = index.rowsFrom(this.#position, SCANNED_PER_STEP);
     const removed: VersionId[] = [];
     let [bytes, keptBytes, isOver] = [0, ISOLATED_ROW_BYTES, ids.length === 0];
     for (const id of ids) {
-      isOver = versions.revision(id) >= this.#targetRevision;
+      isOver = versions.revision(id) > this.#targetRevision;
       if (isOver || bytes >= STEP_BYTES) break;
       this.#position = versions.sequence(id) + 1;
-      if (this.#isUnreachable(id)) {
+      // Members purge at their own pace, so rows of earlier compactions may remain.
+      if (hashing !== undefined && !this.#isUnreachable(id, hashing.compactedRevision)) {
+        hashing.hash = extendHash(hashing.hash, versions.checksum(id));
+      }
+      if (this.#isUnreachable(id, this.#targetRevision)) {
         removed.push(id);
         bytes += Math.min(keptBytes, ISOLATED_ROW_BYTES) + versions.recordBytes(id);
         keptBytes = 0;
       } else keptBytes += versions.recordBytes(id);
     }
     if (removed.length > 0) this.#versions.remove(removed);
-    if (isOver) [this.#doneRevision, this.#position] = [this.#targetRevision, 0];
+    if (isOver) {
+      [this.#doneRevision, this.#position] = [this.#targetRevision, 0];
+      this.lastHash = hashing && { ...hashing, revision: this.#targetRevision };
+    }
     return bytes;
   }
 
-  #isUnreachable(id: VersionId): boolean {
+  #startPass(): void {
+    const compactedRevision = this.previousRevision;
+    this.#targetRevision = this.#meta.compactedRevision;
+    this.#hashing = compactedRevision === undefined ? undefined : { compactedRevision, hash: 0 };
+  }
+
+  #isUnreachable(id: VersionId, compactedRevision: number): boolean {
     const { versions } = this.#versions.index;
+    if (versions.revision(id) >= compactedRevision) return false;
     const next = versions.next(id);
-    return !versions.isLive(id) || next !== 0 && versions.revision(next) <= this.#targetRevision;
+    return !versions.isLive(id) || next !== 0 && versions.revision(next) <= compactedRevision;
   }
 }

@@ -11,6 +11,12 @@ export function historyChecksum(sequence: number, record: Uint8Array): number {
   return crc32(record, sequence >>> 0);
 }
 
+/** Extends the hash of a list of rows with the next row's checksum. One-to-one in each argument. */
+export function extendHash(hash: number, checksum: number): number {
+  const mixed = Math.imul(hash ^ checksum, 0x9e3779b1);
+  return (mixed ^ mixed >>> 15) >>> 0;
+}
+
 /** Checksum of a row in the `auth` or `node_state` table. */
 export function recordChecksum(key: string, value: Uint8Array): number {
   const head = crc32(`${key.length}\n${key}`);

@@ -97,6 +97,14 @@ export class Maintenance {
     );
   }
 
+  /** Returns the hash that the latest compaction has kept, if it was at `revision`. */
+  async compactionHash(revision: number): Promise<KvHash | undefined> {
+    this.#database.expectOpen("hash");
+    await this.compacted();
+    const { lastHash } = this.#database.tables.purge;
+    return lastHash?.revision === revision ? lastHash : undefined;
+  }
+
   /** Hashes all key versions, leases, alarms, users and roles. */
   hashAll(): Promise<number> {
     this.#database.expectOpen("hash");

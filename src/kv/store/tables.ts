@@ -107,7 +107,11 @@ export class StoreTables {
       if (meter.isSpent) yield;
       meter.add(1, entry.bytes.length);
       bytes += entry.bytes.length;
+      const { compactedRevision } = meta;
       results.push(yield* this.#executor.execute(decoded[at] ?? decodeCommand(entry.bytes), entry));
+      if (meta.compactedRevision !== compactedRevision) {
+        this.purge.previousRevision = compactedRevision;
+      }
     }
     // Deletions and `ignoreValue` puts can write far more than their commands contain.
     bytes = Math.max(bytes, this.versions.appendedBytes - appendedBytes);

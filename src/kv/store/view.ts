@@ -294,6 +294,15 @@ export class StoreView {
   }
 
   /**
+   * Returns what `hashKv(revision)` would have returned just before the compaction at `revision`.
+   * Undefined unless that is the latest compaction and was applied since the store was opened.
+   */
+  async compactionHash(revision: number): Promise<KvHash | undefined> {
+    this.requirePrivilege("root");
+    return await this.#maintenance.compactionHash(revision);
+  }
+
+  /**
    * Returns an unsigned 32-bit hash of all key versions, leases, alarms, users and roles.
    *
    * @throws KvCorruptError (as a rejection) if a row is corrupt.

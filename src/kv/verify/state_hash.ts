@@ -15,7 +15,7 @@ import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
 import { readMeta, readRecords } from "../sqlite/schema.ts";
 import { HistoryTable } from "../sqlite/history_table.ts";
-import { recordChecksum } from "../sqlite/row_checksum.ts";
+import { extendHash, recordChecksum } from "../sqlite/row_checksum.ts";
 import { ROWS_DIFFER } from "./consistency.ts";
 
 /** Time spent hashing per event loop turn, in milliseconds. */
@@ -35,9 +35,11 @@ export async function hashVersions(
 ): Promise<number> {
   let [hash, sum, sliceEnd] = [0, 0, clock.now() + SLICE_MS];
   for (const { rows, records } of new HistoryTable(reader).pages(last)) {
-    hash = crc32(records, hash);
     freeBytes(records);
-    for (const { sequence } of rows) sum = (sum + sequenceHash(sequence)) | 0;
+    for (const { sequence, checksum } of rows) {
+      hash = extendHash(hash, checksum);
+      sum = (sum + sequenceHash(sequence)) | 0;
+    }
     if (clock.now() < sliceEnd) continue;
     await new Promise<void>((resolve) => void clock.after(STEP_PAUSE_MS, resolve));
     sliceEnd = clock.now() + SLICE_MS;

@@ -47,15 +47,22 @@ test("a physical compaction preserves create revisions and versions", () =>
     assert.deepEqual(await read(), ["8", "1"]);
   }));
 
-test("HashKV rejects compacted and future revisions", () =>
+test("HashKV rejects compacted and future revisions, and keeps its hash across a compaction", () =>
   withReference(async (client) => {
     for (let i = 0; i < 3; i++) await put(client, "a");
     assert.equal((await client.call("Maintenance/HashKV")).compactRevision, "-1");
-    await client.call("KV/Compact", { revision: 3 });
+    const before = await client.call("Maintenance/HashKV", { revision: 3 });
+    await client.call("KV/Compact", { revision: 3, physical: true });
     assert.deepEqual(await client.rejection("Maintenance/HashKV", { revision: 2 }), compacted);
     assert.deepEqual(await client.rejection("Maintenance/HashKV", { revision: 5 }), future);
     const past = await client.call("Maintenance/HashKV", { revision: 3 });
-    assert.deepEqual([past.compactRevision, past.hashRevision], ["3", "3"]);
+    assert.deepEqual([past.hash, past.compactRevision, past.hashRevision], [
+      before.hash,
+      "-1",
+      "3",
+    ]);
+    const later = await client.call("Maintenance/HashKV", { revision: 4 });
+    assert.deepEqual([later.compactRevision, later.hashRevision], ["3", "4"]);
     const { header, hash } = await client.call("Maintenance/Hash");
     assert.deepEqual([header.revision, typeof hash], ["4", "number"]);
     assert.deepEqual(await client.call("Maintenance/Defragment"), {});

@@ -161,6 +161,41 @@ test("hashes do not depend on compaction timing, but differ when the data differ
     })
   ));
 
+test("a compaction keeps the previous hash at its revision, whatever the purge progress", async () => {
+  const hashesWith = (purges: boolean) =>
+    withStore(async (store) => {
+      const view = store.as(MEMBER);
+      for (let i = 0; i < 1_500; i++) {
+        if (i % 10 === 9) remove(store, `key ${(i - 1) % 7}`);
+        else put(store, `key ${i % 7}`, `${i}`);
+      }
+      let before;
+      // Revision 601 is a deletion.
+      for (const revision of [300, 601, 1_400]) {
+        if (purges) before = await view.hashKv(revision);
+        compact(store, revision);
+        if (purges) assert.deepEqual(await view.compactionHash(revision), before);
+      }
+      const kept = await view.compactionHash(1_400);
+      assert.notEqual(kept?.hash, (await view.hashKv(1_400)).hash);
+      assert.equal(await view.compactionHash(1_401), undefined);
+      return kept;
+    });
+  assert.deepEqual(await hashesWith(false), await hashesWith(true));
+});
+
+test("a compaction that resumes after a restart keeps no hash", () =>
+  withDirectory(async (directory) => {
+    const first = KvStore.open({ directory });
+    for (const value of ["1", "2", "3"]) put(first, "a", value);
+    compact(first, 3);
+    first.close();
+    const store = KvStore.open({ directory });
+    const kept = await store.as(MEMBER).compactionHash(3);
+    store.close();
+    assert.equal(kept, undefined);
+  }));
+
 test("an interrupted compaction resumes after a restart", () =>
   withDirectory(async (directory) => {
     let store = KvStore.open({ directory });
