@@ -95,6 +95,14 @@ export interface Config {
    */
   readonly maxInflightBytes?: number;
   /**
+   * Maximum in-flight entries per follower, or 0 for no limit. A small entry takes several times its
+   * size in memory, which `maxInflightBytes` does not count. One message carries at most a quarter
+   * of the limit, and the message that crosses it is still sent. Not in etcd-io/raft.
+   *
+   * @default 0
+   */
+  readonly maxInflightEntries?: number;
+  /**
    * Makes a leader step down after an election timeout without contact with a quorum, and makes
    * followers ignore candidates while their leader is active (leader lease, thesis §6.2, §6.4.1).
    *
@@ -193,6 +201,7 @@ export function checkConfig(config: Config): CheckedConfig {
     maxUncommittedSize: config.maxUncommittedSize || Infinity,
     maxInflightMessages: config.maxInflightMessages ?? 256,
     maxInflightBytes: config.maxInflightBytes || Infinity,
+    maxInflightEntries: config.maxInflightEntries ?? 0,
     checkQuorum: config.checkQuorum ?? false,
     preVote: config.preVote ?? false,
     readOnly: config.readOnly ?? "safe",
@@ -210,6 +219,7 @@ export function checkConfig(config: Config): CheckedConfig {
   checkInteger("electionTick", checked.electionTick, 1);
   checkInteger("applied", checked.applied, 0);
   checkInteger("maxInflightMessages", checked.maxInflightMessages, 1);
+  checkInteger("maxInflightEntries", checked.maxInflightEntries, 0);
   checkInteger("priority", checked.priority, -Number.MAX_SAFE_INTEGER);
   checkSize("maxSizePerMessage", checked.maxSizePerMessage);
   checkSize("maxCommittedSizePerReady", checked.maxCommittedSizePerReady);

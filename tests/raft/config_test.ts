@@ -36,6 +36,7 @@ test("all options except id, storage and random have defaults", () => {
     maxUncommittedSize: Infinity,
     maxInflightMessages: 256,
     maxInflightBytes: Infinity,
+    maxInflightEntries: 0,
     checkQuorum: false,
     preVote: false,
     readOnly: "safe",

@@ -49,12 +49,18 @@ export interface PeerLimits {
    */
   readonly inflightMessagesMax?: number;
   /**
-   * Maximum in-flight command bytes per follower. Also bounds the blocking disk read for a lagging
-   * follower in one event-loop tick (about 10 ms per MiB of small entries). Raise it only if the
-   * link's bandwidth-delay product is larger.
+   * Maximum in-flight command bytes per follower. Raise it only if the link's bandwidth-delay
+   * product is larger.
    * @default 8 MiB
    */
   readonly inflightBytesMax?: number;
+  /**
+   * Maximum in-flight entries per follower. Together with `inflightBytesMax`, bounds the memory and
+   * the blocking disk read for a lagging follower: each entry costs about 1 KiB beyond its size. The
+   * default allows 50,000 entries per second at a round trip of 80 ms.
+   * @default 4096
+   */
+  readonly inflightEntriesMax?: number;
   /**
    * Maximum uncommitted command bytes in the leader's log. Above it, local proposals wait, and
    * forwarded proposals are dropped and time out.
@@ -83,6 +89,7 @@ const DEFAULTS: CheckedLimits = {
   appendBytesMax: MIB,
   inflightMessagesMax: 256,
   inflightBytesMax: 8 * MIB,
+  inflightEntriesMax: 4096,
   uncommittedBytesMax: 128 * MIB,
   applyBytesMax: 4 * MIB,
 };

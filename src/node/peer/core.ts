@@ -90,6 +90,7 @@ export function createCore(
     maxUncommittedSize: limits.uncommittedBytesMax,
     maxInflightMessages: limits.inflightMessagesMax,
     maxInflightBytes: Math.max(limits.inflightBytesMax, limits.appendBytesMax),
+    maxInflightEntries: limits.inflightEntriesMax,
     preVote: true,
     checkQuorum: true,
     readOnly: "safe",

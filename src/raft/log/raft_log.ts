@@ -223,13 +223,13 @@ export class RaftLog {
   }
 
   /**
-   * The entries from `index` to the end, within `sizeMax` bytes but at least one.
+   * The entries from `index` to the end, within `sizeMax` bytes and `countMax` entries but at least one.
    *
    * @throws CompactedError when `index` was compacted.
    */
-  entries(index: number, sizeMax: number): readonly RaftLogEntry[] {
+  entries(index: number, sizeMax: number, countMax = Infinity): readonly RaftLogEntry[] {
     const last = this.lastIndex();
-    return index > last ? NONE : this.slice(index, last + 1, sizeMax);
+    return index > last ? NONE : this.slice(index, Math.min(last + 1, index + countMax), sizeMax);
   }
 
   /**

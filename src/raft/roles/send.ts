@@ -17,6 +17,9 @@ import type { RaftLogEntry, Snapshot } from "../types.ts";
 
 const NONE: readonly RaftLogEntry[] = Object.freeze([]);
 
+/** Minimum number of messages that `maxInflightEntries` is split into, so that they pipeline. */
+const WINDOW_MESSAGES_MIN = 4;
+
 /**
  * Sends `peer` its next entries, or a snapshot if they were compacted. Returns false if the peer is
  * paused or there is nothing to send.
@@ -42,6 +45,7 @@ export function sendAppend(raft: Raft, peer: ReplicationState, evenIfEmpty: bool
     commit: committed,
   });
   peer.sentEntries(entries.length, commandsSize(entries));
+  if (hasTooManyEntries(raft, peer)) peer.appendPaused = true;
   peer.sentCommit(committed);
   return true;
 }
@@ -73,12 +77,24 @@ export function broadcastHeartbeat(raft: Raft): void {
  */
 function entriesFor(raft: Raft, peer: ReplicationState): readonly RaftLogEntry[] | undefined {
   if (peer.state === "replicate" && peer.inflights.isFull()) return NONE;
+  if (hasTooManyEntries(raft, peer)) return NONE;
+  const { maxSizePerMessage, maxInflightEntries } = raft.config;
+  const countMax = Math.ceil(maxInflightEntries / WINDOW_MESSAGES_MIN) || Infinity;
   try {
-    return raft.log.entries(peer.nextIndex, raft.config.maxSizePerMessage);
+    return raft.log.entries(peer.nextIndex, maxSizePerMessage, countMax);
   } catch (error) {
     if (error instanceof CompactedError) return undefined;
     throw error;
   }
+}
+
+/** Whether the entries in flight to a peer have reached `maxInflightEntries`. */
+function hasTooManyEntries(
+  { config: { maxInflightEntries } }: Raft,
+  peer: ReplicationState,
+): boolean {
+  return maxInflightEntries > 0 && peer.state === "replicate" &&
+    peer.nextIndex - 1 - peer.matchIndex >= maxInflightEntries;
 }
 
 /**

@@ -7,8 +7,11 @@
 
 import type { RaftLogEntry } from "../../raft/mod.ts";
 
-/** Approximate memory overhead of a cached entry, excluding its payload. */
-const ENTRY_OVERHEAD_BYTES = 128;
+/**
+ * Approximate memory of a cached entry beyond its payload. On V8, the entry and its two byte arrays
+ * take 280 bytes of heap, or 470 if each array has its own buffer.
+ */
+const ENTRY_OVERHEAD_BYTES = 512;
 
 /** A contiguous suffix of the log, held in memory. */
 export class LogCache {

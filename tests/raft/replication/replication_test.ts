@@ -275,6 +275,20 @@ test("maxInflightBytes limits appends, except for the message that crosses it", 
   assert.deepEqual(appendsTo(leader, 2).flatMap(indices), [5]);
 });
 
+test("maxInflightEntries limits a lagging follower's appends, also after their loss", () => {
+  const leader = replicatingLeader({ maxInflightEntries: 8 });
+  for (let i = 0; i < 20; i++) leader.node.propose(bytes("a"));
+  assert.deepEqual(appendsTo(leader, 2).map(indices), [2, 3, 4, 5, 6, 7, 8, 9].map((at) => [at]));
+  leader.step(ack(2, 5));
+  assert.deepEqual(appendsTo(leader, 2).map(indices), [[10, 11], [12, 13]]);
+  leader.step(message("heartbeat-response", { from: 2, term: 1 }));
+  assert.deepEqual(appendsTo(leader, 2).map(indices), [[]]);
+  leader.step(ack(2, 13, { reject: true, rejectHint: 5, logTerm: 1 }));
+  assert.deepEqual(appendsTo(leader, 2).map(indices), [[6, 7]]);
+  leader.step(ack(2, 7));
+  assert.deepEqual(appendsTo(leader, 2).map(indices), [[8, 9], [10, 11], [12, 13], [14, 15]]);
+});
+
 test("an empty append detects the loss of a full in-flight window", () => {
   const leader = replicatingLeader({ maxInflightMessages: 1 });
   leader.node.propose(bytes("a"));
