@@ -153,7 +153,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
-  if (ignoreValueBytesMax > 0) return { ...command, caller, ignoreValueBytesMax };
+  if (ignoreValueBytesMax !== undefined) return { ...command, caller, ignoreValueBytesMax };
   return caller === undefined ? command : { ...command, caller };
 }
 

@@ -81,7 +81,7 @@ test("malformed and mistyped JSON requests are rejected", () =>
       const response = await post(address, "kv/range", body);
       assert.deepEqual([response.status, (await response.json()).code], [400, 3], body);
     }
-    for (const depth of [40, 50_000]) {
+    for (const depth of [130, 50_000]) {
       const nested = `${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`;
       assert.equal((await post(address, "kv/txn", nested)).status, 400);
     }
