@@ -5,10 +5,14 @@
  */
 
 import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
+import { slabAllocator } from "../../base/slab_allocator.ts";
 import type { Connection, SqlValue, Statement } from "../../base/sqlite.ts";
 import { corruptError, withStorageErrors } from "./disk_errors.ts";
 import { decodeEntry, snapshotChecksum } from "./rows.ts";
 import { RowPager } from "./row_pager.ts";
+
+/** Size of the buffers that small entries share. */
+const SLAB_BYTES = 16 * 1024;
 
 interface RegionRef {
   readonly regionId: number;
@@ -19,6 +23,7 @@ export class LogReader {
   readonly #path: string;
   readonly #pager: RowPager;
   readonly #snapshot: Statement;
+  readonly #allocate = slabAllocator(SLAB_BYTES);
 
   /** `path` identifies the database in error messages. */
   constructor(database: Connection, path: string) {
@@ -51,7 +56,12 @@ export class LogReader {
           const size = entrySize(entry);
           if (bytes + size > sizeMax && entries.length > 0) return { entries, bytes };
           bytes += size;
-          entries.push(entry);
+          const { command, context } = entry;
+          entries.push({
+            ...entry,
+            command: this.#pack(command),
+            context: context && this.#pack(context),
+          });
         }
       }
       return { entries, bytes };
@@ -80,6 +90,17 @@ export class LogReader {
       }
       return data;
     });
+  }
+
+  /**
+   * Moves a small column into a slab. SQLite gives each its own buffer, whose native overhead the
+   * garbage collector does not count. Once promoted, such buffers accumulate during a catch-up.
+   */
+  #pack(bytes: Uint8Array): Uint8Array {
+    if (bytes.length > SLAB_BYTES / 8) return bytes;
+    const packed = this.#allocate(bytes.length);
+    packed.set(bytes);
+    return packed;
   }
 
   #decode(region: RegionRef, index: number, row: SqlValue[]): RaftLogEntry {
