@@ -95,6 +95,18 @@ test("corruption found by a read throws STORAGE_CORRUPT and fails only its regio
     await storage.close();
   }));
 
+test("small entries that are read from disk share their buffers", () =>
+  withDirectory(async (directory) => {
+    const storage = await SqliteNodeStorage.open({ directory, identity, cacheBytesMax: 0 });
+    const region = await storage.createRegion({ regionId: 1, peerId: 1 });
+    const entries = entriesOf(1, 1_000, 100);
+    await region.append({ entries });
+    const read = region.entries(1, 1_001, Infinity);
+    await storage.close();
+    assert.deepEqual(read.map(({ command }) => command), entries.map(({ command }) => command));
+    assert.ok(new Set(read.map(({ command }) => command.buffer)).size <= 10);
+  }));
+
 test("recent entries are read from the cache, and older entries from disk", () =>
   withDirectory(async (directory) => {
     const options = { directory, identity, cacheBytesMax: 10_000 };
