@@ -22,8 +22,8 @@ export async function notifySystemd(logger: Logger): Promise<void> {
     logger.info("notified systemd; unless the unit runs as root, it needs NotifyAccess=all");
   } catch (error) {
     logger.warn(
-      `cannot notify systemd: ${errorMessage(error).trim()}. A unit with Type=notify will time ` +
-        "out: make systemd-notify available, or use Type=exec",
+      `cannot notify systemd: ${errorMessage(error).trim()}; ` +
+        "make systemd-notify available, or use Type=exec",
     );
   }
 }

@@ -91,8 +91,8 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
  * Attaches a limit on the bytes that an encoded transaction rewrites with `ignoreValue`. It is part
  * of the log entry, so members with different settings reach the same result.
  */
-export function withIgnoreValueLimit(command: Uint8Array, ignoreValueBytesMax: number): Uint8Array {
-  return joinBytes([command, ENVELOPE.encode({ ignoreValueBytesMax })]);
+export function withIgnoreValueLimit(command: Uint8Array, ignoreValueLimit: number): Uint8Array {
+  return joinBytes([command, ENVELOPE.encode({ ignoreValueLimit })]);
 }
 
 /** A malformed or unsupported command. All members of the same version reject it identically. */
@@ -109,7 +109,7 @@ export interface CommandRejection {
 export type CommandWithCaller = KvCommand & {
   readonly caller?: Caller;
   /** See {@linkcode withIgnoreValueLimit}. */
-  readonly ignoreValueBytesMax?: number;
+  readonly ignoreValueLimit?: number;
 };
 
 /** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
@@ -143,7 +143,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     if (version === COMMAND_VERSION) throw error;
     return unknownVersion(version);
   }
-  const { version, caller, ignoreValueBytesMax, request: field } = envelope;
+  const { version, caller, ignoreValueLimit, request: field } = envelope;
   if (version !== COMMAND_VERSION) return unknownVersion(version);
   if (field === undefined) {
     return {
@@ -153,7 +153,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
-  if (ignoreValueBytesMax !== undefined) return { ...command, caller, ignoreValueBytesMax };
+  if (ignoreValueLimit !== undefined) return { ...command, caller, ignoreValueLimit };
   return caller === undefined ? command : { ...command, caller };
 }
 

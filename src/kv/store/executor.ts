@@ -125,7 +125,7 @@ export class Executor {
       case "delete-range":
         return this.#checkKey(command.request.key) ?? (yield* this.#deleteRange(command.request));
       case "txn":
-        return yield* this.#transaction(command.request, command.ignoreValueBytesMax);
+        return yield* this.#transaction(command.request, command.ignoreValueLimit);
       case "compact":
         return this.#compact(command.request.revision);
       case "bump-revision":

@@ -334,7 +334,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "sends all entries in one message",
-      "raft.log.entries(peer.nextIndex, raft.config.maxSizePerMessage)",
+      "raft.log.entries(peer.nextIndex, maxSizePerMessage, countMax)",
       "raft.log.entries(peer.nextIndex, Infinity)",
     ],
     [
