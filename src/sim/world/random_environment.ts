@@ -52,6 +52,13 @@ const SMALL_LIMITS: PeerLimits = {
   pendingReadsMax: 2,
 };
 
+/** Small limits under which the entry count, not the message count, fills the in-flight window. */
+const SMALL_ENTRY_WINDOW: PeerLimits = {
+  ...SMALL_LIMITS,
+  inflightMessagesMax: 16,
+  inflightEntriesMax: 3,
+};
+
 const SMALL_SESSION_LIMITS: SessionLimits = {
   sessionsMax: 3,
   sessionResultBytesMax: 250,
@@ -79,7 +86,7 @@ export function drawEnvironment(random: RandomStream, faults: FaultOptions): Env
     sessionLimits: random.hits(350) ? SMALL_SESSION_LIMITS : null,
     sessionClockMs: random.skewed(20, 500),
     encodesMessages: random.hits(350),
-    limits: random.hits(300) ? SMALL_LIMITS : {},
+    limits: random.hits(300) ? random.pick([SMALL_LIMITS, SMALL_ENTRY_WINDOW]) : {},
     delayMinUs,
     delayMaxUs: delayMinUs + random.skewed(100, 12_000),
     lossPerMille: faults.lossPerMille ?? (quiet ? 0 : random.skewed(0, 80)),

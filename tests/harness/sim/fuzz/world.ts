@@ -230,6 +230,7 @@ function randomOptions(random: Random): ReplicaOptions {
     maxUncommittedSize: random.pick([0, 60]),
     maxInflightMessages: random.pick([1, 3, 20]),
     maxInflightBytes: random.pick([0, 100_000]),
+    maxInflightEntries: random.pick([0, 0, 1, 6]),
     checkQuorum,
     preVote: random.oneIn(2),
     readOnly: checkQuorum && random.oneIn(2) ? "lease-based" : "safe",
