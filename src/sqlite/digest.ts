@@ -13,9 +13,14 @@ const TABLES_SQL = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main'
   "AND type IN ('table', 'shadow') AND name <> 'sqlite_schema' AND name NOT GLOB '_flaredb_*' " +
   "ORDER BY name";
 
-/** Returns the SHA-256 of the schema and of the application's rows, including hidden rowids. */
-export function digestOf(connection: DatabaseSync): string {
-  const hash = createHash("sha256").update(JSON.stringify(connection.prepare(SCHEMA_SQL).all()));
+/**
+ * Returns the SHA-256 of the schema and of the application's rows, including hidden rowids.
+ *
+ * @param scripts Fingerprints of the applied scripts, which must also be equal on all members.
+ */
+export function digestOf(connection: DatabaseSync, scripts: readonly string[]): string {
+  const schema = [scripts, connection.prepare(SCHEMA_SQL).all()];
+  const hash = createHash("sha256").update(JSON.stringify(schema));
   for (const { name, wr } of connection.prepare(TABLES_SQL).all()) {
     const rows = connection.prepare(
       `SELECT ${wr ? "" : "_rowid_,"} * FROM ${quote(name)} NOT INDEXED`,

@@ -28,6 +28,9 @@ export class Executor {
   #isActive = false;
   /** An error that `apply` cannot suppress by catching it. Fatal unless it is a `SqlError`. */
   #failure: unknown;
+  /** Whether the current command, or one of its statements, was rolled back. */
+  #hasRolledBack = false;
+  #hasVirtualTables = false;
 
   readonly #db: SqlWriter = {
     all: <Row>(sql: string, ...args: SqlArgument[]) => this.#all(sql, args) as Row[],
@@ -81,10 +84,16 @@ export class Executor {
       result = toApplyError(this.#failure ?? error);
       this.#failure = undefined;
       this.#rollback.all();
+      this.#hasRolledBack = true;
     } finally {
       this.#isActive = false;
     }
     this.#release.all();
+    // FTS5 keeps a setting in the connection after its rollback. This reloads the virtual tables.
+    if (this.#hasRolledBack && this.#hasVirtualTables) {
+      this.#connection.exec("PRAGMA writable_schema = RESET");
+    }
+    this.#hasRolledBack = false;
     return result;
   }
 
@@ -117,9 +126,10 @@ export class Executor {
     this.#guard.install();
     const { indexed } = this.#functions;
     indexed.clear();
-    for (const { sql } of this.#connection.prepare("SELECT sql FROM sqlite_schema").all()) {
-      for (const name of parseScript(String(sql)).flatMap(indexedFunctions)) indexed.add(name);
-    }
+    const definitions = this.#connection.prepare("SELECT sql FROM sqlite_schema").all()
+      .flatMap(({ sql }) => parseScript(String(sql)));
+    for (const name of definitions.flatMap(indexedFunctions)) indexed.add(name);
+    this.#hasVirtualTables = definitions.some(({ tokens }) => tokens[1] === "virtual");
   }
 
   #all(sql: string, args: readonly SqlArgument[]): SqlRow[] {
@@ -145,6 +155,7 @@ export class Executor {
       if (this.#failure !== undefined) throw this.#failure;
       return value;
     } catch (cause) {
+      this.#hasRolledBack = true;
       const error = classify(cause);
       if (!(error instanceof SqlError)) this.#failure = error;
       else if (!this.#connection.isTransaction) {

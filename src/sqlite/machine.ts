@@ -99,7 +99,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   #failure: unknown;
 
   /**
-   * Opens the database, or creates it from `schema`.
+   * Opens the database, or creates it from `schema`. A database with another schema is recreated if
+   * it has applied no entry.
    *
    * @throws ConfigError if an option is invalid or `schema` fails.
    * @throws StateMachineError if the database is in use or unreadable, or has another schema,
@@ -113,7 +114,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#path = resolve(options.path);
     this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
-    this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
+    const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
     this.commandCodec = entryCodec(commands, origin) as Codec<Command>;
     this.resultCodec = codecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
@@ -123,6 +124,13 @@ export class SqliteMachine<Command = unknown, Result = unknown>
       this.#lock.run("BEGIN EXCLUSIVE");
       removeDatabase(`${this.#path}-restore`);
       this.#open();
+      if (this.lastApplied() === 0 && this.#metadata.scripts[0] !== origin.schema) {
+        // Nothing was applied, so the database holds only what the earlier schema created.
+        this.#closeDatabase();
+        removeDatabase(this.#path);
+        this.#metadata = initial;
+        this.#open();
+      }
       this.#checkCompatible(this.#metadata);
     } catch (cause) {
       this.close();
@@ -160,7 +168,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
    * while it reads the whole database.
    */
   digest(): string {
-    return digestOf(this.#live.file.reader);
+    return digestOf(this.#live.file.reader, this.#metadata.scripts);
   }
 
   /** Applies a batch in one transaction. Called by the node. */

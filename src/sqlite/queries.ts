@@ -11,8 +11,11 @@ import { isWrite, parameterCount, type ParsedStatement, parseScript } from "./st
 
 const CACHED_STATEMENTS_MAX = 512;
 
-/** Codes that depend only on statement and data: ERROR, TOOBIG, CONSTRAINT, MISMATCH, RANGE. */
-const DETERMINISTIC_CODES = new Set([1, 18, 19, 20, 25]);
+/**
+ * Codes that depend only on statement and data: ERROR, LOCKED, TOOBIG, CONSTRAINT, MISMATCH, RANGE.
+ * LOCKED is a conflict within the connection; one with another connection is BUSY.
+ */
+const DETERMINISTIC_CODES = new Set([1, 6, 18, 19, 20, 25]);
 
 /** A prepared statement. */
 export class Query {

@@ -114,8 +114,10 @@ export function checkReplicated(statement: ParsedStatement): void {
   if (!QUERIES.has(tokens[0]) && !isWrite(statement) && !defines) {
     reject(tokens[0].toUpperCase(), "use SELECT, INSERT, UPDATE or DELETE");
   }
-  const isFullText = tokens[1] === "virtual" && defines &&
-    /^fts\d$/.test(unquote(tokens[tokens.indexOf("using") + 1] ?? ""));
+  const isVirtual = defines && tokens[1] === "virtual";
+  const module = isVirtual ? unquote(tokens[tokens.indexOf("using") + 1] ?? "") : "";
+  // Their automatic merges run once per transaction, so their index depends on batching.
+  if (/^fts[34]$/.test(module)) reject(module.toUpperCase(), "use FTS5");
   for (const [at, token] of tokens.entries()) {
     // SQLite also accepts a string literal as a name.
     const name = unquote(token);
@@ -132,7 +134,7 @@ export function checkReplicated(statement: ParsedStatement): void {
     }
     // SQLite reports an index that disagrees with its content as corruption, which would stop every
     // member. FTS5 accepts any prefix of an option's name.
-    if (isFullText && next === "=" && "content".startsWith(name)) {
+    if (module === "fts5" && next === "=" && "content".startsWith(name)) {
       reject("an external-content or contentless FTS table", "remove its content option");
     }
   }

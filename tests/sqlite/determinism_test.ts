@@ -81,6 +81,8 @@ test(
         "CREATE VIRTUAL TABLE u USING fts5(a, content = t)",
         "CREATE VIRTUAL TABLE u USING \"FTS5\"(a, cont='')",
         "CREATE VIRTUAL TABLE u USING fts4(a, content=t)",
+        "CREATE VIRTUAL TABLE u USING fts4(a)",
+        "CREATE VIRTUAL TABLE u USING fts3",
       ]
     ) {
       assert.throws(() => replica.sql(sql), rejected(/not allowed/), sql);
@@ -140,6 +142,51 @@ test(
       );
     });
     assert.deepEqual(replica.machine.db.all("SELECT * FROM t"), [{ a: 1 }]);
+  }),
+);
+
+test(
+  "a write to an R*Tree that its statement is reading fails only its command",
+  withReplicas((create) => {
+    const replica = create("CREATE VIRTUAL TABLE r USING rtree(id, low, high)");
+    const [, locked, rows] = replica.apply(
+      (db) => db.run("INSERT INTO r VALUES (1, 1, 2), (2, 2, 3)"),
+      (db) => db.run("UPDATE r SET high = (SELECT high FROM r WHERE low > 0) + 9"),
+      (db) => db.all("SELECT high FROM r ORDER BY id"),
+    );
+    assert.match(String(locked), /rejected the command: database table is locked/);
+    assert.deepEqual(rows, [{ high: 2 }, { high: 3 }]);
+  }),
+);
+
+test(
+  "an FTS5 setting that was rolled back does not stay in the connection",
+  withReplicas(async (create) => {
+    const schema = `CREATE VIRTUAL TABLE f USING fts5(a);
+      INSERT INTO f VALUES ('a b'), ('c'), ('d')`;
+    const setRank = "INSERT INTO f (f, rank) VALUES ('rank', 'bm25(10.0)')";
+    const search: Work = (db) => {
+      db.run("INSERT INTO f VALUES ('a a')");
+      return db.all("SELECT rank FROM f('a')");
+    };
+    const failures: Work[] = [
+      (db) => {
+        db.run(setRank);
+        throw new Error("changed my mind");
+      },
+      (db) => assert.throws(() => db.run(`${setRank}, ('unknown', 1)`)),
+    ];
+    const expected = create(schema);
+    const ranks = [expected.run(search), expected.run(search)];
+    for (const failure of failures) {
+      const replica = create(schema);
+      const [first, , second] = replica.apply(search, failure, search);
+      assert.deepEqual([first, second], ranks);
+      assert.equal(replica.machine.digest(), expected.machine.digest());
+    }
+    const migrated = create(schema, { migrations: [`${setRank}; SELECT * FROM missing`] });
+    await assert.rejects(migrated.migrate(), rejected(/no such table/));
+    assert.deepEqual(migrated.run(search), ranks[0]);
   }),
 );
 
@@ -304,5 +351,28 @@ test(
   withReplicas((create) => {
     const entry = create(TABLE).encode(() => 1);
     assert.throws(() => create("CREATE TABLE t (a)").apply(entry), /the schema differs/);
+  }),
+);
+
+test(
+  "bootstrap can tell apart all schemas that would stop a member",
+  withReplicas((create) => {
+    assert.notEqual(create(TABLE).machine.digest(), create(`${TABLE} `).machine.digest());
+  }),
+);
+
+test(
+  "a member that has applied nothing can be restarted with the correct schema",
+  withReplicas(async (create) => {
+    const [source, replica] = [create(TABLE), create("CREATE TABLE t (a)")];
+    source.sql("INSERT INTO t VALUES (1)");
+    const restore = () => replica.machine.restore(source.machine.snapshot(), 1);
+    await assert.rejects(restore(), /the schema differs/);
+    replica.restart({ schema: TABLE });
+    assert.equal(replica.machine.digest(), create(TABLE).machine.digest());
+    await restore();
+    assert.throws(() => replica.restart(), /the schema differs/);
+    replica.restart({ schema: TABLE });
+    assert.deepEqual(replica.sql("SELECT * FROM t"), [1]);
   }),
 );
