@@ -10,6 +10,7 @@
 
 import { codecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
 import { StateMachineError } from "../contract/errors.ts";
+import { EncodedResult } from "../sessions/machine.ts";
 import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
   ApplyBatch,
@@ -78,8 +79,15 @@ export class MemoryMachine implements DurableStateMachine {
   /** Applies a batch and returns one result per command. Async only while a snapshot is read. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     if (this.#reading !== undefined) return this.#reading.then(() => this.apply(batch));
-    const results = batch.commands.map((command) => this.#applyOne(command));
-    for (const [key, value] of batch.sessionChanges?.(results) ?? []) {
+    const cached: unknown[] = [];
+    const results = batch.commands.map((command) => {
+      const result = this.#applyOne(command);
+      // A result may be live state, so encoding it after the batch would depend on batching.
+      const codec = command.session && this.resultCodec;
+      cached.push(codec ? new EncodedResult(codec.encode(result)) : result);
+      return result;
+    });
+    for (const [key, value] of batch.sessionChanges?.(cached) ?? []) {
       if (value === undefined) this.#rows.delete(key);
       else this.#rows.set(key, value);
     }

@@ -63,6 +63,15 @@ export class DuplicateResult {
   }
 }
 
+/** A result that was encoded before later commands could modify it. */
+export class EncodedResult {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
 /** Applies each command of a client session to a state machine once. */
 export class SessionMachine {
   readonly #machine: SessionStateMachine;
@@ -150,7 +159,9 @@ export class SessionMachine {
       if (isRecorded) throw new StateMachineError("sessionChanges must be called once per batch");
       isRecorded = true;
       const cached = results.filter((_, at) => applied[at].session !== undefined);
-      return this.#table.record(cached.map((result) => this.#codec.encode(result)));
+      const encode = (result: unknown) =>
+        result instanceof EncodedResult ? result.bytes : this.#codec.encode(result);
+      return this.#table.record(cached.map(encode));
     };
     const resultsOf = (results: readonly unknown[]): unknown[] => {
       if (!isRecorded) {

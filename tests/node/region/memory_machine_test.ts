@@ -14,7 +14,14 @@ import {
   ProposalRequest,
   type StateMachine,
 } from "../../../src/node/mod.ts";
+import { MemoryMachine } from "../../../src/node/region/memory_machine.ts";
 import { recoverMemory } from "../../../src/node/region/recovery.ts";
+import { type DuplicateResult, SessionMachine } from "../../../src/node/sessions/machine.ts";
+import {
+  encodeSessionEntry,
+  type SessionEntry,
+  type SessionKey,
+} from "../../../src/node/sessions/operation.ts";
 import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
 import {
   createConfState,
@@ -222,6 +229,25 @@ test("a corrupt snapshot is not partially restored before a log replay", async (
   } finally {
     await rm(directory, { recursive: true });
   }
+});
+
+test("a cached result does not change with later commands of its batch", () => {
+  const job = { attempts: 0 };
+  const retry = { apply: () => (job.attempts++, job), snapshot: () => [], restore() {} };
+  const machine = new MemoryMachine(retry, undefined, json());
+  const sessions = new SessionMachine(machine, { resultCodec: machine.resultCodec! });
+  let index = 1;
+  const apply = (...operations: SessionEntry[]) => {
+    const commands = operations.map(encodeSessionEntry)
+      .map((session) => ({ index: ++index, term: 2, timeMs: 0, bytes: new Uint8Array(), session }));
+    return sessions.apply({ commands, lastApplied: index }) as unknown[];
+  };
+  const [session] = apply({ kind: "open", nonce: 1, timeoutMs: 60_000, owner: 0 }) as SessionKey[];
+  const commands = [1, 2]
+    .map((sequence): SessionEntry => ({ kind: "command", session, sequence, acknowledged: 0 }));
+  apply(...commands);
+  const cached = (apply(...commands) as DuplicateResult[]).map((one) => one.outcome().result);
+  assert.deepEqual(cached, [{ attempts: 1 }, { attempts: 2 }]);
 });
 
 test("an exception from apply() rejects the proposal on every member", () =>
