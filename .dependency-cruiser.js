@@ -151,7 +151,6 @@ const ENTRY_POINTS = [
   "etcd/client/mod.ts",
   "etcd/member/node_membership.ts",
   "backup/save.ts",
-  "backup/staging.ts",
   "backup/verify.ts",
   "monitor/disk_space.ts",
   "server/defaults.ts",

@@ -17,11 +17,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
+import { STAGING } from "../node/backup/data_directory.ts";
 import { recordedMachine, soleBootstrap } from "../node/mod.ts";
 import { createConfState, createEntry } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import { SqliteNodeStorage, withDirectoryLock } from "../storage/sqlite/mod.ts";
-import { createDataDirectory, LOCK_FILE, STAGING } from "./staging.ts";
+import { createDataDirectory, LOCK_FILE } from "./staging.ts";
 
 /** Entries that hold no data. Reading the lock file would also release the lock. */
 const SKIPPED = [LOCK_FILE, STAGING, "lost+found"];

@@ -7,44 +7,11 @@
 import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
+import { ETCD_PATHS, LOG_FILE, STAGING } from "../node/backup/data_directory.ts";
 import { BackupError } from "../node/backup/errors.ts";
-
-/** Subdirectory in which a data directory is built. */
-export const STAGING = "flaredb-staging";
 
 /** The storage's lock file, which holds no data. */
 export const LOCK_FILE = "lock.db";
-
-const LOG_FILE = "raft.db";
-
-/** Paths that exist only in a data directory of etcd. */
-const ETCD_PATHS = ["member/snap", "member/wal"];
-
-/**
- * Checks that a server started on `path` would not mistake existing data for an empty directory.
- * Modifies nothing.
- *
- * @throws BackupError `RESTORE_REQUIRED` if it holds the data of etcd or of an interrupted restore.
- */
-export function requireRestored(path: string): void {
-  const has = (name: string): boolean => existsSync(join(path, name));
-  if (has(LOG_FILE)) return;
-  if (ETCD_PATHS.some(has)) {
-    throw new BackupError(
-      "RESTORE_REQUIRED",
-      `${path} is a data directory of etcd, and was not modified. To migrate, run ` +
-        "`etcdctl snapshot save etcd.db` against the etcd cluster, and then on each member " +
-        "`flaredb snapshot restore etcd.db --data-dir NEW-DIR --name NAME --initial-cluster LIST " +
-        "--initial-advertise-peer-urls URLS`",
-    );
-  }
-  if (has(STAGING)) {
-    throw new BackupError(
-      "RESTORE_REQUIRED",
-      `${path} holds an unfinished restore or recovery: run it again, or delete ${STAGING} in it`,
-    );
-  }
-}
 
 /**
  * Runs `build` on a staging directory and moves its files into `path`. On failure, removes the

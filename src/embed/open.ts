@@ -6,6 +6,7 @@
  */
 
 import type { MetricsRegistry } from "../monitor/mod.ts";
+import { requireRestored } from "../node/backup/data_directory.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -136,6 +137,7 @@ export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
  *
  * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
  * are passed on.
+ * @throws BackupError `RESTORE_REQUIRED` if `data` holds an unfinished restore or recovery.
  * @throws ListenError if the admin port cannot be bound.
  *
  * @example A single-node cluster
@@ -329,6 +331,8 @@ async function prepare(
         `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
+  // The storage rejects an invalid `data`.
+  if (typeof data === "string") requireRestored(data);
   const monitoring = new Monitoring(options);
   const identity = { clusterId: cluster, nodeId: id };
   const { logger, storageWriter: writer } = rest;

@@ -14,7 +14,7 @@
  * @module
  */
 
-import { requireRestored } from "../backup/staging.ts";
+import { requireRestored } from "../node/backup/data_directory.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode, type StoredNode } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isWildcard, urlsOf } from "../transport/address.ts";

@@ -27,7 +27,7 @@ import { checkJoining } from "./join.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
-import { requireRestored } from "../backup/staging.ts";
+import { requireRestored } from "../node/backup/data_directory.ts";
 import { walCorruption } from "../backup/verify.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */

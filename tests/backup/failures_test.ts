@@ -17,6 +17,7 @@ import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { command, ListMachine } from "../node/support/machines.ts";
 import {
+  type Application,
   custom,
   durable,
   LONG,
@@ -115,6 +116,49 @@ test("a restored node rejects durable state that is newer than the backup", () =
     await restore(site, await site.start(durable(machine), "old", 1, [1]));
     machine.state.lastApplied++;
     await assert.rejects(site.start(durable(machine), "new", 1, [1]), /which is after the backup/);
+  }));
+
+test("a restored node replaces other durable state that has the backup's index", () =>
+  withSite(async (site) => {
+    const machine = new ListMachine();
+    const old = await site.start(durable(machine), "old", 1, [1]);
+    await write(old, 1);
+    await restore(site, old);
+    const other = new ListMachine({ lastApplied: machine.lastApplied(), applied: [] });
+    assert.deepEqual(await read(await site.start(durable(other), "new", 1, [1])), ["0"]);
+  }));
+
+test("a node does not start empty in the directory of an interrupted restore", () =>
+  withSite(async (site) => {
+    mkdirSync(site.path("new-1", "flaredb-staging"), { recursive: true });
+    await assert.rejects(site.start(memory(), "new", 1, [1]), { code: "RESTORE_REQUIRED" });
+    await restore(site, await site.start(memory(["a"]), "old", 1, [1]));
+    assert.deepEqual(await read(await site.start(memory(), "new", 1, [1])), ["a"]);
+  }));
+
+test("a cluster keeps its snapshots while no member's restore() can read them", () =>
+  withSite(async ({ start }) => {
+    const startAll = (application: Application) =>
+      Promise.all([1, 2].map((id) => start(application, "a", id, [1, 2])));
+    const members = await startAll(memory());
+    await write(members[0], 40);
+    await until("compaction", () => members.every(({ node }) => node.status().firstIndex > 2));
+    await stop(...members);
+    await stop(...await startAll(memory([], { restore: fail })));
+    for (const member of await startAll(memory())) assert.equal((await read(member)).length, 40);
+  }));
+
+test("the log is not replayed onto a state that restore() has partly loaded", () =>
+  withSite(async ({ start, path }) => {
+    const member = await start(memory(), "a", 1, [1]);
+    await write(member, 2);
+    await saveBackup(member.node, path("backup"), LONG);
+    await stop(member);
+    await assert.rejects(start(memory([], { restore: fail }), "a", 1, [1]), {
+      code: "STATE_MACHINE",
+      message: /cannot restore from .*: injected/,
+    });
+    assert.deepEqual(await read(await start(memory(), "a", 1, [1])), ["0", "1"]);
   }));
 
 test("a failed backup keeps the previous file and the node running", () =>

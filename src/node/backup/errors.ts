@@ -11,7 +11,7 @@ import { RaftError } from "../../raft/errors.ts";
  *
  * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
  * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
- * - `RESTORE_REQUIRED`: a server's data directory holds etcd's data or an unfinished restore.
+ * - `RESTORE_REQUIRED`: a data directory holds etcd's data or an unfinished restore.
  * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
  * - `SURVIVOR_UNUSABLE`: a directory given for recovery is locked, corrupted, empty or from another
  *   cluster.

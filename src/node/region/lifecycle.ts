@@ -95,10 +95,10 @@ export class RegionLifecycle {
         else if (typeof source !== "number" || !this.failures.has(source)) throw result.reason;
       }
     }
-    // A stored region that failed to open, or that the options omit, needs its snapshots later.
+    // A replica that is not open, or could not restore its state, may need its snapshots later.
     await snapshots.clean(
       [...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
-      new Set(storage.regionIds().filter((id) => !regions.has(id))),
+      new Set(storage.regionIds().filter((id) => regions.get(id)?.peer.lacksState ?? true)),
     );
   }
 

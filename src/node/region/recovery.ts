@@ -112,13 +112,15 @@ async function enterInitialTerm(storage: RaftStorage): Promise<RaftStorage> {
  * @throws SnapshotStoreError if the snapshots cannot be read.
  */
 export async function finishInstallation(
-  storage: Pick<RaftStorage, "regionId" | "firstIndex" | "term">,
+  storage: Pick<RaftStorage, "regionId" | "firstIndex" | "term" | "initialState">,
   stateMachine: Pick<DurableStateMachine, "lastApplied" | "restore">,
   snapshots: SnapshotStore,
   logger: Logger,
 ): Promise<undefined> {
   const index = storage.firstIndex() - 1;
-  if (index === 0 || stateMachine.lastApplied() >= index) return;
+  // Until a restored replica has had a leader, state at the backup's index may be another cluster's.
+  const isRestored = index > INITIAL_INDEX && !hasHadLeader(storage);
+  if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return;
   const { valid, corrupt } = await snapshots.list(storage.regionId);
   const stored = valid.find(({ metadata }) => metadata.index === index);
   if (stored === undefined) {
@@ -155,7 +157,8 @@ export interface RecoveredMemory {
  *
  * @throws StorageError if the disk fails.
  * @throws SnapshotStoreError if the snapshots cannot be listed.
- * @throws StateMachineError if `restore` fails and no leader could send another snapshot.
+ * @throws StateMachineError if `restore` fails and no snapshot from a leader would replace what it
+ * has left in the state machine.
  */
 export async function recoverMemory(
   storage: RaftStorage,
@@ -173,12 +176,17 @@ export async function recoverMemory(
   for (const newest of valid) {
     const { index, term, confState, members } = newest.metadata;
     if (index < base || index > storage.lastIndex() || storage.term(index) !== term) continue;
+    let isTouched = false;
     try {
       // Verify first: the fallback, a full log replay, needs an untouched state machine.
       if (base <= INITIAL_INDEX) await verifyChecksum(newest);
+      isTouched = true;
       await machine.restore(newest.read(), index);
     } catch (error) {
-      if (base > INITIAL_INDEX && !(error instanceof SnapshotStoreError) && hasOnlyCopy(storage)) {
+      const isFatal = base <= INITIAL_INDEX
+        ? isTouched
+        : !(error instanceof SnapshotStoreError) && hasOnlyCopy(storage);
+      if (isFatal) {
         throw new StateMachineError(
           `${name} cannot restore from ${newest.location}: ${errorMessage(error)}; run an ` +
             "application version that can read this snapshot",
@@ -202,9 +210,13 @@ export async function recoverMemory(
 
 /** Returns whether a replica is the sole voter, or was just restored and has never had a leader. */
 function hasOnlyCopy(storage: RaftStorage): boolean {
-  const { hardState, confState: { voters, votersOutgoing } } = storage.initialState();
-  return hardState.currentTerm <= INITIAL_TERM ||
+  const { voters, votersOutgoing } = storage.initialState().confState;
+  return !hasHadLeader(storage) ||
     [...voters, ...votersOutgoing].every((id) => id === storage.peerId);
+}
+
+function hasHadLeader(storage: Pick<RaftStorage, "initialState">): boolean {
+  return storage.initialState().hardState.currentTerm > INITIAL_TERM;
 }
 
 /**

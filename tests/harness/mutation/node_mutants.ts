@@ -280,7 +280,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/region/recovery.ts", [
     [
       "does not finish the installation of a snapshot",
-      "if (index === 0 || stateMachine.lastApplied() >= index) return;",
+      "if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return;",
       "if (index >= 0) return;",
     ],
     [

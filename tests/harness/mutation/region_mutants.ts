@@ -109,7 +109,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "lifecycle: a replica that fails to open loses its snapshots",
-      "new Set(storage.regionIds().filter((id) => !regions.has(id))),",
+      "new Set(storage.regionIds().filter((id) => regions.get(id)?.peer.lacksState ?? true)),",
       "",
     ],
   ]),

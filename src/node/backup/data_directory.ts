@@ -1,0 +1,44 @@
+/**
+ * Recognizes data directories that a node must not start from.
+ *
+ * @module
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { BackupError } from "./errors.ts";
+
+/** Subdirectory in which a data directory is built. */
+export const STAGING = "flaredb-staging";
+
+/** The Raft log, which a restore or recovery moves into place last. */
+export const LOG_FILE = "raft.db";
+
+/** Paths that exist only in a data directory of etcd. */
+export const ETCD_PATHS: readonly string[] = ["member/snap", "member/wal"];
+
+/**
+ * Checks that a node started on `path` would not mistake existing data for an empty directory.
+ * Modifies nothing.
+ *
+ * @throws BackupError `RESTORE_REQUIRED` if it holds the data of etcd or of an interrupted restore.
+ */
+export function requireRestored(path: string): void {
+  const has = (name: string): boolean => existsSync(join(path, name));
+  if (has(LOG_FILE)) return;
+  if (ETCD_PATHS.some(has)) {
+    throw new BackupError(
+      "RESTORE_REQUIRED",
+      `${path} is a data directory of etcd, and was not modified. To migrate, run ` +
+        "`etcdctl snapshot save etcd.db` against the etcd cluster, and then on each member " +
+        "`flaredb snapshot restore etcd.db --data-dir NEW-DIR --name NAME --initial-cluster LIST " +
+        "--initial-advertise-peer-urls URLS`",
+    );
+  }
+  if (has(STAGING)) {
+    throw new BackupError(
+      "RESTORE_REQUIRED",
+      `${path} holds an unfinished restore or recovery: run it again, or delete ${STAGING} in it`,
+    );
+  }
+}
