@@ -442,7 +442,7 @@ export class WatchDispatcher {
       const { revision, sequence } = written[start];
       watcher.revision = Math.max(watcher.revision, revision);
       watcher.sequence = sequence;
-      if (watcher.sink.isFull || start > 0 && this.#clock.now() >= deadline) return false;
+      if (!watcher.mayRead() || start > 0 && this.#clock.now() >= deadline) return false;
       const { events, bytes, end } = this.#readBatch(watcher, written, start, cache);
       if (end === start) {
         this.#deliverLarge(watcher, spanOf(written, revision)!);

@@ -107,6 +107,8 @@ export class Watcher implements Watched {
   /** Events queued for the next flush. */
   pending: KvEvent[] = [];
   pendingBytes = 0;
+  /** Size of the last batch if the sink rejected it, otherwise 0. */
+  #rejectedBytes = 0;
 
   constructor(request: WatchRequest, revision: number, sink: WatchSink, caller: Caller) {
     this.request = request;
@@ -133,7 +135,17 @@ export class Watcher implements Watched {
 
   /** Whether the sink can take `bytes` of events now. */
   accepts(bytes: number): boolean {
-    return !this.sink.isFull && (this.sink.admit?.(bytes) ?? true);
+    const isAccepted = !this.sink.isFull && (this.sink.admit?.(bytes) ?? true);
+    this.#rejectedBytes = isAccepted ? 0 : bytes;
+    return isAccepted;
+  }
+
+  /**
+   * Whether it is worth reading the next batch. Freed memory resumes all waiting watchers, but
+   * admits only a few, and the others must not read their batches again each time.
+   */
+  mayRead(): boolean {
+    return this.#rejectedBytes === 0 ? !this.sink.isFull : this.accepts(this.#rejectedBytes);
   }
 
   /** Whether an event on a watched key passes the revision and event type filters. */

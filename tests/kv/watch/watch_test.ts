@@ -16,8 +16,10 @@ import {
   type WatchRequest,
   type WatchSink,
 } from "../../../src/kv/mod.ts";
+import { EventReader } from "../../../src/kv/mvcc/event_reader.ts";
 import { PAGE_FAN_OUT_MAX } from "../../../src/kv/watch/dispatcher.ts";
 import { fullTest } from "../../harness/tiers.ts";
+import { until } from "../../harness/wait.ts";
 import {
   applyAll,
   bytes,
@@ -456,4 +458,35 @@ test("a revision bump cancels synced watchers and those of later revisions up to
       ["1003 a=2"],
       ["1003 a=2"],
     ]);
+  }));
+
+test("a rejected batch is not read again until the sink has memory for it", () =>
+  withStore(async (store) => {
+    put(store, "a", "1");
+    let [reads, rejections, hasMemory] = [0, 0, false];
+    const sink = Object.assign(new Sink(), {
+      admit(): boolean {
+        if (!hasMemory) rejections++;
+        sink.isFull = !hasMemory;
+        return hasMemory;
+      },
+    });
+    const { eventAt } = EventReader.prototype;
+    EventReader.prototype.eventAt = function (sequence) {
+      reads++;
+      return eventAt.call(this, sequence);
+    };
+    try {
+      const watch = store.as(MEMBER).watch(watchRequest("a", { startRevision: 2 }), sink);
+      for (let round = 1; round <= 5; round++) {
+        await until("a rejection", () => rejections === round);
+        hasMemory = round === 5;
+        sink.isFull = false;
+        watch.resume();
+      }
+      await until("the event", () => sink.all.length === 1);
+      assert.equal(reads, 2);
+    } finally {
+      EventReader.prototype.eventAt = eventAt;
+    }
   }));
