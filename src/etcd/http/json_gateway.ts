@@ -170,13 +170,13 @@ export class JsonGateway {
     if (method.kind === "unary") {
       return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
     }
-    const responses = responsesOf(method, messages, request, api.response);
+    const next = responsesOf(method, messages, request, api.response);
     if (!api.responseStream) {
-      return jsonResponse((await responses.next()).value ?? "{}");
+      return jsonResponse(await next() ?? "{}");
     }
     try {
-      const first = await responses.next();
-      return jsonResponse(first.done === true ? "" : this.#lines(first.value, responses));
+      const first = await next();
+      return jsonResponse(first === undefined ? "" : this.#lines(first, next));
     } catch (error) {
       return this.#failedStream(error);
     }
@@ -189,7 +189,7 @@ export class JsonGateway {
   }
 
   /** Formats a response stream as newline-delimited JSON. */
-  async *#lines(first: Json, rest: AsyncIterable<Json>): AsyncGenerator<string> {
+  async *#lines(json: Json | undefined, next: NextResponse): AsyncGenerator<string> {
     let isInLine = false;
     async function* line(json: Json): AsyncGenerator<string> {
       if (typeof json === "string") return yield `{"result":${json}}\n`;
@@ -200,8 +200,12 @@ export class JsonGateway {
       isInLine = false;
     }
     try {
-      yield* line(first);
-      for await (const response of rest) yield* line(response);
+      while (json !== undefined) {
+        yield* line(json);
+        // An idle stream must not retain its last response, which no budget accounts for.
+        json = undefined;
+        json = await next();
+      }
     } catch (error) {
       // An error cannot follow a partial line, so abort the response instead.
       if (isInLine) throw error;
@@ -257,13 +261,19 @@ interface QueuedResponse {
   readonly consumed: () => void;
 }
 
-/** Runs a streaming method and yields its responses as JSON. A handler error is thrown last. */
-async function* responsesOf(
+/**
+ * Marks the previous response as consumed and returns the next, or undefined at the end. A handler
+ * error is thrown last.
+ */
+type NextResponse = () => Promise<Json | undefined>;
+
+/** Runs a streaming method and converts its responses to JSON. */
+function responsesOf(
   method: StreamMethod<unknown, unknown>,
   messages: readonly Uint8Array[],
   request: HttpRequest,
   codec: Codec<object>,
-): AsyncGenerator<Json> {
+): NextResponse {
   const { deadline, peer, metadata, certificate, whenCapacity, hold, retain } = request;
   const signal = signalOf(request);
   const waiting: QueuedResponse[] = [];
@@ -296,14 +306,16 @@ async function* responsesOf(
   // After an abort no response is consumed, so release the handler's pending sends.
   signal.addEventListener("abort", () => waiting.forEach(({ consumed }) => consumed()));
   method.handle(call).then(() => end(), end);
-  while (!isOver || waiting.length > 0) {
-    for (; waiting.length > 0; waiting.shift()!.consumed()) {
-      const { encoded } = waiting[0];
-      yield encoded instanceof Uint8Array ? toJson(codec, encoded) : toJsonChunks(codec, encoded);
-    }
-    if (!isOver) await new Promise<void>((resolve) => wake = resolve);
-  }
-  if (failure !== undefined) throw failure;
+  let isFirst = true;
+  return async () => {
+    if (!isFirst) waiting.shift()?.consumed();
+    isFirst = false;
+    while (waiting.length === 0 && !isOver) await new Promise<void>((resolve) => wake = resolve);
+    if (waiting.length === 0 && failure !== undefined) throw failure;
+    if (waiting.length === 0) return undefined;
+    const { encoded } = waiting[0];
+    return encoded instanceof Uint8Array ? toJson(codec, encoded) : toJsonChunks(codec, encoded);
+  };
 }
 
 const DEADLINE_EXCEEDED_ERROR = rejection(

@@ -216,15 +216,24 @@ async function sendChunks(
   parts: AsyncIterable<string | Uint8Array>,
   connection: Connection,
 ): Promise<void> {
-  try {
-    for await (const part of parts) {
-      if (sink.destroyed) return;
-      const bytes = Buffer.byteLength(part);
-      connection.takeResponse(bytes);
-      if (!sink.write(part)) await drained(sink, connection.limits.sendTimeoutMs);
-      connection.responses.release(bytes);
+  const iterator = parts[Symbol.asyncIterator]();
+  // Unlike `for await`, a function per part does not retain it while the stream is idle.
+  const sendNext = async (): Promise<boolean> => {
+    const { done, value: part } = await iterator.next();
+    if (done) return false;
+    if (sink.destroyed) {
+      await iterator.return?.();
+      return false;
     }
-    sink.end();
+    const bytes = Buffer.byteLength(part);
+    connection.takeResponse(bytes);
+    if (!sink.write(part)) await drained(sink, connection.limits.sendTimeoutMs);
+    connection.responses.release(bytes);
+    return true;
+  };
+  try {
+    while (await sendNext());
+    if (!sink.destroyed) sink.end();
   } catch {
     // The status was already sent, so aborting is the only way to signal the error.
     sink.destroy();
