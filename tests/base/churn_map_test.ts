@@ -3,10 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import process from "node:process";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import * as fc from "fast-check";
 import { ChurnMap } from "../../src/base/churn_map.ts";
+import { garbageCollector } from "../harness/garbage_collector.ts";
 
 test("ChurnMap has the same entries and order as Map", async () => {
   const change = fc.record({ key: fc.nat(30), isDeletion: fc.boolean() });
@@ -49,12 +48,3 @@ test("deleted entries do not survive minor garbage collections", () => {
   const retained = process.memoryUsage().heapUsed - before;
   assert.ok(retained < 3_000_000, `${retained} bytes retained`);
 });
-
-/** Returns a function that forces garbage collection. On Bun it always runs a full collection. */
-function garbageCollector(): (type: "minor" | "full") => void {
-  const { Bun } = globalThis as { Bun?: { gc(force: boolean): void } };
-  if (Bun !== undefined) return () => Bun.gc(true);
-  setFlagsFromString("--expose-gc");
-  const gc = runInNewContext("gc") as (options?: { type: "minor" }) => void;
-  return (type) => type === "minor" ? gc({ type }) : gc();
-}

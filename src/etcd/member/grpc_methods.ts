@@ -62,7 +62,7 @@ export function readStreamed<Message>(codec: MessageCodec<Message>, bytes: Uint8
 }
 
 /** Size up to which a stream message may use the memory reserved for short responses. */
-const SHORT_MESSAGE_BYTES = 4 * 1024;
+export const SHORT_MESSAGE_BYTES: number = 4 * 1024;
 
 /** Time for which a method's streams may handle messages before they yield the event loop. */
 const SLICE_MS = 5;
@@ -154,16 +154,22 @@ export function duplexMethod(
         end: (status) => end(status && new CallRejection(status)),
       });
       call.signal.addEventListener("abort", () => end());
+      const requests = call.requests[Symbol.asyncIterator]();
+      // Unlike `for await`, a function per request does not retain it while the stream is idle.
+      const readNext = async (handler: DuplexHandler): Promise<boolean> => {
+        const { done, value: message } = await requests.next();
+        if (done) return false;
+        // Each request produces a response, so stop reading requests under backpressure.
+        while (drain !== undefined) await drain;
+        if (isOver) return false;
+        const start = performance.now();
+        const handled = handler.message(message);
+        await slice.add(performance.now() - start);
+        await handled;
+        return true;
+      };
       const readAll = async (handler: DuplexHandler): Promise<void> => {
-        for await (const message of call.requests) {
-          // Each request produces a response, so stop reading requests under backpressure.
-          while (drain !== undefined) await drain;
-          if (isOver) return;
-          const start = performance.now();
-          const handled = handler.message(message);
-          await slice.add(performance.now() - start);
-          await handled;
-        }
+        while (await readNext(handler));
         if (!isOver) handler.halfClosed();
       };
       readAll(handler).catch(end);
