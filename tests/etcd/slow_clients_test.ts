@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import type { ClientHttp2Stream } from "node:http2";
 import { test } from "node:test";
 import { readWatchResponse, type WatchResponse } from "../../src/etcd/api/watch_codec.ts";
@@ -46,10 +47,10 @@ class Fixture {
   }
 
   /** Starts a call on a new connection without reading the response. */
-  open(method: string, request: Uint8Array): ClientHttp2Stream {
+  open(method: string, request: Uint8Array, api = "etcdserverpb"): ClientHttp2Stream {
     const client = new BareClient(this.served.address, "127.0.0.1", { initialWindowSize: 16_384 });
     this.clients.push(client);
-    const stream = client.open(`/etcdserverpb.${method}`).pause();
+    const stream = client.open(`/${api}.${method}`).pause();
     stream.write(framed(request));
     return stream;
   }
@@ -58,6 +59,15 @@ class Fixture {
     const stream = this.open("Watch/Watch", createRequest(options));
     await new Promise((resolve) => stream.once("response", resolve));
     return stream;
+  }
+
+  /** Starts eight calls of an Election method for the election `e`. */
+  election(method: string): ClientHttp2Stream[] {
+    const request = pb.LeaderRequest.encode({ name: Buffer.from("e") });
+    return Array.from(
+      { length: 8 },
+      () => this.open(`Election/${method}`, request, "v3electionpb"),
+    );
   }
 
   async http(path: string): Promise<string> {
@@ -211,6 +221,42 @@ for (const target of ["key", "mod"] as const) {
       for (const { status, body } of outcomes) assert.ok(status === "0" && body.length > 500_000);
     }, { limits: { responsesBytesMax: 64 * 1024, stallTimeoutMs: NEVER_MS } }));
 }
+
+/** Reads streams until each has delivered `bytes`. */
+async function receive(streams: readonly ClientHttp2Stream[], bytes: number): Promise<void> {
+  const left = streams.map(() => bytes);
+  streams.forEach((stream, at) => stream.on("data", ({ length }) => left[at] -= length).resume());
+  await until("all responses", () => left.every((bytes) => bytes <= 0));
+}
+
+for (const method of ["Leader", "Observe"]) {
+  test(`unread responses of Election.${method} stay within the budget and later arrive`, () =>
+    withFixture(async (f) => {
+      await f.served.client.put("e/1", Buffer.alloc(300_000));
+      const streams = f.election(method);
+      await until("a wait", async () => await f.metric("response_waits_total") > 0);
+      assert.ok(await f.unreadBytes() < 1.5 * MIB);
+      await receive(streams, 300_000);
+    }, { limits: { responsesBytesMax: MIB, stallTimeoutMs: NEVER_MS } }));
+}
+
+test("unread proclamations stay within the budget and later arrive", () =>
+  withFixture(async (f) => {
+    await f.served.client.put("e/1", "first");
+    const streams = f.election("Observe");
+    await Promise.all(streams.map((stream) => once(stream, "response")));
+    for (let i = 0; i < 2; i++) await f.served.client.put("e/1", Buffer.alloc(300_000));
+    await until("a wait", async () => await f.metric("response_waits_total") > 0);
+    assert.ok(await f.unreadBytes() < 2 * MIB);
+    await receive(streams, 600_000);
+  }, { limits: { responsesBytesMax: MIB, stallTimeoutMs: NEVER_MS } }));
+
+test("the pairs that observers keep count against the watch budget", () =>
+  withFixture(async (f) => {
+    await f.served.client.put("e/1", Buffer.alloc(20_000));
+    const { message } = await Promise.race(f.election("Observe").map((s) => outcomeOf(s.resume())));
+    assert.equal(message, "etcdserver: too many requests");
+  }, { limits: { watchesBytesMax: 64 * 1024 } }));
 
 test("a stalled client is disconnected when another needs its memory", () => {
   const warnings: string[] = [];

@@ -76,7 +76,8 @@ export class LockHandlers {
     const add = <Request, Response>(
       method: ApiMethod<Request, Response>,
       serve: Serve<Request, Response>,
-    ) => served.set(method.path, this.#method(method, serve));
+      { isReadOnly = false } = {},
+    ) => served.set(method.path, this.#method(method, serve, isReadOnly));
     add(METHODS.lock, async (request, call) => {
       const turn = await this.#awaitTurn(request, undefined, call, SESSION_EXPIRED);
       call.send({ header: turn.turnHeader, key: turn.key });
@@ -101,17 +102,31 @@ export class LockHandlers {
       const { header, kvs: [kv] } = await readFirst(queue, name);
       if (kv === undefined) throw rejection("election: no leader");
       call.send({ header, kv });
-    });
+    }, { isReadOnly: true });
     add(METHODS.observe, async ({ name }, call, queue) => {
-      for await (const { revision, kv } of observeFirst(queue, name, call.signal)) {
-        await call.send({ header: { ...this.#methods.handlers.header(), revision }, kv });
+      let retainedBytes = 0;
+      try {
+        for await (const { revision, kv } of observeFirst(queue, name, call.signal)) {
+          // An idle stream keeps the leader's first and latest pair in memory.
+          const bytes = 2 * (kv.key.length + kv.value.length);
+          if (bytes > retainedBytes) {
+            if (!call.retain(bytes - retainedBytes)) {
+              throw new CallRejection(EtcdStatus.tooManyRequests);
+            }
+            retainedBytes = bytes;
+          }
+          await call.send({ header: { ...this.#methods.handlers.header(), revision }, kv });
+        }
+      } finally {
+        call.retain(-retainedBytes);
       }
-    });
+    }, { isReadOnly: true });
   }
 
   #method<Request, Response>(
     { request, response }: ApiMethod<Request, Response>,
     serve: Serve<Request, Response>,
+    isReadOnly: boolean,
   ): StreamMethod<Request, Response> {
     return {
       kind: "stream",
@@ -123,7 +138,7 @@ export class LockHandlers {
             return await serve(
               message,
               call,
-              new ServerQueueStore(this.#methods.handlers, this.#store, call),
+              new ServerQueueStore(this.#methods.handlers, this.#store, call, isReadOnly),
             );
           } catch (error) {
             if (call.signal.aborted) return;

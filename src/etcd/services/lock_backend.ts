@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { setImmediate } from "node:timers/promises";
-import { type Call, CallRejection, type Respond } from "../../grpc/mod.ts";
+import { type Call, CallRejection, type Respond, type StreamCall } from "../../grpc/mod.ts";
 import {
   deleteRangeRequest,
   type KvEvent,
@@ -21,6 +21,7 @@ import type { Encoded } from "../api/codec.ts";
 import type { EtcdHandlers } from "./kv.ts";
 import type { KeyChange, QueueStore } from "../api/lock_queue.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "../api/messages.ts";
+import { SHORT_MESSAGE_BYTES } from "../member/grpc_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
 
 /**
@@ -37,11 +38,23 @@ export class ServerQueueStore implements QueueStore {
   readonly #handlers: EtcdHandlers;
   readonly #store: ReadableStore;
   readonly #call: Call;
+  /** The call whose response budget applies to ranges and watches, if any. */
+  readonly #reader: StreamCall<unknown, unknown> | undefined;
 
-  constructor(handlers: EtcdHandlers, store: ReadableStore, call: Call) {
+  /**
+   * @param isReadOnly Whether the call only sends values to its client. It is then not detached:
+   * its reads are subject to backpressure, and end with the call.
+   */
+  constructor(
+    handlers: EtcdHandlers,
+    store: ReadableStore,
+    call: StreamCall<unknown, unknown>,
+    isReadOnly = false,
+  ) {
     this.#handlers = handlers;
     this.#store = store;
-    this.#call = detached(call);
+    this.#reader = isReadOnly ? call : undefined;
+    this.#call = this.#reader ?? detached(call);
   }
 
   txn(request: TxnRequest): Promise<TxnResponse> {
@@ -52,10 +65,18 @@ export class ServerQueueStore implements QueueStore {
   }
 
   range(request: RangeRequest): Promise<RangeResponse> {
-    return callHandler(
-      METHODS.range.response,
-      (respond) => this.#handlers.range(request, this.#call, respond),
-    );
+    const reader = this.#reader;
+    const range = (respond: Respond<Encoded>): void =>
+      this.#handlers.range(request, this.#call, (error, parts) => {
+        if (reader !== undefined && parts !== undefined) {
+          // Concurrent reads must see this memory before the response is sent and charged.
+          const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+          reader.hold(bytes);
+          void setImmediate().then(() => reader.hold(-bytes));
+        }
+        respond(error, parts);
+      });
+    return callHandler(METHODS.range.response, range, reader?.signal);
   }
 
   /** Deletes a key. */
@@ -75,7 +96,11 @@ export class ServerQueueStore implements QueueStore {
     signal: AbortSignal,
   ): AsyncGenerator<KeyChange> {
     let events: Iterable<KvEvent | undefined> | undefined;
-    let [isOver, wake] = [false, () => {}];
+    let [isOver, isBlocked, heldBytes, wake] = [false, false, 0, () => {}];
+    const hold = (bytes: number): void => {
+      if (bytes !== heldBytes) this.#reader?.hold(bytes - heldBytes);
+      heldBytes = bytes;
+    };
     const end = (): void => {
       isOver = true;
       wake();
@@ -84,9 +109,19 @@ export class ServerQueueStore implements QueueStore {
     const caller = this.#handlers.authenticator.of(this.#call);
     const watch = this.#store.as(caller).watch(request, {
       get isFull() {
-        return events !== undefined;
+        return events !== undefined || isBlocked;
+      },
+      admit: (bytes) => {
+        let isSynchronous = isBlocked = true;
+        this.#call.whenCapacity(() => {
+          isBlocked = false;
+          if (!isSynchronous) watch.resume();
+        }, bytes <= SHORT_MESSAGE_BYTES);
+        isSynchronous = false;
+        return !isBlocked;
       },
       take: (more) => {
+        hold(more.reduce((sum, { pair }) => sum + pair.key.length + pair.value.length, 0));
         events = more;
         wake();
       },
@@ -105,6 +140,7 @@ export class ServerQueueStore implements QueueStore {
           else yield { type: event.pair.version > 0 ? "put" : "delete", kv: event.pair };
         }
         events = undefined;
+        hold(0);
         if (isOver) return;
         watch.resume();
         await new Promise<void>((resolve) => wake = resolve);
@@ -115,17 +151,26 @@ export class ServerQueueStore implements QueueStore {
     } finally {
       signal.removeEventListener("abort", end);
       watch.end();
+      hold(0);
     }
   }
 }
 
-/** Calls a KV handler and decodes its response. Rejects with a `CallRejection` on failure. */
+/**
+ * Calls a KV handler and decodes its response. Rejects with a `CallRejection` on failure, or with
+ * the reason of `signal`: a handler does not respond to a call that has ended.
+ */
 function callHandler<Response>(
   codec: MessageCodec<Response>,
   call: (respond: Respond<Encoded>) => void,
+  signal?: AbortSignal,
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const abort = (): void => reject(signal!.reason);
+    signal?.addEventListener("abort", abort);
     call((error, parts) => {
+      signal?.removeEventListener("abort", abort);
       if (error === null) resolve(codec.decode(Buffer.concat(parts!)));
       else reject(new CallRejection(error));
     });

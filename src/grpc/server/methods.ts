@@ -95,7 +95,10 @@ export interface StreamCall<Request, Response> extends Call {
    * be sent until the promise resolves.
    */
   sendChunks(bytes: number, parts: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Charges `bytes` of working memory to the response budget until the call ends. */
+  /**
+   * Charges `bytes` of working memory to the response budget, until the call ends or the negated
+   * amount is passed.
+   */
   hold(bytes: number): void;
   /**
    * Charges long-lived state to `watchesBytesMax`, or returns false if it does not fit. The handler

@@ -38,6 +38,8 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   #hasAllRequests = false;
   /** Size of the request that the handler is processing. */
   #currentRequestBytes = 0;
+  /** Bytes charged by `hold`, or undefined before its first call. */
+  #heldBytes: number | undefined;
   /** Wakes the handler that waits for a request. */
   #wake: (() => void) | undefined;
   /** Resolvers of `send` calls that are blocked by backpressure. */
@@ -157,8 +159,13 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
 
   hold(bytes: number): void {
     if (this.isOver) return;
-    this.connection.responses.take(bytes);
-    this.signal.addEventListener("abort", () => this.connection.responses.release(bytes));
+    const { responses } = this.connection;
+    if (this.#heldBytes === undefined) {
+      this.signal.addEventListener("abort", () => responses.release(this.#heldBytes!));
+    }
+    this.#heldBytes = (this.#heldBytes ?? 0) + bytes;
+    if (bytes > 0) responses.take(bytes);
+    else responses.release(-bytes);
   }
 
   retain(bytes: number): boolean {
