@@ -11,3 +11,9 @@ export const SERVER_DEFAULTS = {
   heartbeatTicks: 1,
   requestBytesMax: 1_572_864,
 };
+
+/**
+ * Upper bound of `requestBytesMax`: half of the peer message limit, above which an entry could not
+ * be replicated. etcd 3.7 has no bound, and warns above 10 MiB.
+ */
+export const REQUEST_BYTES_BOUND: number = 32 * 1024 * 1024;

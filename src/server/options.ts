@@ -7,12 +7,12 @@
 import { join } from "node:path";
 import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
 import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
-import { ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
+import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
 import { withBoundPorts } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
-import { SERVER_DEFAULTS } from "./defaults.ts";
+import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
 import { checkSecurity, type SecurityOptions, type ServerTls } from "./security.ts";
 
 /** ID and advertised addresses of a cluster member. */
@@ -127,7 +127,7 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly compaction?: CompactionOptions;
   /**
-   * Maximum size of a write request in bytes, identical on all members.
+   * Maximum size of a write request in bytes, at most 32 MiB, identical on all members.
    *
    * @default {1572864}
    */
@@ -247,6 +247,8 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     metricsListen: listeners("metricsListen", []),
   };
   checkSecurity({ ...options, ...listen });
+  const { requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
+  checkInteger("requestBytesMax", requestBytesMax, 1, REQUEST_BYTES_BOUND);
   const { client = listen.clientListen.join(",") } = self;
   withBoundPorts(self.peer ?? [], listen.peerListen, listen.peerListen);
   withBoundPorts(client, listen.clientListen, listen.clientListen);
@@ -264,7 +266,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
     electionTicks: options.electionTicks ?? SERVER_DEFAULTS.electionTicks,
     heartbeatTicks: options.heartbeatTicks ?? SERVER_DEFAULTS.heartbeatTicks,
-    requestBytesMax: options.requestBytesMax ?? SERVER_DEFAULTS.requestBytesMax,
+    requestBytesMax,
   };
 }
 

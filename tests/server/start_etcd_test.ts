@@ -152,6 +152,25 @@ test("the signal interrupts the search for an unreachable cluster", () =>
     assert.equal(await failure, "stop");
   }));
 
+test("a request limit above 32 MiB is rejected", async () => {
+  await assert.rejects(startEtcd({ requestBytesMax: 2 ** 25 + 1 }), /requestBytesMax.*33554432/);
+});
+
+fullTest(
+  "a write of nearly 32 MiB is replicated, whichever member receives it",
+  () =>
+    withMembers(async ({ bootstrap }) => {
+      // The members share one event loop, so their pauses add up.
+      const options = { requestBytesMax: 2 ** 25, electionTicks: 300 };
+      const servers = await bootstrap(["a", "b"], options);
+      for (const [at, etcd] of servers.entries()) {
+        const value = String(at).repeat(2 ** 25 - 1024);
+        await call(etcd.endpoints, (client) => client.put("large", value));
+        assert.ok(await valueAt(servers[1 - at], "large") === value);
+      }
+    }),
+);
+
 fullTest(
   "members restart with their IDs and names when the settings are stale or absent",
   () =>

@@ -52,7 +52,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     strictReconfigCheck: settings["strict-reconfig-check"],
     storageWriter: settings["storage-writer"],
     compaction: {
-      entriesMax: settings["snapshot-count"],
+      entriesMax: settings["snapshot-count"] || undefined,
       keepEntries: settings["snapshot-catchup-entries"],
       laggingEntriesMax: settings["compact-keep-lagging"],
     },
@@ -68,7 +68,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     watchProgressMs: settings["watch-progress-notify-interval"] || undefined,
     ...(settings.ui && { ui: { control: environment(CONTROL_VARIABLE) } }),
     authToken: parseAuthToken(settings["auth-token"]),
-    authTokenTtlMs: settings["auth-token-ttl"] * 1000,
+    authTokenTtlMs: settings["auth-token-ttl"] * 1000 || undefined,
   };
 }
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { SERVER_DEFAULTS } from "../../server/defaults.ts";
+import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "../../server/defaults.ts";
 import {
   BOOLEAN,
   choice,
@@ -42,9 +42,6 @@ const URLS = list("urls");
 const TLS_VERSION = choice("version", "TLS1.2", "TLS1.3", "");
 const [CLIENT, PEER] = ["client-transport-security", "peer-transport-security"];
 const TICKS = ["tick-ms", "election-ticks", "heartbeat-ticks"];
-
-/** Upper bound of `--max-request-bytes`. Larger requests delay heartbeats; etcd warns about them. */
-const REQUEST_BYTES_BOUND = 10 * 1024 * 1024;
 
 const MEMBER = {
   "config-file": {
@@ -176,9 +173,9 @@ const RAFT = {
       "choose by measured disk latency",
   },
   "snapshot-count": {
-    type: integer("n", 1),
+    type: integer("n", 0),
     short: "compact-entries",
-    help: "compact the log when it exceeds n applied entries (default: 50000)",
+    help: "compact the log when it exceeds n applied entries (default or 0: 50000)",
   },
   "snapshot-catchup-entries": {
     type: integer("n", 0),
@@ -198,7 +195,8 @@ const STORE = {
   "max-request-bytes": {
     type: integer("n", 1024, REQUEST_BYTES_BOUND),
     default: `${SERVER_DEFAULTS.requestBytesMax}`,
-    help: "maximum write request size, up to 10 MiB, identical on all members",
+    help: "maximum write request size, up to 32 MiB, identical on all members; requests above " +
+      "10 MiB can delay heartbeats",
   },
   "max-response-bytes": {
     type: integer("n", 1024, 2 ** 32 - 1),
@@ -396,9 +394,9 @@ const SECURITY = {
       "sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=5m; all members need the same keys",
   },
   "auth-token-ttl": {
-    type: integer("seconds", 1, 1_000_000_000),
+    type: integer("seconds", 0, 1_000_000_000),
     default: "300",
-    help: "idle timeout of simple tokens",
+    help: "idle timeout of simple tokens; 0 selects the default",
   },
 } as const satisfies Table;
 

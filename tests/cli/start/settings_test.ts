@@ -65,6 +65,17 @@ test("the arguments of kubeadm's pod are accepted, for etcd 3.5 and 3.6", async 
   }
 });
 
+test("0 selects the default of --snapshot-count and --auth-token-ttl, as in etcd", async () => {
+  const { options } = await read("--snapshot-count=0 --auth-token-ttl=0");
+  assert.equal(options.compaction?.entriesMax, undefined);
+  assert.equal(options.authTokenTtlMs, undefined);
+});
+
+test("--max-request-bytes accepts up to 32 MiB", async () => {
+  assert.equal((await read("--max-request-bytes=33554432")).options.requestBytesMax, 2 ** 25);
+  await assert.rejects(read("--max-request-bytes=33554433"), /33554432/);
+});
+
 test("--listen-client-http-urls is accepted as a flag and in the file", async () => {
   const url = "http://127.0.0.1:2382";
   const flag = await read(`--listen-client-http-urls=${url}`);
