@@ -5,8 +5,8 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { lstat, readdir, rename, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { errorMessage } from "../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../base/files.ts";
 import { openBackup } from "../node/backup/format.ts";
@@ -31,7 +31,8 @@ export interface SavedBackup {
 
 /**
  * Saves a backup of a local node, or of a client's first available endpoint. `file` is created or
- * replaced only after the backup has been synced and verified.
+ * replaced only after the backup has been synced and verified. Temporary files that a killed save
+ * to the same path left behind are removed once they have been unmodified for an hour.
  *
  * @param options Options for `Node.backup`. A client uses only `signal`.
  * @throws The errors of `Node.backup`, or EtcdError if no endpoint delivers a backup.
@@ -57,6 +58,7 @@ export async function replaceFile<Result>(
   file: string,
   write: (partial: string) => Promise<Result>,
 ): Promise<Result> {
+  await removeAbandoned(file);
   // A unique name keeps overlapping saves from publishing each other's incomplete file.
   const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
   try {
@@ -67,6 +69,29 @@ export async function replaceFile<Result>(
   } catch (error) {
     await rm(partial, { force: true });
     throw error;
+  }
+}
+
+/** Time without a write after which a temporary file is considered abandoned. */
+const ABANDONED_MS = 3_600_000;
+
+/** Suffix of a temporary file, including those that an etcd export derives from it. */
+const PARTIAL_SUFFIX = /^\.[0-9a-f]{8}\.part(\.backup(\.[0-9a-f]{8}\.part)?)?$/;
+
+/**
+ * Removes the temporary files of killed saves to `file`, ignoring errors. Age identifies them,
+ * because a process ID is meaningless on a volume that hosts or containers share.
+ */
+async function removeAbandoned(file: string): Promise<void> {
+  const [directory, prefix] = [dirname(file), basename(file)];
+  for (const name of await readdir(directory).catch(() => [])) {
+    if (!name.startsWith(prefix) || !PARTIAL_SUFFIX.test(name.slice(prefix.length))) continue;
+    const path = join(directory, name);
+    try {
+      if (Date.now() - (await lstat(path)).mtimeMs > ABANDONED_MS) await rm(path);
+    } catch {
+      // Another save removed it first, or it belongs to another user.
+    }
   }
 }
 
