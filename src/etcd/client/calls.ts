@@ -70,9 +70,8 @@ export class ClientCalls {
     const session = this.#session;
     if (session === undefined) return await this.call(plain, request, options);
     const write = options.write ?? await session.begin();
-    const deadline = this.deadlineOf(options);
     try {
-      return await writeExactlyOnce(write, deadline, {
+      return await writeExactlyOnce(write, this.deadlineOf(options), {
         open: async (deadlineMs) => {
           const opening = { ...options, deadlineMs };
           return (await this.call(METHODS.sessionOpen, { timeoutMs: 0 }, opening)).id;

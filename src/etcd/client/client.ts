@@ -19,7 +19,6 @@ import {
   rangeRequest,
   type TxnRequest,
 } from "../../kv/model/mod.ts";
-import { steadyNow } from "../../grpc/client/mod.ts";
 import { EtcdAuth } from "./auth.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import { METHODS } from "../api/methods.ts";
@@ -435,22 +434,23 @@ export class EtcdClient {
    */
   async *snapshot(options: CallOptions = {}): AsyncGenerator<Uint8Array> {
     const deadline = this.#calls.deadlineOf(options);
-    const endpoint = await this.#endpoints.connected(options.endpoint, deadline);
-    const { login, token } = this.#endpoints;
-    const failure = yield* endpoint.channel.stream(
-      METHODS.snapshot.path,
-      NO_BYTES,
-      (bytes) => METHODS.snapshot.response.decode(bytes).blob,
-      { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS },
-    );
-    if (failure === undefined) return;
-    if (login?.mayHelp(failure.details)) {
+    for (let isRetry = false;; isRetry = true) {
+      const endpoint = await this.#endpoints.connected(options.endpoint, deadline);
+      const { login, token } = this.#endpoints;
+      const failure = yield* endpoint.channel.stream(
+        METHODS.snapshot.path,
+        NO_BYTES,
+        (bytes) => METHODS.snapshot.response.decode(bytes).blob,
+        { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS },
+      );
+      if (failure === undefined) return;
+      if (isRetry || !login?.mayHelp(failure.details)) {
+        // Make a retry use a different endpoint.
+        this.#endpoints.leave(endpoint);
+        throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
+      }
       await login.renew(token, deadline);
-      return yield* this.snapshot({ ...options, deadlineMs: Math.max(1, deadline - steadyNow()) });
     }
-    // Make a retry use a different endpoint.
-    this.#endpoints.leave(endpoint);
-    throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
   }
 
   /**

@@ -79,6 +79,8 @@ const REJECTION_MESSAGES: readonly string[] = [
 /** Whether a status guarantees that the server did not execute the request. */
 function isRejection(status: number, details: string): boolean {
   if (details === EtcdStatus.resultForgotten.details) return false;
+  // etcd 3.7 applies the writes that cross its quota, and then returns this error for them.
+  if (details === EtcdStatus.noSpace.details) return false;
   switch (status) {
     case GrpcStatus.INVALID_ARGUMENT:
     case GrpcStatus.NOT_FOUND:

@@ -9,6 +9,7 @@ import type { SessionPosition } from "../../node/mod.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import { EtcdError, mostInformativeError } from "../api/errors.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
+import { awaitShared } from "./deadline.ts";
 import type { SessionWrite } from "./session.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
@@ -76,8 +77,12 @@ async function attemptWithin<Response>(
   calls: ExactlyOnceCalls<Response>,
 ): Promise<Outcome<Response>> {
   try {
-    const open = (): Promise<string> => calls.open(leftUntil(deadline));
-    const position = await write.position(() => orUndefined(open()));
+    let isOpening = false;
+    const pending = write.position(() => {
+      isOpening = true;
+      return orUndefined(calls.open(leftUntil(deadline)));
+    });
+    const position = await (isOpening ? pending : awaitShared(pending, deadline, "the session"));
     if (position === undefined) return { type: "no-sessions" };
     // Leave time for another attempt.
     const until = steadyNow() + Math.min(ATTEMPT_MS_MAX, leftUntil(deadline) / 2);

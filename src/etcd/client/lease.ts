@@ -6,6 +6,7 @@
 
 import { clearTimeout, setTimeout } from "node:timers";
 import type { CallOptions } from "./options.ts";
+import { TIMER_MS_MAX } from "./deadline.ts";
 import { EtcdError } from "../api/errors.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { isTransient } from "./exactly_once.ts";
@@ -93,7 +94,7 @@ export class HeldLease {
 
   #renewIn(ms: number): void {
     if (this.#isRevoked) return;
-    this.#timer = setTimeout(() => void this.#renew(), ms);
+    this.#timer = setTimeout(() => void this.#renew(), Math.min(ms, TIMER_MS_MAX));
   }
 
   async #renew(): Promise<void> {

@@ -9,6 +9,7 @@ import { steadyNow } from "../../grpc/client/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
 import type { Credentials } from "./options.ts";
+import { awaitShared } from "./deadline.ts";
 import { attemptCall, type Endpoint } from "./endpoint.ts";
 import { EtcdError } from "../api/errors.ts";
 import { isTransient } from "./exactly_once.ts";
@@ -81,7 +82,8 @@ export class Login {
    */
   async renew(token: string | undefined, deadline: number): Promise<void> {
     if (this.#endpoints.token !== token) return;
-    this.#renewal ??= this.#logIn(deadline).finally(() => this.#renewal = undefined);
+    if (this.#renewal !== undefined) return await awaitShared(this.#renewal, deadline, "the login");
+    this.#renewal = this.#logIn(deadline).finally(() => this.#renewal = undefined);
     await this.#renewal;
   }
 

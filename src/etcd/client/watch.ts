@@ -5,7 +5,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { steadyNow } from "../../grpc/client/mod.ts";
+import { type CallFailure, steadyNow } from "../../grpc/client/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { type Endpoint, toEtcdError } from "./endpoint.ts";
 import type { EndpointPool } from "./endpoint_pool.ts";
@@ -26,6 +26,14 @@ const IDLE_MS = 10_000;
 /** Delay before a failed watch stream is reopened. */
 const RETRY_WAIT_MS = 100;
 
+/** A watch stream never completes, so the status `OK` is a transient failure too. */
+const STREAM_ENDED: CallFailure = {
+  status: GrpcStatus.UNAVAILABLE,
+  details: "the server ended the watch stream",
+  notProcessed: false,
+  isResponse: true,
+};
+
 /** Key range, start revision and filters of a watch. */
 export type WatchedKeys = Omit<WatchCreateRequest, "progressNotify" | "watchId" | "fragment">;
 
@@ -38,6 +46,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
   readonly #events: AsyncGenerator<WatchEvent>;
   readonly #created: Promise<number>;
   #resolveCreated!: (revision: number) => void;
+  #rejectCreated!: (error: unknown) => void;
   /** Revision from which a new stream would resume, or 0 if not yet known. */
   #next: number;
 
@@ -56,21 +65,26 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     this.#keys = keys;
     this.#deadlineMs = deadlineMs;
     this.#next = keys.startRevision;
-    let rejectCreated: (error: unknown) => void = () => {};
     this.#created = new Promise((resolve, reject) => {
       this.#resolveCreated = resolve;
-      rejectCreated = reject;
+      this.#rejectCreated = reject;
     });
     // Avoid an unhandled rejection: the event iterator reports the same error.
     this.#created.catch(() => {});
-    if (signal?.aborted) this.end();
-    else signal?.addEventListener("abort", () => this.end(), { once: true });
-    this.#events = this.#read(rejectCreated);
+    const end = (): void => this.end();
+    this.#ended.signal.addEventListener("abort", () => {
+      signal?.removeEventListener("abort", end);
+      this.#rejectCreated(endedError("the cluster", 0, "the watch was cancelled"));
+    });
+    if (signal?.aborted) end();
+    else signal?.addEventListener("abort", end);
+    this.#events = this.#read();
   }
 
   /**
    * Resolves with a revision once a server has created the watch. All changes after that revision
-   * are delivered. Rejects with an `EtcdError` if the watch cannot be created.
+   * are delivered. Rejects with an `EtcdError` if the watch cannot be created or is cancelled
+   * first.
    */
   get created(): Promise<number> {
     return this.#created;
@@ -98,11 +112,24 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
   }
 
   /** Opens the first stream immediately, without waiting for iteration to start. */
-  #read(rejectCreated: (error: unknown) => void): AsyncGenerator<WatchEvent> {
-    const responses = this.#responses();
+  #read(): AsyncGenerator<WatchEvent> {
+    const responses = this.#responsesUntilEnd();
     const first = responses.next();
-    first.catch(rejectCreated);
+    // Avoid an unhandled rejection if the iteration never starts.
+    first.catch(() => {});
     return eventsOf(first, responses);
+  }
+
+  /** Ends the watch when it fails. Errors after a cancellation are ignored. */
+  async *#responsesUntilEnd(): AsyncGenerator<WatchResponse> {
+    try {
+      yield* this.#responses();
+    } catch (error) {
+      if (this.#ended.signal.aborted) return;
+      this.#rejectCreated(error);
+      this.end();
+      throw error;
+    }
   }
 
   /** Yields the responses of successive streams until the watch is cancelled. */
@@ -156,7 +183,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     );
     if (signal.aborted) return;
     this.#endpoints.leave(endpoint);
-    if (failure !== undefined) throw toEtcdError(failure, endpoint.name, false);
+    throw toEtcdError(failure ?? STREAM_ENDED, endpoint.name, false);
   }
 
   async *#trackResponses<End>(
@@ -223,7 +250,7 @@ function encodeRequest(keys: WatchedKeys): Uint8Array {
   return encodeWatchCreate({ ...keys, progressNotify: true, watchId: 0n, fragment: false });
 }
 
-/** Creates the non-retryable error for a watch that the server cancelled. */
+/** Creates the non-retryable error for a cancelled watch. */
 function endedError(endpoint: string, compactRevision: number, cancelReason: string): EtcdError {
   const isCompacted = compactRevision > 0 || cancelReason === EtcdStatus.compacted.details;
   return new EtcdError({

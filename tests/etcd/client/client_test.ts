@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
+import { toEtcdError } from "../../../src/etcd/client/endpoint.ts";
+import { EtcdStatus } from "../../../src/etcd/api/statuses.ts";
 import { EtcdClient, type EtcdError } from "../../../src/etcd/mod.ts";
 import {
   CompareResult,
@@ -145,4 +147,11 @@ test("close() cancels pending retries and later calls", async () => {
   client.close();
   await retried;
   await assert.rejects(client.get("a"), { code: "CANCELLED", mayHaveTakenEffect: false });
+});
+
+test("a write that fails with NOSPACE may have taken effect, as it can on etcd", () => {
+  const exhausted = { status: 8, details: "", notProcessed: false, isResponse: true };
+  const error = toEtcdError({ ...exhausted, details: EtcdStatus.noSpace.details }, "a:1", true);
+  assert.deepEqual([error.mayHaveTakenEffect, error.retryable], [true, false]);
+  assert.equal(toEtcdError(exhausted, "a:1", true).mayHaveTakenEffect, false);
 });

@@ -126,3 +126,21 @@ test("an election has one leader, and observers see each change", () =>
     await observing;
     await second.release();
   }));
+
+test("a lease whose TTL exceeds the timer range is not renewed continuously", async () => {
+  const [long, short] = [9_000_000_000, 0.03];
+  const renewed = Promise.withResolvers<bigint>();
+  const client = {
+    leaseGrant: (ttl: number) => Promise.resolve({ id: ttl === long ? 1n : 2n, ttl } as never),
+    leaseKeepAlive(id: bigint) {
+      renewed.resolve(id);
+      return Promise.resolve(long);
+    },
+    leaseRevoke: () => Promise.resolve(),
+  };
+  const leases = [];
+  for (const ttl of [long, short]) leases.push(await HeldLease.grant(client, ttl, () => 0));
+  const first = await renewed.promise;
+  for (const lease of leases) await lease.revoke();
+  assert.equal(first, 2n);
+});

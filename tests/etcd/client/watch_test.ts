@@ -1,6 +1,7 @@
 /** Watches and leases of the client. */
 
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { EtcdClient, EtcdServer, type EtcdWatch, type WatchEvent } from "../../../src/etcd/mod.ts";
 import { CallRejection } from "../../../src/grpc/mod.ts";
@@ -49,6 +50,43 @@ test("a watch ends when its signal is aborted, or the iteration is left", () =>
     assert.deepEqual(await reading, []);
     assert.deepEqual(await take(client.watch("a", { signal: controller.signal }), 1), []);
   }));
+
+test("a watch that is cancelled before its creation rejects its creation promise", async () => {
+  const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], deadlineMs: 300 });
+  const watches = [client.watch("a", { signal: AbortSignal.abort() }), client.watch("a")];
+  for (const watch of watches) {
+    watch.end();
+    assert.deepEqual(await take(watch, 1), []);
+    await assert.rejects(Promise.race([watch.created, "pending"]), { code: "CANCELLED" });
+  }
+  client.close();
+});
+
+test("a finished watch removes its listener from the caller's signal", () =>
+  withServer(async ({ client }) => {
+    const { signal } = new AbortController();
+    for (let i = 0; i < 3; i++) await client.put("a", `${i}`);
+    await client.compact(4);
+    await take(client.watch("a", { signal, startRevision: 4 }), 1);
+    await assert.rejects(take(client.watch("a", { signal, startRevision: 2 }), 1));
+    assert.equal(getEventListeners(signal, "abort").length, 0);
+  }));
+
+test("a watch backs off and times out if the server ends each stream with OK", async () => {
+  let streams = 0;
+  const methods = {
+    "/etcdserverpb.Watch/Watch": streaming(() => {
+      if (++streams <= 20) return Promise.resolve();
+      throw new CallRejection({ code: 3, details: "too many streams" });
+    }),
+  };
+  await withMethods(methods, async ({ address }) => {
+    const client = new EtcdClient({ endpoints: [address], deadlineMs: 500 });
+    await client.watch("a").created.catch(() => {});
+    client.close();
+    assert.ok(streams <= 6, `${streams} streams`);
+  });
+});
 
 test("a watch on a compacted revision fails with OUT_OF_RANGE", () =>
   withServer(async ({ client }) => {
