@@ -4,16 +4,22 @@
 # start keeps the write.
 # Expected: k1 to k3 after either start.
 # Observed: k3 is missing after the forced start.
-# Requires etcd and etcdctl. Fails if the behavior changes.
+# Requires Go 1.26. Fails if the behavior changes.
 set -euo pipefail
 folder=$(mktemp -d)
 member=
 trap 'kill -9 $member 2> /dev/null || true; wait 2> /dev/null; rm -rf "$folder"' EXIT
+cd "$folder"
+printf 'module peers\ngo 1.26\n' > go.mod
+export GOFLAGS=-mod=mod
+go get -tool go.etcd.io/etcd/server/v3@v3.7.4 go.etcd.io/etcd/etcdctl/v3@v3.7.4 2> /dev/null
+go build -o etcd go.etcd.io/etcd/server/v3
+go build -o etcdctl go.etcd.io/etcd/etcdctl/v3
 client=127.0.0.1:23791
 
-ctl() { etcdctl --endpoints "$client" --command-timeout 30s "$@"; }
+ctl() { ./etcdctl --endpoints "$client" --command-timeout 30s "$@"; }
 start() { # DATA_DIR [FLAGS...]
-  etcd --data-dir "$1" "${@:2}" --log-level error --listen-peer-urls http://127.0.0.1:23792 \
+  ./etcd --data-dir "$1" "${@:2}" --log-level error --listen-peer-urls http://127.0.0.1:23792 \
     --listen-client-urls "http://$client" --advertise-client-urls "http://$client" 2> /dev/null &
   member=$!
   until ctl get k > /dev/null 2>&1; do sleep 0.2; done
