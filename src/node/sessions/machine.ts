@@ -65,8 +65,10 @@ export class DuplicateResult {
 
 /** A result that was encoded before later commands could modify it. */
 export class EncodedResult {
+  /** The output of the state machine's result codec. */
   readonly bytes: Uint8Array;
 
+  /** Wraps `bytes` without copying them. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }
