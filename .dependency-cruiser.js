@@ -25,7 +25,15 @@ const MODULES = {
   storage: { imports: ["raft", "proto", "base", "wire"] },
   tls: { imports: ["raft", "base/error_message.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
   grpc: {
-    imports: ["raft", "proto", "base/churn_map.ts", "base/free_bytes.ts", "base/memory.ts", "tls"],
+    imports: [
+      "raft",
+      "proto",
+      "base/churn_map.ts",
+      "base/free_bytes.ts",
+      "base/memory.ts",
+      "base/timers.ts",
+      "tls",
+    ],
     packages: ["@grpc/grpc-js"],
   },
   transport: {
@@ -34,6 +42,7 @@ const MODULES = {
       "proto",
       "base/error_message.ts",
       "base/free_bytes.ts",
+      "base/timers.ts",
       "wire",
       "tls",
       "grpc",

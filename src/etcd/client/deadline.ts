@@ -5,12 +5,10 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { EtcdError } from "../api/errors.ts";
-
-/** Longest timer delay. The runtimes replace a longer one with 1 ms. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
  * Waits for an operation that another call started, possibly with a later deadline.
@@ -35,7 +33,10 @@ export function awaitShared<Result>(
           retryable: true,
         }),
       );
-    const timer = setTimeout(expire, Math.max(0, Math.min(deadline - steadyNow(), TIMER_MS_MAX)));
+    const timer = setTimeout(
+      expire,
+      Math.max(0, Math.min(deadline - steadyNow(), LONGEST_TIMER_MS)),
+    );
     operation.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }

@@ -6,10 +6,10 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
-import { TIMER_MS_MAX } from "./deadline.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";
 import { EtcdError, type UnreachableEndpoint } from "../api/errors.ts";
 import { Login } from "./login.ts";
@@ -141,7 +141,7 @@ function firstReady(
     };
     const deadlineTimer = setTimeout(
       end,
-      Math.max(0, Math.min(deadline - steadyNow(), TIMER_MS_MAX)),
+      Math.max(0, Math.min(deadline - steadyNow(), LONGEST_TIMER_MS)),
     );
     next();
   });

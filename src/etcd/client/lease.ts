@@ -5,8 +5,8 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import type { CallOptions } from "./options.ts";
-import { TIMER_MS_MAX } from "./deadline.ts";
 import { EtcdError } from "../api/errors.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { isTransient } from "./exactly_once.ts";
@@ -94,7 +94,7 @@ export class HeldLease {
 
   #renewIn(ms: number): void {
     if (this.#isRevoked) return;
-    this.#timer = setTimeout(() => void this.#renew(), Math.min(ms, TIMER_MS_MAX));
+    this.#timer = setTimeout(() => void this.#renew(), Math.min(ms, LONGEST_TIMER_MS));
   }
 
   async #renew(): Promise<void> {

@@ -6,6 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import {
   type Call,
   CallRejection,
@@ -80,9 +81,6 @@ export const ROUTES: Readonly<Record<string, string>> = {
 
 /** Allowance for base64 and escapes when a message size limit is applied to JSON. */
 const JSON_BYTES_PER_MESSAGE_BYTE = 2;
-
-/** Maximum delay that `setTimeout` supports. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** HTTP status codes, indexed by gRPC status code. */
 const HTTP_STATUS = [
@@ -333,6 +331,6 @@ async function* decoded(
 /** Returns a signal that aborts when the client disconnects or the deadline passes. */
 function signalOf({ signal, deadline }: HttpRequest): AbortSignal {
   if (deadline === Infinity) return signal;
-  const leftMs = Math.max(0, Math.min(deadline - Date.now(), TIMER_MS_MAX));
+  const leftMs = Math.max(0, Math.min(deadline - Date.now(), LONGEST_TIMER_MS));
   return AbortSignal.any([signal, AbortSignal.timeout(leftMs)]);
 }

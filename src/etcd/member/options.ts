@@ -4,6 +4,7 @@
  * @module
  */
 
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { ETCD_VERSION, VERSION } from "../../base/version.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
@@ -399,9 +400,6 @@ export const FRAME_OVERHEAD_BYTES = 512 * 1024;
 /** Default of `responseBytesMax` when memory is plentiful. */
 export const RESPONSE_BYTES_DEFAULT = 64 * 1024 * 1024;
 
-/** Maximum delay that `setTimeout` supports. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-
 /** Validated server options with defaults applied. */
 export type CheckedServerOptions =
   & Required<
@@ -468,9 +466,9 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     "closeGraceMs",
   ] as const;
   for (const name of limits) checkInteger(name, checked[name], 1);
-  checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, TIMER_MS_MAX);
-  checkInteger("watchProgressMs", checked.watchProgressMs, 1, TIMER_MS_MAX);
-  checkInteger("corruptCheckMs", checked.corruptCheckMs, 0, TIMER_MS_MAX);
+  checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, LONGEST_TIMER_MS);
+  checkInteger("watchProgressMs", checked.watchProgressMs, 1, LONGEST_TIMER_MS);
+  checkInteger("corruptCheckMs", checked.corruptCheckMs, 0, LONGEST_TIMER_MS);
   const hasTls = options.tls !== "insecure";
   listenEndpoints("listen", checked.listen, hasTls);
   for (const name of ["httpListen", "metricsListen"] as const) {

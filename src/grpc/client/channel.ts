@@ -9,6 +9,7 @@ import type { Buffer } from "node:buffer";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { ConnectionOptions } from "node:tls";
 import { type ClientUnaryCall, Metadata } from "@grpc/grpc-js";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { writeTimeoutMs } from "../metadata.ts";
 import { asBuffer, ClientConnection } from "./connection.ts";
 import {
@@ -20,8 +21,6 @@ import {
   TIMED_OUT,
 } from "./failures.ts";
 import { steadyNow } from "./steady_now.ts";
-
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Deadlines of a call, on the clock of `steadyNow()`. */
 export interface CallLimits {
@@ -186,7 +185,7 @@ export class Channel {
     let hasHeaders = false;
     const leftMs = () =>
       (hasHeaders ? deadline : Math.min(headersDeadline, deadline)) - steadyNow();
-    const wait = () => setTimeout(check, Math.min(Math.max(0, leftMs()), TIMER_MS_MAX));
+    const wait = () => setTimeout(check, Math.min(Math.max(0, leftMs()), LONGEST_TIMER_MS));
     const check = (): void => {
       if (leftMs() > 0) return void (timer = wait());
       expire();

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { freeWritten } from "../../base/free_bytes.ts";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
@@ -13,9 +14,6 @@ import type { Connection } from "./connection.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
 import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
-
-/** Maximum delay of `setTimeout`, in milliseconds. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Buffered bytes per stream above which `send` signals backpressure. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
@@ -56,7 +54,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     super(stream, headers, connection, deadline, counts);
     this.#method = method;
     connection.throttleWrites(stream);
-    if (this.deadline - Date.now() <= TIMER_MS_MAX) {
+    if (this.deadline - Date.now() <= LONGEST_TIMER_MS) {
       this.#timer = setTimeout(() => this.#end(DEADLINE_EXCEEDED), this.deadline - Date.now());
     }
     this.start(method);

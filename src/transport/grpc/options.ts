@@ -4,6 +4,7 @@
  * @module
  */
 
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import { type Endpoint, listenEndpoints } from "../address.ts";
 import { PeerTrust, type TlsOptions } from "./trust.ts";
@@ -169,7 +170,6 @@ export function receiveBytesMax({ messageBytesMax }: CheckedOptions): number {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
-const TIMER_MS_MAX = 2 ** 31 - 1;
 const ANY = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -189,7 +189,7 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
   checkInteger("nodeId", options.nodeId, 1);
   const listen = listenEndpoints("listen", options.listen, options.tls !== undefined);
   const messageBytesMax = integer("messageBytesMax", 64 * MIB, KIB, GIB);
-  const backoffMs = integer("backoffMs", 50, 1, TIMER_MS_MAX);
+  const backoffMs = integer("backoffMs", 50, 1, LONGEST_TIMER_MS);
   const checked: CheckedOptions = {
     clusterId: options.clusterId,
     nodeId: options.nodeId,
@@ -202,14 +202,14 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     windowBytes: integer("windowBytes", 4 * MIB, KIB, ANY),
     snapshotChunkBytes: integer("snapshotChunkBytes", 256 * KIB, KIB, MIB),
     snapshotBytesPerSecondMax: integer("snapshotBytesPerSecondMax", 32 * MIB, 64 * KIB, ANY),
-    snapshotStallMs: integer("snapshotStallMs", 60_000, 1, TIMER_MS_MAX),
-    connectionsMax: integer("connectionsMax", 256, 2, TIMER_MS_MAX),
+    snapshotStallMs: integer("snapshotStallMs", 60_000, 1, LONGEST_TIMER_MS),
+    connectionsMax: integer("connectionsMax", 256, 2, 2 ** 31 - 1),
     backoffMs,
-    backoffMsMax: integer("backoffMsMax", 2000, backoffMs, TIMER_MS_MAX),
-    connectTimeoutMs: integer("connectTimeoutMs", 5000, 1, TIMER_MS_MAX),
-    keepaliveMs: integer("keepaliveMs", 10_000, 1000, TIMER_MS_MAX),
-    keepaliveTimeoutMs: integer("keepaliveTimeoutMs", 5000, 1, TIMER_MS_MAX),
-    drainMs: integer("drainMs", 250, 0, TIMER_MS_MAX),
+    backoffMsMax: integer("backoffMsMax", 2000, backoffMs, LONGEST_TIMER_MS),
+    connectTimeoutMs: integer("connectTimeoutMs", 5000, 1, LONGEST_TIMER_MS),
+    keepaliveMs: integer("keepaliveMs", 10_000, 1000, LONGEST_TIMER_MS),
+    keepaliveTimeoutMs: integer("keepaliveTimeoutMs", 5000, 1, LONGEST_TIMER_MS),
+    drainMs: integer("drainMs", 250, 0, LONGEST_TIMER_MS),
     random: options.random ?? Math.random,
     nowMs: options.nowMs ?? (() => performance.now()),
     logger: options.logger ?? SILENT_LOGGER,
