@@ -166,9 +166,9 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const node = await oneNode(sandbox);
-      const rejected = await sandbox.run(node.arguments({ "compact-entries": "0" }));
+      const rejected = await sandbox.run(node.arguments({ "compact-entries": "0.5" }));
       assert.equal(rejected.code, 2, rejected.stderr);
-      assert.match(rejected.stderr, /--compact-entries .* an integer from 1/);
+      assert.match(rejected.stderr, /--compact-entries .* an integer from 0/);
 
       const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
       const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));
