@@ -36,6 +36,8 @@ export interface ReplicationStatus {
   readonly state: ReplicationMode;
   /** Index of the in-flight snapshot, or 0. */
   readonly pendingSnapshot: number;
+  /** Minimum index of the snapshot that the peer requested, or 0. */
+  readonly pendingRequestSnapshot: number;
   /** Whether the peer responded since the last quorum check. */
   readonly recentActive: boolean;
   /** Whether replication to the peer is paused. */
@@ -90,6 +92,7 @@ function replicationStatus(peer: ReplicationState): ReplicationStatus {
     nextIndex: peer.nextIndex,
     state: peer.state,
     pendingSnapshot: peer.pendingSnapshot,
+    pendingRequestSnapshot: peer.pendingRequestSnapshot,
     recentActive: peer.recentActive,
     paused: peer.isPaused(),
     learner: peer.isLearner,

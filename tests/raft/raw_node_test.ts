@@ -219,6 +219,7 @@ test("a leader's status shows each peer, ascending by id", () => {
     nextIndex: 1,
     state: "probe",
     pendingSnapshot: 0,
+    pendingRequestSnapshot: 0,
     recentActive: false,
     paused: true,
     learner: true,

@@ -154,7 +154,7 @@ export interface NodeOptions {
    */
   readonly localOnly?: boolean;
   /**
-   * Maximum concurrent outgoing snapshots. Further snapshots are queued.
+   * Maximum concurrent outgoing snapshots per receiving node. Further snapshots are queued.
    * @default 2
    */
   readonly snapshotSendsMax?: number;

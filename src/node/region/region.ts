@@ -182,6 +182,15 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.inbox.push({ type: "snapshot-received", message });
   }
 
+  storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined {
+    const stored = this.retention?.newest?.metadata;
+    const replica = this.peer.progress?.get(peerId);
+    if (stored === undefined || replica === undefined) return undefined;
+    const base = this.#storage.firstIndex() - 1;
+    const indexMin = Math.max(base, replica.matchIndex, replica.pendingRequestSnapshot);
+    return stored.index >= indexMin ? stored : undefined;
+  }
+
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     if (this.installing || this.#stopped) return undefined;
     if (this.retention !== undefined) return this.retention.open(index);

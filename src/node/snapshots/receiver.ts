@@ -1,6 +1,6 @@
 /**
- * Receives snapshot streams, one per region at a time. A newer snapshot supersedes an older one,
- * and obsolete snapshots are rejected.
+ * Receives snapshot streams, one per region at a time. A newer snapshot or a retry supersedes the
+ * current transfer, and obsolete snapshots are rejected.
  *
  * @module
  */
@@ -51,10 +51,10 @@ export class SnapshotReceiver {
     }
     if (region.installing) return "another snapshot is being installed";
     const before = this.#incoming.get(region.regionId);
-    if (before !== undefined && !isNewer(message, before.message)) {
+    if (before !== undefined && !supersedes(message, before.message)) {
       return `another snapshot is being received from node ${before.fromNodeId}`;
     }
-    before?.supersede("superseded by a newer snapshot");
+    before?.supersede("superseded by a newer transfer");
     const received = new ReceivedSnapshot(this.#store, region, fromNodeId, message, (ended) => {
       if (this.#incoming.get(region.regionId) === ended) this.#incoming.delete(region.regionId);
       if (ended.outcome !== undefined) this.#logger.info(`${ended.name}: ${ended.outcome}`);
@@ -82,10 +82,13 @@ export class SnapshotReceiver {
   }
 }
 
-/** Compares snapshot messages by leader term, then by snapshot index. */
-function isNewer(message: Message, before: Message): boolean {
+/**
+ * Compares snapshot messages by leader term, then by snapshot index. A leader repeats an offer only
+ * after abandoning the previous transfer, which the receiver may not have noticed.
+ */
+function supersedes(message: Message, before: Message): boolean {
   if (message.term !== before.term) return message.term > before.term;
-  return message.snapshot!.metadata.index > before.snapshot!.metadata.index;
+  return message.snapshot!.metadata.index >= before.snapshot!.metadata.index;
 }
 
 class ReceivedSnapshot implements SnapshotSink {

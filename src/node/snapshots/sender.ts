@@ -1,6 +1,9 @@
 /**
- * Streams snapshots to other nodes with limited concurrency. A queued snapshot is opened only when
- * its transfer starts, so that it is as recent as possible.
+ * Streams snapshots to other nodes. Concurrency is limited per receiving node, so that a dead or
+ * slow one delays no other. A queued snapshot is opened only when its transfer starts.
+ *
+ * A stored snapshot is preferred to a new one, which may block the leader past its election
+ * timeout. The next leader would then have to take one too.
  *
  * @module
  */
@@ -20,6 +23,8 @@ export interface SendingRegion {
   hasPeer(peerId: PeerId): boolean;
   /** Returns whether the peer was recently active. */
   isActive(peerId: PeerId): boolean;
+  /** Describes the stored snapshot, if it is recent enough for the peer and the log continues it. */
+  storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined;
   /**
    * Opens a snapshot that covers at least `index`, or returns undefined if none is available yet.
    * State machine errors are passed on.
@@ -47,6 +52,8 @@ interface DelayedReport {
   readonly region: SendingRegion;
   readonly peerId: PeerId;
   readonly ok: boolean;
+  /** Index of the snapshot. */
+  readonly index: number;
   ticks: number;
   /** Consecutive ticks for which the recipient has been inactive. */
   silentTicks: number;
@@ -116,14 +123,18 @@ export class SnapshotSender {
     this.start();
   }
 
-  /** Starts queued transfers up to the concurrency limit. */
+  /** Starts queued transfers up to each receiving node's concurrency limit. */
   start(): void {
     if (this.#queue.size === 0 || this.#stopped) return;
-    let inFlight = 0;
-    for (const { transfer } of this.#queue.values()) if (transfer !== undefined) inFlight++;
+    const inFlight = new Map<number, number>();
+    const countOf = (nodeId: number): number => inFlight.get(nodeId) ?? 0;
+    for (const { transfer, nodeId } of this.#queue.values()) {
+      if (transfer !== undefined) inFlight.set(nodeId, countOf(nodeId) + 1);
+    }
     for (const queued of this.#queue.values()) {
-      if (inFlight >= this.#sendsMax) return;
-      if (queued.transfer === undefined && this.#open(queued)) inFlight++;
+      const { transfer, nodeId } = queued;
+      if (transfer !== undefined || countOf(nodeId) >= this.#sendsMax) continue;
+      if (this.#open(queued)) inFlight.set(nodeId, countOf(nodeId) + 1);
     }
   }
 
@@ -134,11 +145,17 @@ export class SnapshotSender {
     this.start();
   }
 
-  /** Returns the lowest index of a region's outgoing snapshots. Later entries must be retained. */
+  /**
+   * Returns the lowest index of a region's snapshots that are in flight or being installed. Later
+   * entries must be retained.
+   */
   lowestIndex(regionId: number): number {
     let lowest = Infinity;
-    for (const { region, index } of this.#queue.values()) {
-      if (region.regionId === regionId) lowest = Math.min(lowest, index);
+    for (const { region, index, transfer } of this.#queue.values()) {
+      if (region.regionId === regionId && transfer !== undefined) lowest = Math.min(lowest, index);
+    }
+    for (const { region, index, ok } of this.#reports) {
+      if (region.regionId === regionId && ok) lowest = Math.min(lowest, index);
     }
     return lowest;
   }
@@ -184,9 +201,15 @@ export class SnapshotSender {
       this.#failed(queued, `the node of peer ${message.to} is not known`);
       return false;
     }
+    // The recipient may have died while the snapshot was queued.
+    if (!region.isActive(message.to)) return false;
+    const current = message.snapshot!.metadata;
+    const stored = region.storedSnapshotFor(message.to);
+    // A voter that lost its data refuses a snapshot only if the snapshot lists it as a voter.
+    const isUsable = stored && isVoter(stored, message.to) === isVoter(current, message.to);
     let opened: ReturnType<SendingRegion["openSnapshot"]>;
     try {
-      opened = region.openSnapshot(message.snapshot!.metadata.index);
+      opened = region.openSnapshot(isUsable ? stored.index : current.index);
     } catch (error) {
       this.#failed(
         queued,
@@ -195,7 +218,9 @@ export class SnapshotSender {
       return false;
     }
     if (opened === undefined) return false;
-    const { metadata, chunks } = opened;
+    const { chunks } = opened;
+    const isOlder = opened.metadata.index < current.index;
+    const metadata = isOlder ? including(opened.metadata, message.to) : opened.metadata;
     queued.index = metadata.index;
     const snapshot = { metadata, data: message.snapshot!.data };
     queued.transfer = this.#transport.sendSnapshot(nodeId, {
@@ -214,23 +239,23 @@ export class SnapshotSender {
   #arrived(queued: QueuedSnapshot, bytes: number): void {
     this.#logger.info(`${nameOf(queued)} was delivered (${bytes} bytes)`);
     if (!this.#forget(queued)) return;
-    const { region, message: { to: peerId } } = queued;
+    const { region, index, message: { to: peerId } } = queued;
     this.#failures.delete(keyOf(region, peerId));
     const ticks = Math.min(Math.floor(bytes / INSTALLED_BYTES_PER_TICK), INSTALL_TICKS_MAX);
     if (ticks === 0) region.sent(peerId, true);
-    else this.#reports.push({ region, peerId, ok: true, ticks, silentTicks: 0 });
+    else this.#reports.push({ region, peerId, ok: true, index, ticks, silentTicks: 0 });
     this.start();
   }
 
   #failed(queued: QueuedSnapshot, reason: string): void {
     this.#logger.warn(`${nameOf(queued)} has failed: ${reason}`);
     if (!this.#forget(queued)) return;
-    const { region, message } = queued;
+    const { region, index, message } = queued;
     const key = keyOf(region, message.to);
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
     const ticks = Math.min(2 ** failures, RETRY_TICKS_MAX);
-    this.#reports.push({ region, peerId: message.to, ok: false, ticks, silentTicks: 0 });
+    this.#reports.push({ region, peerId: message.to, ok: false, index, ticks, silentTicks: 0 });
   }
 
   /** Delivers a delayed report if it is due, and returns whether it did. */
@@ -264,6 +289,22 @@ export class SnapshotSender {
     if (transfer === undefined || ++queued.loggedTicks % LOG_TICKS !== 0) return;
     this.#logger.info(`${nameOf(queued)}: ${transfer.progress().storedBytes} bytes acknowledged`);
   }
+}
+
+function isVoter({ confState }: SnapshotMetadata, peerId: PeerId): boolean {
+  return confState.voters.includes(peerId) || confState.votersOutgoing.includes(peerId);
+}
+
+/**
+ * Lists a learner in a snapshot that predates it, because a replica rejects a snapshot that omits
+ * it. Learners count toward no quorum and IDs are never reused, so the configurations converge when
+ * the entry that added the learner is applied.
+ */
+function including(metadata: SnapshotMetadata, peerId: PeerId): SnapshotMetadata {
+  const { confState } = metadata;
+  if (isVoter(metadata, peerId) || confState.learners.includes(peerId)) return metadata;
+  const learners = [...confState.learners, peerId].sort((a, b) => a - b);
+  return { ...metadata, confState: { ...confState, learners } };
 }
 
 function keyOf(region: SendingRegion, peerId: PeerId): string {

@@ -1,10 +1,14 @@
-/** Timing of snapshot delivery reports to the leader's Raft core. */
+/** Choice and scheduling of outgoing snapshots, and their reports to the Raft core. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { type SendingRegion, SnapshotSender } from "../../../src/node/snapshots/sender.ts";
-import type { SnapshotOutcome, Transport } from "../../../src/transport/contract.ts";
+import type {
+  OutgoingSnapshot,
+  SnapshotOutcome,
+  Transport,
+} from "../../../src/transport/contract.ts";
 
 const MIB = 1024 * 1024;
 const METADATA = {
@@ -34,6 +38,7 @@ function sendTo(isActive: () => boolean, bytes: number) {
     leadsIn: () => true,
     hasPeer: () => true,
     isActive,
+    storedSnapshotFor: () => undefined,
     openSnapshot: () => ({ metadata: METADATA, chunks: (async function* () {})() }),
     sent: (_peerId, ok) => void reports.push(ok),
   };
@@ -75,7 +80,9 @@ test("a snapshot report is delayed by at most 600 ticks", async () => {
 });
 
 test("a large snapshot is reported once the peer becomes inactive", async () => {
-  const { sender, reports } = sendTo(() => false, 64 * MIB);
+  let isActive = true;
+  const { sender, reports } = sendTo(() => isActive, 64 * MIB);
+  isActive = false;
   await Promise.resolve();
   for (let tick = 0; tick < 4; tick++) sender.tick();
   assert.deepEqual(reports, []);
@@ -93,4 +100,61 @@ test("a new snapshot cancels the delayed report of the previous one", async () =
   assert.deepEqual(reports, [], "the delay restarts for the second snapshot");
   sender.tick();
   assert.deepEqual(reports, [true]);
+});
+
+test("the log after a snapshot is retained while the peer installs it", async () => {
+  const { sender } = sendTo(() => true, 4 * MIB);
+  await Promise.resolve();
+  assert.equal(sender.lowestIndex(1), METADATA.index);
+  for (let tick = 0; tick < 32; tick++) sender.tick();
+  assert.equal(sender.lowestIndex(1), Infinity);
+});
+
+/** Returns a sender whose transfers never end. Peer IDs equal node IDs. */
+function stalledSender() {
+  const offers: OutgoingSnapshot[] = [];
+  const transport = {
+    sendSnapshot(_nodeId: number, offer: OutgoingSnapshot) {
+      offers.push(offer);
+      return { done: new Promise(() => {}) };
+    },
+  } as unknown as Transport;
+  const sender = new SnapshotSender(transport, (_regionId, peerId) => peerId, 2, SILENT_LOGGER);
+  return { sender, offers, region: sendTo(() => true, 0).region };
+}
+
+test("stalled transfers to one node do not delay transfers to another", () => {
+  const { sender, offers, region } = stalledSender();
+  for (const to of [2, 3]) {
+    for (const regionId of [1, 2, 3]) {
+      sender.request({ ...region, regionId }, createMessage({ ...REQUEST, to }));
+    }
+  }
+  const started = offers.map(({ regionId, message }) => [message.to, regionId]);
+  assert.deepEqual(started, [[2, 1], [2, 2], [3, 1], [3, 2]]);
+});
+
+test("a snapshot for an inactive peer waits and does not hold the log", () => {
+  const { sender, offers, region } = stalledSender();
+  let isActive = false;
+  sender.request({ ...region, isActive: () => isActive }, REQUEST);
+  assert.deepEqual([offers.length, sender.lowestIndex(1)], [0, Infinity]);
+  isActive = true;
+  sender.tick();
+  assert.deepEqual([offers.length, sender.lowestIndex(1)], [1, METADATA.index]);
+});
+
+test("a voter is not sent a stored snapshot that lists it as a learner", () => {
+  const { sender, offers, region } = stalledSender();
+  const confState = { ...METADATA.confState, voters: [1], learners: [2] };
+  const stored = { ...METADATA, index: 5, confState };
+  sender.request({
+    ...region,
+    storedSnapshotFor: () => stored,
+    openSnapshot: (index) => ({
+      ...region.openSnapshot(index)!,
+      metadata: index <= stored.index ? stored : METADATA,
+    }),
+  }, REQUEST);
+  assert.deepEqual(offers[0].message.snapshot?.metadata, METADATA);
 });

@@ -194,7 +194,7 @@ test("an interrupted transfer is retried and leaves no files behind", async () =
   await rm(directory, { recursive: true });
 });
 
-test("an older or duplicate snapshot is rejected, and a newer one supersedes the current transfer", async () => {
+test("an older snapshot is rejected, and a retry or a newer one supersedes the current transfer", async () => {
   await withResource(
     await TestCluster.open({ node: { compaction: COMPACTION } }),
     async (cluster) => {
@@ -203,25 +203,25 @@ test("an older or duplicate snapshot is rejected, and a newer one supersedes the
       cluster.network.heal();
       const sender = await cluster.stranger(leader);
       const status = cluster.node(behind).status();
-      const never = {
+      const never = (bytes: number) => ({
         async *[Symbol.asyncIterator]() {
-          yield new Uint8Array(1);
+          yield new Uint8Array(bytes);
           await new Promise(() => {});
         },
-      };
-      const send = (index: number, term: number) =>
+      });
+      const incoming = () => cluster.node(behind).status().incomingSnapshot;
+      const send = (index: number, term: number, bytes = 1) =>
         sender.sendSnapshot(behind, {
           regionId: 1,
           message: snapshotMessage({ from: leader, to: behind, index, term }),
-          chunks: never,
+          chunks: never(bytes),
         });
       const first = send(30, status.term);
       await settle();
       assert.equal(cluster.node(behind).status().incomingSnapshot?.index, 30);
-      assert.match(
-        reasonOf(await send(30, status.term).done),
-        /another snapshot is being received/,
-      );
+      await cluster.until("data arrives", () => incoming()?.receivedBytes === 1);
+      const retry = send(30, status.term, 2);
+      await cluster.until("the retry takes over", () => incoming()?.receivedBytes === 2);
       assert.match(
         reasonOf(await send(29, status.term).done),
         /another snapshot is being received/,
@@ -239,6 +239,7 @@ test("an older or duplicate snapshot is rejected, and a newer one supersedes the
         .flatMap(({ batch }) => batch.map(({ message }) => [message.type, message.index]));
       assert.deepEqual(acknowledged, [["append-response", status.commitIndex]]);
       first.abort("enough");
+      retry.abort("enough");
       newer.abort("enough");
       await settle();
       assert.equal(cluster.node(behind).status().incomingSnapshot, undefined);
