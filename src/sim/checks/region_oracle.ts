@@ -48,6 +48,8 @@ export class RegionOracle {
   /** The highest index that a leader of each term committed. */
   readonly #committedBy = new Map<number, number>();
   readonly #configurations = new Map<number, ConfState>();
+  /** The index at which each member joined, except for the initial members. */
+  readonly #addedAt = new Map<PeerId, number>();
   readonly #digests: (number | undefined)[] = [];
   readonly #results: (number | undefined)[] = [];
   /** Proposals, indexed by their command's unique prefix. */
@@ -307,7 +309,10 @@ export class RegionOracle {
   }
 
   /** Records and checks a configuration applied at `index`. Returns whether it is new. */
-  configured(index: number, confState: ConfState): boolean {
+  configured(index: number, applied: ConfState): boolean {
+    // A stored snapshot may list a learner that was added after it was taken.
+    const learners = applied.learners.filter((id) => (this.#addedAt.get(id) ?? 0) <= index);
+    const confState = { ...applied, learners };
     const known = this.#configurations.get(index);
     if (known !== undefined) {
       if (sameConfState(known, confState)) return false;
@@ -330,14 +335,16 @@ export class RegionOracle {
     return true;
   }
 
-  /** Checks that a removed member's ID is never reused. */
+  /** Checks that a removed member's ID is never reused, and records who joined and left. */
   #checkIds(before: ConfState, after: ConfState, index: number): void {
     const members = new Set([...after.voters, ...after.learners, ...after.learnersNext]);
+    const earlier = [...before.voters, ...before.learners, ...before.votersOutgoing];
     for (const id of members) {
+      if (!earlier.includes(id)) this.#addedAt.set(id, index);
       if (!this.#removed.has(id)) continue;
       violated("unique-peers", `removed peer ${id} is a member again at index ${index}`);
     }
-    for (const id of [...before.voters, ...before.learners, ...before.votersOutgoing]) {
+    for (const id of earlier) {
       if (!members.has(id)) this.#removed.add(id);
     }
   }
