@@ -156,7 +156,7 @@ export function createComponents(
     monitor,
     calls,
     requests,
-    sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs),
+    sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy),
     snapshots,
     receiver,
     sender,

@@ -5,9 +5,10 @@
  * @module
  */
 
-export { type CheckedNodeOptions, checkNodeOptions } from "./region/resolved_options.ts";
+export { INTERNALS, type NodeInternals } from "./region/resolved_options.ts";
 export { encodeChangeContext } from "./common/member_list.ts";
-export { createComponents, type NodeComponents, startTicking, stopComponents } from "./assembly.ts";
+export type { PeerOptions } from "./contract/peer_options.ts";
+export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
 export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./snapshots/store.ts";

@@ -11,7 +11,6 @@ import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
-import { Peer } from "../peer/peer.ts";
 import { Random } from "../common/random.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import {
@@ -65,7 +64,7 @@ export async function hostRegion(
     limits: checked.sessionLimits,
   });
   const random = new Random((checked.seed + regionId) % Number.MAX_SAFE_INTEGER);
-  const peer = new Peer({
+  const peer = checked.createPeer({
     id: peerId,
     nodeId: checked.nodeId,
     regionId,

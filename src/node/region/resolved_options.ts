@@ -20,6 +20,8 @@ import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../cont
 import { unpredictableSeed } from "../common/random.ts";
 import { checkLimits } from "../contract/limits.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
+import { Peer } from "../peer/peer.ts";
+import type { PeerOptions } from "../contract/peer_options.ts";
 import { NODE_REGION_ID } from "../scheduling/liveness.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
 import { FileSnapshotStore } from "../snapshots/file_store.ts";
@@ -49,25 +51,34 @@ export interface CheckedMachine {
 /** Options for a region with defaults applied. */
 export interface CheckedRegion extends Placement, CheckedMachine {}
 
+/** Key of the internal option through which the simulator supplies `NodeInternals`. */
+export const INTERNALS: unique symbol = Symbol("node internals");
+
+/** Settings that only the simulator overrides. */
+export interface NodeInternals {
+  /** See `ELECTIONS_MAX`. */
+  readonly electionsMax: number;
+  /** Returns an unpredictable integer from 0 to 2^48-1. */
+  readonly entropy: () => number;
+  /** Overrides the client session limits. */
+  readonly sessionLimits: SessionLimits | undefined;
+  readonly snapshots: SnapshotStore;
+  /** Creates a replica's peer. The simulator observes its effects through a subclass. */
+  readonly createPeer: (options: PeerOptions) => Peer;
+}
+
 /** Options for a node with defaults applied. */
-export interface CheckedNodeOptions {
+export interface CheckedNodeOptions extends NodeInternals {
   readonly nodeId: number;
   readonly snapshotSendsMax: number;
   readonly compaction: CheckedCompaction;
   readonly regions: readonly CheckedRegion[];
   readonly quiesce: boolean;
-  /** `ELECTIONS_MAX`, except in simulations. */
-  readonly electionsMax: number;
   readonly tickMs: number;
   readonly requestTimeoutMs: number;
   readonly logger: Logger;
   readonly seed: number;
   readonly clock: Clock;
-  /** Returns an unpredictable integer from 0 to 2^48-1. */
-  readonly entropy: () => number;
-  /** Overrides the client session limits in simulations. */
-  readonly sessionLimits: SessionLimits | undefined;
-  readonly snapshots: SnapshotStore;
 }
 
 /**
@@ -85,7 +96,9 @@ const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
  *
  * @throws ConfigError if an option is invalid.
  */
-export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
+export function checkNodeOptions(
+  options: NodeOptions & { readonly [INTERNALS]?: NodeInternals },
+): CheckedNodeOptions {
   const { nodeId, storage, clusterId } = options;
   checkInteger("nodeId", nodeId, 1);
   if (storage.identity.nodeId !== nodeId) {
@@ -142,6 +155,8 @@ export function checkNodeOptions(options: NodeOptions): CheckedNodeOptions {
     snapshots: storage.directory === undefined
       ? new MemorySnapshotStore()
       : new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY)),
+    createPeer: (peerOptions) => new Peer(peerOptions),
+    ...options[INTERNALS],
   };
 }
 

@@ -23,7 +23,6 @@ import type {
   SessionOptions,
   SessionPosition,
 } from "../contract/options.ts";
-import { unpredictableSeed } from "../common/random.ts";
 import { SESSION_WINDOW } from "./limits.ts";
 import {
   checkSessionTimeout,
@@ -206,10 +205,12 @@ function inDoubt(error: RequestError): RequestError {
 export class ClientSessions {
   readonly #node: SessionNode;
   readonly #attemptMs: number;
+  readonly #entropy: () => number;
   readonly #keptAlive = new Set<{ tick(): void }>();
 
   /** `attemptMs` is the default timeout of one attempt of a command. */
-  constructor(node: SessionNode, attemptMs: number) {
+  constructor(node: SessionNode, attemptMs: number, entropy: () => number) {
+    this.#entropy = entropy;
     this.#node = node;
     this.#attemptMs = attemptMs;
   }
@@ -258,7 +259,7 @@ export class ClientSessions {
   async #open({ timeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {
     const { result } = await this.#node.propose<SessionKey>(NO_COMMAND, options, {
       kind: "open",
-      nonce: unpredictableSeed() % EPOCH_BOUND,
+      nonce: this.#entropy() % EPOCH_BOUND,
       owner,
       timeoutMs: checkSessionTimeout(timeoutMs),
     });

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { ProposalRequest } from "../../node/mod.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import { violated } from "../errors.ts";
 import type { Operation, Workload } from "../workload/machine.ts";
@@ -27,6 +26,10 @@ export async function converge(
   const { world } = cluster;
   const { electionTick, tickUs } = world.environment;
   const end = convergenceDeadline(cluster);
+  const pending = [...cluster.hosts.values()].flatMap((host) =>
+    [...host.calls].filter(({ deadlineMs }) => deadlineMs !== Infinity)
+      .map((call) => ({ host, call }))
+  );
   for (const region of cluster.regions) {
     const attempts: Attempt[] = [];
     let nextAttempt = 0;
@@ -40,6 +43,10 @@ export async function converge(
       return reason;
     });
     await serveReads(cluster, region, end);
+  }
+  for (const { host, call } of pending) {
+    const reason = `node ${host.id} does not answer ${call.name}`;
+    await waitFor(cluster, end, () => host.calls.has(call) ? reason : undefined);
   }
 }
 
@@ -74,14 +81,10 @@ function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Atte
   const { world } = cluster;
   const members = membersOf(region);
   const replica = members[world.steps % members.length];
-  const attempt = region.oracle.propose(command);
   // A proposal dropped by an overloaded leader stays pending until the term ends. Set a deadline so
   // that it does not block the retries.
   const { electionTick, tickUs } = world.environment;
-  const host = cluster.hostOf(replica);
-  const deadline = host.clock.nowMs + RETRY_ELECTION_TIMEOUTS * electionTick * tickUs / 1_000;
-  host.propose(region.regionId, new ProposalRequest(attempt.command, deadline));
-  return attempt;
+  return cluster.propose(replica, command, RETRY_ELECTION_TIMEOUTS * electionTick * tickUs / 1_000);
 }
 
 /** Runs the world until `pendingReason` returns undefined. Fails the run after time `end`. */

@@ -21,6 +21,7 @@ export type Replicas = ReadonlyMap<PeerId, Replica>;
 /** Checks a peer's effects and records its writes in `replica.written`. */
 export function inspect(replica: Replica, effects: PeerEffects, replicas: Replicas): void {
   checkFailure(replica, effects);
+  checkResponses(replica, effects);
   replica.confBefore = replica.confState;
   for (const message of effects.messages) inspectMessage(replica, message);
   for (const message of effects.snapshots) inspectMessage(replica, message);
@@ -41,6 +42,20 @@ function checkFailure(replica: Replica, effects: PeerEffects): void {
   if (effects.failure === undefined) return;
   const { failure } = effects;
   violated("no-exception", `peer ${replica.name} failed: ${failure.message}`, failure);
+}
+
+const answered = new WeakSet<object>();
+
+/** Checks that no request gets a second response, which its promise would hide. */
+function checkResponses({ name }: Replica, effects: PeerEffects): void {
+  const answer = (request: object): void => {
+    if (answered.has(request)) violated("exactly-once", `${name} answered a request twice`);
+    answered.add(request);
+  };
+  for (const { proposal } of effects.applied) answer(proposal);
+  for (const { read } of effects.readable) answer(read);
+  for (const { request } of effects.changed) answer(request);
+  for (const { request } of effects.rejected) answer(request);
 }
 
 function noteLeader(replica: Replica, term: number): void {

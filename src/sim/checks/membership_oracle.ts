@@ -1,56 +1,64 @@
 /**
- * Checks the reported outcome of membership change requests against the log. Each request's number
- * is embedded in its log entry.
+ * Checks the reported outcome of membership change requests against the log.
  *
  * @module
  */
 
-import type { RaftLogEntry } from "../../raft/mod.ts";
+import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import { violated } from "../errors.ts";
 
-const decoder = new TextDecoder();
+/** A peer's role in a configuration. The outgoing half of a joint configuration is ignored. */
+export type MemberRole = "voter" | "learner" | "removed";
 
-/** Tracks a region's membership change requests. */
+/** A change of one peer's role. */
+export type RoleChange = readonly [peerId: PeerId, role: MemberRole];
+
+function roleOf({ voters, learners, learnersNext }: ConfState, peerId: PeerId): MemberRole {
+  if (voters.includes(peerId)) return "voter";
+  return learners.includes(peerId) || learnersNext.includes(peerId) ? "learner" : "removed";
+}
+
+/** Checks that every role change in a region has a request that may have taken effect. */
 export class RequestOracle {
-  /** Log index at which each request took effect, or 0, by request number. */
-  readonly #indexes: number[] = [];
-  readonly #dropped = new Set<number>();
+  /** Requests for each role change, less those reported to have had no effect and those used. */
+  readonly #balances = new Map<string, number>();
+  /** Index at which each role change first took effect. */
+  readonly #indexes = new Map<string, number>();
 
-  /** Registers a request and returns its number. */
-  add(): number {
-    return this.#indexes.push(0) - 1;
+  /** Records a request. */
+  requested(changes: readonly RoleChange[]): void {
+    for (const change of changes) this.#add(change, 1);
   }
 
-  /** Returns the fake member address that embeds a request number in a log entry. */
-  static addressOf(request: number): string {
-    return `request-${request}:1`;
+  /** Records that a request was reported to have had no effect. */
+  dropped(changes: readonly RoleChange[]): void {
+    for (const change of changes) this.#add(change, -1);
   }
 
-  /** Records that a configuration change entry took effect. */
-  configured(entry: RaftLogEntry): void {
-    const match = /request-(\d+):/.exec(decoder.decode(entry.command));
-    if (match === null) return;
-    const request = Number(match[1]);
-    if (this.#indexes[request] > 0 || this.#dropped.has(request)) {
-      violated(
-        "exactly-once",
-        `membership change ${request} takes effect at index ${entry.index} but ` +
-          (this.#indexes[request] > 0 ? "was already applied" : "was reported as dropped"),
-      );
+  /** Checks that a successful request's change has taken effect. */
+  checkResponse(change: RoleChange, index: number): void {
+    if (index >= (this.#indexes.get(change.join()) ?? Infinity)) return;
+    const [peerId, role] = change;
+    violated("exactly-once", `a call returned index ${index}, where ${peerId} is not yet ${role}`);
+  }
+
+  /** Records that a configuration took effect. */
+  configured(before: ConfState, after: ConfState, index: number): void {
+    const ids = [before, after].flatMap(({ voters, learners }) => [...voters, ...learners]);
+    for (const peerId of new Set(ids)) {
+      const change = [peerId, roleOf(after, peerId)] as const;
+      if (change[1] === roleOf(before, peerId)) continue;
+      if (!this.#indexes.has(change.join())) this.#indexes.set(change.join(), index);
+      this.#add(change, -1);
     }
-    this.#indexes[request] = entry.index;
   }
 
-  /** Checks a response claiming that a request took effect at `index`, or never will (0). */
-  checkResponse(request: number, index: number): void {
-    const found = this.#indexes[request];
-    if (index === 0) this.#dropped.add(request);
-    if (found === index) return;
-    violated(
-      "exactly-once",
-      `membership change ${request} returned index ${index} but took effect at ` +
-        `${found}`,
-    );
+  #add(change: RoleChange, count: number): void {
+    const balance = (this.#balances.get(change.join()) ?? 0) + count;
+    this.#balances.set(change.join(), balance);
+    if (balance >= 0) return;
+    const [peerId, role] = change;
+    violated("exactly-once", `peer ${peerId} became ${role} through a call that had no effect`);
   }
 }
 

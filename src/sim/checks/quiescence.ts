@@ -5,10 +5,8 @@
  * @module
  */
 
-import { ProposalRequest } from "../../node/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import { operatorRequest } from "../cluster/member_requests.ts";
 import { cutLinks } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
 import type { Membership } from "../faults/membership.ts";
@@ -239,9 +237,7 @@ class Drill {
 
   /** Proposes a command on the leader. Returns a function that reports whether it has committed. */
   write(): () => boolean {
-    const attempt = this.region.oracle.propose(this.#options.command);
-    const proposal = new ProposalRequest(attempt.command, Infinity);
-    this.cluster.hostOf(this.leader).propose(this.region.regionId, proposal);
+    const attempt = this.cluster.propose(this.leader, this.#options.command, Infinity);
     return () => attempt.committedIndex > 0;
   }
 
@@ -256,12 +252,7 @@ class Drill {
 
   /** Asks the leader to remove a member. */
   remove({ peerId }: Replica): void {
-    const { cluster, region: { regionId, oracle } } = this;
-    const host = cluster.hostOf(this.leader);
-    const change = { kind: "remove", peerId, force: true } as const;
-    const nodeOf = (id: number): number => cluster.nodeOf(regionId, id);
-    const request = operatorRequest(change, oracle, cluster.world.coverage, nodeOf, Infinity);
-    host.push(regionId, { type: "change-members", request });
+    this.membership.remove(this.leader, peerId, true);
   }
 
   /**

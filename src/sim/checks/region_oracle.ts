@@ -56,7 +56,8 @@ export class RegionOracle {
   readonly #attempts: Attempt[] = [];
   readonly #removed = new Set<PeerId>();
   readonly #openChanges = new OpenChanges();
-  readonly #sessions: SessionOracle;
+  /** The client sessions that the committed log implies. */
+  readonly sessions: SessionOracle;
   /** Expected outcome of each committed entry, by index. */
   readonly #outcomes: (SessionOutcome | undefined)[] = [];
   #decidedIndex: number;
@@ -65,7 +66,7 @@ export class RegionOracle {
 
   constructor(initialIndex: number, initial: ConfState, sessions: SessionOracle) {
     this.#commitIndex = this.#decidedIndex = initialIndex;
-    this.#sessions = sessions;
+    this.sessions = sessions;
     this.#configurations.set(initialIndex, initial);
     this.#lastConfiguration = initialIndex;
   }
@@ -125,11 +126,10 @@ export class RegionOracle {
           `is ${outcome?.type ?? "not applied"} there`,
       );
     }
-    if (outcome?.type === "duplicate" && !this.#sessions.retained.has(index)) {
+    if (outcome?.type === "duplicate" && !this.sessions.retained.has(index)) {
       violated("exactly-once", `the result of index ${index} was retained despite the size limit`);
     }
-    const isApplied = attempt.session === undefined || attempt.session.kind === "command";
-    if (!isApplied || this.#results[index] === hashValue(result)) return;
+    if (this.#results[index] === hashValue(result)) return;
     violated("exactly-once", `the response for index ${index} is not the result of its command`);
   }
 
@@ -138,7 +138,7 @@ export class RegionOracle {
     const outcome = this.#outcomes[attempt.committedIndex];
     if (outcome?.type === "rejected" && outcome.reason === code) return;
     const isForgotten = outcome?.type === "duplicate" &&
-      !this.#sessions.retained.has(outcome.index);
+      !this.sessions.retained.has(outcome.index);
     if (isForgotten && code === "RESULT_FORGOTTEN") return;
     violated(
       "exactly-once",
@@ -292,7 +292,7 @@ export class RegionOracle {
       const result = hashValue(results[position]);
       hash = mix(hash, result);
       if (this.#results[index] === undefined) {
-        this.#sessions.retained.settle(index, results[position]);
+        this.sessions.retained.settle(index, results[position]);
       }
       if ((this.#results[index] ??= result) !== result) {
         violated("equal-state", `replicas returned different results for index ${index}`);
@@ -327,9 +327,8 @@ export class RegionOracle {
         );
       }
       this.#checkIds(this.configuration, confState, index);
+      this.requests.configured(this.configuration, confState, index);
       this.#lastConfiguration = index;
-      const change = this.#committed[index];
-      if (change !== undefined) this.requests.configured(change.entry);
     }
     this.#configurations.set(index, confState);
     return true;
@@ -363,7 +362,7 @@ export class RegionOracle {
       const attempt = entry.command.length === 0
         ? undefined
         : this.#attempts[markOf(entry.command)];
-      const outcome = this.#sessions.commit(entry, attempt?.session);
+      const outcome = this.sessions.commit(entry, attempt?.session);
       this.#outcomes[entry.index] = outcome;
       if (attempt !== undefined && outcome.type === "applied") attempt.appliedIndex = entry.index;
     }

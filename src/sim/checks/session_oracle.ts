@@ -15,6 +15,7 @@ import {
 import { SessionEntry } from "../../proto/generated/raft.ts";
 import type { RaftLogEntry } from "../../raft/mod.ts";
 import type { Coverage } from "../world/coverage.ts";
+import { violated } from "../errors.ts";
 import { RetainedResults } from "./retained_results.ts";
 
 /** Expected outcome of a committed entry. */
@@ -51,6 +52,8 @@ export class SessionOracle {
   /** The results that replicas must retain for retries. */
   readonly retained: RetainedResults;
   readonly #sessions = new Map<number, KnownSession>();
+  /** Every session that was opened, by index. */
+  readonly #opened = new Map<number, KnownSession>();
   #nowMs = 0;
 
   /** @param limits The session limits configured on the nodes. */
@@ -61,33 +64,39 @@ export class SessionOracle {
   }
 
   /**
-   * Processes the next committed entry and its session `operation`. Returns the expected outcome.
+   * Processes the next committed entry. Returns the expected outcome.
+   *
+   * @param operation The session position with which a client proposed the entry's command.
    */
   commit(entry: RaftLogEntry, operation: SessionOperation | undefined): SessionOutcome {
-    if (entry.command.length === 0) {
-      this.#advance(elapsedOf(entry.context));
-      return DONE;
+    const { index, command, context } = entry;
+    if (command.length > 0) {
+      return operation?.kind === "command" ? this.#command(index, operation) : APPLIED;
     }
-    switch (operation?.kind) {
-      case undefined:
-        return APPLIED;
-      case "open":
-        return this.#open(entry.index, operation.nonce, operation.timeoutMs);
-      case "command":
-        return this.#command(entry.index, operation);
-      case "keep-alive":
-        return this.#use(operation.session, entry.index) === undefined
-          ? this.#reject("SESSION_EXPIRED")
-          : DONE;
-      case "close":
-        if (this.#use(operation.session, entry.index) !== undefined) {
-          this.#end(operation.session.index);
-        }
-        return DONE;
-    }
+    if (context?.[0] !== SESSION_ENVELOPE) return DONE;
+    const { open, keepAlive, close, elapsedMs } = SessionEntry.decode(
+      context.subarray(OPERATION_BYTE),
+    );
+    if (open) this.#open(index, open.nonce, open.timeoutMs);
+    if (keepAlive && this.#use(keepAlive, index)) this.#coverage.add("sessions kept alive");
+    if (close && this.#use(close, index)) this.#end(close.index);
+    this.#advance(elapsedMs ?? 0);
+    return DONE;
   }
 
-  #open(index: number, nonce: number, timeoutMs: number): SessionOutcome {
+  /** Checks that the log opened the session that a client received. */
+  checkOpened({ index, nonce }: SessionKey, timeoutMs: number): void {
+    const session = this.#opened.get(index);
+    if (session?.nonce === nonce && session.timeoutMs === timeoutMs) return;
+    violated("exactly-once", `a client received session ${index}, which the log did not open`);
+  }
+
+  /** Checks that a session has ended. */
+  checkClosed({ index }: SessionKey): void {
+    if (this.#sessions.has(index)) violated("exactly-once", `closed session ${index} is open`);
+  }
+
+  #open(index: number, nonce: number, timeoutMs: number): void {
     this.#coverage.add("sessions opened");
     if (this.#sessions.size >= this.#limits.sessionsMax) this.#evict();
     this.#sessions.set(index, {
@@ -98,7 +107,7 @@ export class SessionOracle {
       acknowledged: 0,
       applied: new Map(),
     });
-    return DONE;
+    this.#opened.set(index, this.#sessions.get(index)!);
   }
 
   /** Ends the session that was used least recently. */
@@ -162,10 +171,4 @@ export class SessionOracle {
     if (reason === "SEQUENCE_PASSED") this.#coverage.add("commands with a stale sequence number");
     return { type: "rejected", reason };
   }
-}
-
-/** Returns the milliseconds by which an entry advances the session clock, or 0. */
-function elapsedOf(context: Uint8Array | undefined): number {
-  if (context?.[0] !== SESSION_ENVELOPE) return 0;
-  return SessionEntry.decode(context.subarray(OPERATION_BYTE)).elapsedMs ?? 0;
 }

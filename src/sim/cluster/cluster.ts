@@ -14,7 +14,7 @@ import type { SimStateMachine, Workload } from "../workload/machine.ts";
 import { Network, type NetworkHandler } from "./network.ts";
 import type { Packet } from "./packet.ts";
 import { ProbeRead } from "../workload/calls.ts";
-import { RegionOracle } from "../checks/region_oracle.ts";
+import { type Attempt, RegionOracle } from "../checks/region_oracle.ts";
 import { Replica } from "./replica.ts";
 import { SessionOracle } from "../checks/session_oracle.ts";
 import type { World } from "../world/world.ts";
@@ -137,11 +137,29 @@ export class Cluster implements HostHandler, NetworkHandler {
 
   /** Issues a linearizable read that is not recorded in the client history. */
   probe(region: SimRegion, replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
-    const host = this.hostOf(replica);
-    const deadline = host.clock.nowMs + timeoutMs;
-    const probe = new ProbeRead(replica, region.oracle.commitIndex, deadline);
-    host.read(region.regionId, probe.request);
-    return probe;
+    return new ProbeRead(this.hostOf(replica), replica, timeoutMs);
+  }
+
+  /** Proposes a command that is not recorded in the client history. */
+  propose(replica: Replica, command: Uint8Array, deadlineMs: number): Attempt {
+    const { regionId, oracle } = replica;
+    const attempt = oracle.propose(command);
+    this.hostOf(replica).call({
+      name: "propose",
+      regionId,
+      deadlineMs,
+      run: (node, options) => node.propose(attempt.command, options),
+    });
+    return attempt;
+  }
+
+  /** Asks a replica to transfer the leadership. */
+  transfer(through: Replica, to: PeerId): void {
+    this.hostOf(through).call({
+      name: `transferLeader(${to})`,
+      regionId: through.regionId,
+      run: (node, options) => node.transferLeader(to, options),
+    });
   }
 
   /**

@@ -1,7 +1,6 @@
 /**
- * A simulated node: the production node components running on a virtual clock, disk and network.
- * The process can crash at any time, even within an event loop turn, and each start recreates the
- * components.
+ * A simulated process: a `Node` on a virtual clock, disk and network, driven through its public
+ * methods. The process can crash at any time, even within an event loop turn.
  *
  * @module
  */
@@ -10,27 +9,22 @@ import {
   BootstrapError,
   type Clock,
   createPeerEffects,
+  Node,
   type NodeOptions,
-  type Peer,
+  Peer,
   type PeerEffects,
   type PeerEvent,
-  type ProposalRequest,
-  type ReadRequest,
   type RegionOptions,
   type ReplicaFactory,
+  RequestError,
+  type RequestOptions,
 } from "../../node/mod.ts";
-import {
-  checkNodeOptions,
-  createComponents,
-  type NodeComponents,
-  startTicking,
-  stopComponents,
-} from "../../node/simulation.ts";
+import { INTERNALS, type NodeInternals, type PeerOptions } from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
 import { Disk } from "./disk.ts";
-import { InvariantViolation, violated } from "../errors.ts";
+import { InvariantViolation } from "../errors.ts";
 import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
 import { type DiskContents, HostSnapshots, HostStorage, type Write } from "./host_storage.ts";
@@ -38,6 +32,7 @@ import { HostTransport } from "./host_transport.ts";
 import { inspect, type Replicas } from "../checks/effect_checks.ts";
 import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
+import { ObservedPeer } from "./observed_peer.ts";
 import type { Replica } from "./replica.ts";
 import type { World } from "../world/world.ts";
 
@@ -70,6 +65,15 @@ type Enter = (action: () => void) => void;
 /** Per-mille probability that a stored replica's state machine fails to open at a start. */
 const OPEN_FAILURE_PER_MILLE = 100;
 
+/** A call of a public method of `Node`. */
+export interface NodeCall<Value> extends RequestOptions {
+  /** Describes the call in violations. */
+  readonly name: string;
+  readonly run: (node: Node, options: RequestOptions) => Promise<Value>;
+  readonly resolve?: (value: Value) => void;
+  readonly reject?: (error: RequestError) => void;
+}
+
 class InjectedOpenError extends Error {}
 
 /** One process and its disk. */
@@ -84,6 +88,8 @@ export class Host {
   };
   readonly clock: HostClock;
   readonly replicas = new Map<number, Replica>();
+  /** Calls that the running process has not answered yet. */
+  readonly calls = new Set<Pick<NodeCall<unknown>, "name" | "deadlineMs" | "signal">>();
   /** Transport of the running process. */
   transport: HostTransport | undefined;
   /** Whether the node's process is running. */
@@ -104,7 +110,7 @@ export class Host {
   readonly #random: RandomStream;
   readonly #handler: HostHandler;
   readonly #initialMembers: readonly number[];
-  #components: NodeComponents | undefined;
+  #node: Node | undefined;
   /** Regions whose replica this process is creating or destroying on request. */
   readonly #changing = new Set<number>();
   /** Whether the process crashes at the end of the current event loop turn. */
@@ -127,7 +133,7 @@ export class Host {
     this.#handler = handler;
     this.#initialMembers = initialMembers;
     this.clock = new HostClock(world, random.below(100_000));
-    this.disk = new Disk(world, random, (error) => this.#diskFailed(error));
+    this.disk = new Disk(world, random, () => this.#diskFailed());
   }
 
   /** Whether the node is up and not paused. */
@@ -158,38 +164,15 @@ export class Host {
       if (this.incarnation === incarnation) this.#enter(action);
     };
     this.#world.requestFlush();
-    void this.#open(enter).catch((error) => enter(() => this.#failed(error)));
+    Node.open(this.#options(enter)).then((node) =>
+      enter(() => {
+        this.#node = node;
+        this.#begin();
+      }), (error) => enter(() => this.#failed(error)));
   }
 
-  /** Mirrors the startup sequence of `Node.open`. */
-  async #open(enter: Enter): Promise<void> {
+  #options(enter: Enter): NodeOptions & { [INTERNALS]: NodeInternals } {
     const { incarnation } = this;
-    const options = this.#options(enter);
-    const begin = async (): Promise<void> => {
-      await components.lifecycle.openAll(true);
-      this.#begin(components);
-    };
-    const write = this.#writer(enter);
-    const components = createComponents(
-      options,
-      {
-        ...checkNodeOptions(options),
-        electionsMax: 1,
-        entropy: () => this.#random.epoch(),
-        sessionLimits: this.#world.environment.sessionLimits ?? undefined,
-        snapshots: new HostSnapshots(this.contents, write),
-      },
-      begin,
-      (error) => enter(() => this.#failed(error)),
-    );
-    this.#components = components;
-    await components.bootstrap.open();
-    if (components.bootstrap.isComplete) await begin();
-    else await components.lifecycle.openAll(false);
-    if (this.incarnation === incarnation) await startTicking(components);
-  }
-
-  #options(enter: Enter): NodeOptions {
     const { environment } = this.#world;
     const { hosts, network, isMultiRegion } = this.#handler;
     const others = [...hosts.keys()].filter((id) => id !== this.id);
@@ -210,10 +193,17 @@ export class Host {
       network,
       transportOf: (nodeId) => hosts.get(nodeId)?.transport,
       enter,
+      isRunning: () => this.incarnation === incarnation,
       identified: (identity) => this.#identified(identity),
     });
+    const { electionTick, heartbeatTick, requestTimeoutMs, sessionClockMs } = environment;
     return {
-      ...environment,
+      electionTick,
+      heartbeatTick,
+      requestTimeoutMs,
+      sessionClockMs,
+      limits: environment.limits,
+      compaction: environment.compaction,
       nodeId: this.id,
       storage: new HostStorage(this.id, this.contents, this.replicas, write),
       transport: this.transport,
@@ -224,9 +214,23 @@ export class Host {
         initialNodes: this.#initialMembers.length > 0 ? this.#initialMembers : others,
       },
       tickMs: environment.tickUs / 1_000,
-      observer: { removed: ({ regionId }) => this.replicas.get(regionId)!.isRetired = true },
+      observer: {
+        removed: ({ regionId }) => this.replicas.get(regionId)!.isRetired = true,
+        stopped: (_, error) => error && enter(() => this.#failed(error)),
+      },
       seed: this.#random.epoch(),
       clock: this.#clockOf(enter),
+      [INTERNALS]: {
+        electionsMax: 1,
+        entropy: () => this.#random.epoch(),
+        sessionLimits: environment.sessionLimits ?? undefined,
+        snapshots: new HostSnapshots(this.contents, write),
+        // Until bootstrap completes, the node hosts inactive placeholders.
+        createPeer: (options) =>
+          this.incarnation === incarnation && this.hasBootstrapped
+            ? this.#observedPeer(options)
+            : new Peer(options),
+      },
     };
   }
 
@@ -250,11 +254,13 @@ export class Host {
   /** Creates or reopens this node's replicas, and destroys those marked for destruction. */
   reconcile(): void {
     if (!this.isAwake) return;
-    const { lifecycle, regions } = this.#components!;
+    const node = this.#node!;
+    const [{ failures }, hosted] = [node.summary(), node.regionIds()];
     for (const replica of this.replicas.values()) {
       const { regionId, isDoomed, isDestroyed } = replica;
-      const isDue = lifecycle.failures.has(regionId) ||
-        (isDoomed ? regions.has(regionId) : !regions.has(regionId) && !replica.isCreated);
+      const isHosted = hosted.includes(regionId);
+      const isDue = failures.has(regionId) ||
+        (isDoomed ? isHosted : !isHosted && !replica.isCreated);
       if (!isDue || isDestroyed || this.#changing.has(regionId)) continue;
       const { incarnation } = this;
       this.#changing.add(regionId);
@@ -263,8 +269,8 @@ export class Host {
         this.#world.line(`operator ${isDoomed ? "destroys" : "creates"} ${replica.name}`);
       }
       const change = isDoomed
-        ? lifecycle.destroy(regionId)
-        : lifecycle.create(this.#placementOf(replica));
+        ? node.destroyRegion(regionId)
+        : node.createRegion(this.#placementOf(replica));
       change.then(() => this.#changing.delete(regionId), (error) => {
         if (this.incarnation === incarnation) this.#world.fail(error);
       });
@@ -278,7 +284,8 @@ export class Host {
 
   /** Returns the number of open client sessions in a region. */
   sessionsOf(regionId: number): number {
-    return this.#components?.regions.get(regionId)?.sessions?.status().sessions ?? 0;
+    const isOpen = this.isUp && this.replicas.get(regionId)?.peer !== undefined;
+    return isOpen ? this.#node!.status(regionId).sessions : 0;
   }
 
   #clockOf(enter: Enter): Clock {
@@ -342,46 +349,42 @@ export class Host {
       if (!otherIdentity || otherIdentity === identity) continue;
       const text =
         `node ${this.id} belongs to cluster ${identity}, but node ${other.id} to ${otherIdentity}`;
-      violated("one-bootstrap", text);
+      this.#world.fail(new InvariantViolation("one-bootstrap", text));
     }
+    this.#begin();
   }
 
-  /** Marks the node as up and wraps each peer so that all its effects are checked. */
-  #begin(components: NodeComponents): void {
-    if (this.#components !== components) return;
-    const { regions, scheduler, lifecycle } = components;
-    for (const error of lifecycle.failures.values()) {
-      if (!(error instanceof InjectedOpenError)) throw error;
+  /** Marks the node as up once it is open and bootstrapped. */
+  #begin(): void {
+    if (this.#node === undefined || this.transport!.identity === "") return;
+    for (const error of this.#node.summary().failures.values()) {
+      if (!(error instanceof InjectedOpenError)) this.#world.fail(error);
       this.#world.coverage.add("replicas that failed to open");
     }
-    for (const { peer } of regions.values()) this.#attach(peer);
-    const [add, remove] = [scheduler.add.bind(scheduler), regions.delete.bind(regions)];
-    scheduler.add = (region) => {
-      if (this.#components === components) {
-        this.#world.coverage.add("replicas created on running nodes");
-        if (this.contents.tombstones.has(region.regionId)) {
-          this.#world.coverage.add("replicas created over a tombstone");
-        }
-        this.#attach(region.peer);
-      }
-      return add(region);
-    };
-    regions.delete = (regionId) => {
-      if (this.#components === components) this.replicas.get(regionId)!.crash(false);
-      return remove(regionId);
-    };
     this.isUp = true;
     this.#handler.started(this);
   }
 
-  #attach(peer: Peer): void {
-    const replica = this.replicas.get(peer.regionId)!;
-    const handle = peer.handle.bind(peer);
+  /** Creates a peer whose effects are all checked. */
+  #observedPeer(options: PeerOptions): Peer {
+    const { coverage } = this.#world;
+    const replica = this.replicas.get(options.regionId)!;
+    const peer: Peer = new ObservedPeer(options, (events, handle) => {
+      if (replica.peer !== peer) return handle();
+      if (events[0]?.type !== "stop") return this.#inspected(replica, events, handle);
+      // Report an unexpected error now: the process may crash before the node has stopped.
+      const { cause } = events[0];
+      if (cause !== undefined && !(cause instanceof BootstrapError)) this.#failed(cause);
+      replica.crash(false);
+      this.#world.requestFlush();
+      return handle();
+    });
+    if (this.isUp) coverage.add("replicas created on running nodes");
+    if (this.isUp && this.contents.tombstones.has(replica.regionId)) {
+      coverage.add("replicas created over a tombstone");
+    }
     replica.begin(peer);
-    peer.handle = (events, now) =>
-      replica.peer === peer
-        ? this.#inspected(replica, events, () => handle(events, now))
-        : handle(events, now);
+    return peer;
   }
 
   #inspected(
@@ -401,6 +404,10 @@ export class Host {
       traceTurn(trace, replica, events.length, effects);
       if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
+      const { applied, readable, changed, rejected } = effects;
+      if (applied.length + readable.length + changed.length + rejected.length > 0) {
+        this.#world.requestFlush();
+      }
       return this.crashPoint === undefined
         ? effects
         : this.#effectsBeforeCrash(effects, this.crashPoint);
@@ -464,8 +471,8 @@ export class Host {
     this.isUp = false;
     this.incarnation++;
     this.transport = undefined;
-    this.#components?.eventLoop.stop();
-    this.#components = undefined;
+    this.#node = undefined;
+    this.calls.clear();
     this.#backlog = [];
     if (this.isChanging) {
       this.#world.coverage.add("crashes while a replica is created or destroyed");
@@ -491,33 +498,45 @@ export class Host {
 
   /** Returns the region's peers that this node can route messages to. */
   peersKnown(regionId: number): PeerId[] {
-    return this.#components?.directory.peers(regionId) ?? [];
+    return this.#node!.members(regionId).map(({ peerId }) => peerId);
   }
 
-  /** Delivers an event to the region's peer on this node. */
-  push(regionId: number, event: PeerEvent): void {
-    if (!this.isUp || this.replicas.get(regionId)!.isRetired) return;
-    this.#enter(() => {
-      const { regions, directory } = this.#components!;
-      if (!regions.has(regionId)) return;
-      if (event.type === "change-members" && event.request.change.kind === "add-learner") {
-        const { peerId, nodeId } = event.request.change.member;
-        directory.learn(regionId, peerId, nodeId);
+  /** Calls a method of the node, after any pause. A call gets no response if the process crashes. */
+  call<Value>(call: NodeCall<Value>): void {
+    if (!this.isUp) return;
+    const { incarnation } = this;
+    const { regionId, deadlineMs, signal } = call;
+    const world = this.#world;
+    const respond = (action: () => void): void => {
+      if (this.incarnation !== incarnation) return;
+      this.calls.delete(call);
+      try {
+        action();
+      } catch (error) {
+        world.fail(error);
       }
-      regions.get(regionId)!.inbox.push(event);
+    };
+    this.calls.add(call);
+    this.#enter(() => {
+      world.requestFlush();
+      call.run(this.#node!, { regionId, deadlineMs, signal }).then(
+        (value) => respond(() => call.resolve?.(value)),
+        (error) =>
+          respond(() => error instanceof RequestError ? call.reject?.(error) : world.fail(error)),
+      );
     });
   }
 
-  /** Submits a proposal to the region's peer on this node. */
-  propose(regionId: number, proposal: ProposalRequest): void {
-    if (this.isUp) {
-      this.#enter(() => this.#components!.regions.get(regionId)?.inbox.propose(proposal));
-    }
-  }
-
-  /** Submits a linearizable read to the region's peer on this node. */
-  read(regionId: number, read: ReadRequest): void {
-    if (this.isUp) this.#enter(() => this.#components!.regions.get(regionId)?.inbox.read(read));
+  /** Returns a signal that this process aborts after `delayUs`. */
+  abortAfter(delayUs: number): AbortSignal {
+    const { incarnation } = this;
+    const controller = new AbortController();
+    const abort = (): void => controller.abort("aborted by the simulator");
+    if (delayUs === 0) abort();
+    this.#world.schedule(delayUs, () => {
+      if (this.incarnation === incarnation) this.#settle((action) => this.#enter(action), abort);
+    });
+    return controller.signal;
   }
 
   #enter(action: () => void): void {
@@ -546,9 +565,14 @@ export class Host {
     });
   }
 
-  #diskFailed(error: RaftError): void {
-    if (this.#components !== undefined) void stopComponents(this.#components, error);
-    this.crash(true);
+  /** Stops the node, so that it rejects its pending calls, and ends the process. */
+  #diskFailed(): void {
+    const { incarnation } = this;
+    void this.#node?.stop({ handoverMs: 0 });
+    this.#world.requestFlush();
+    this.#world.soon(() => {
+      if (this.incarnation === incarnation) this.crash(true);
+    });
   }
 }
 

@@ -32,6 +32,8 @@ export interface HostTransportOptions {
   readonly transportOf: (nodeId: number) => HostTransport | undefined;
   /** Runs an action in the node's process: deferred while paused, dropped after a crash. */
   readonly enter: (action: () => void) => void;
+  /** Returns whether the process is still running. A crashed one sends nothing. */
+  readonly isRunning: () => boolean;
   /** Called when the node learns its cluster identity. */
   readonly identified: (identity: string) => void;
 }
@@ -56,7 +58,7 @@ export class HostTransport implements Transport {
 
   identify(identity: string): void {
     this.identity = identity;
-    this.#options.identified(identity);
+    if (this.#options.isRunning()) this.#options.identified(identity);
   }
 
   /** No-op: simulated nodes are addressed by ID. */
@@ -83,6 +85,7 @@ export class HostTransport implements Transport {
 
   send(to: number, batch: readonly RegionMessage[]): void {
     const { nodeId: from, network, world } = this.#options;
+    if (!this.#options.isRunning()) return;
     const { batched, encodesMessages } = world.environment;
     for (const messages of batched ? [batch] : batch.map((item) => [item])) {
       const packet = { identity: this.identity, from, to, batch: messages, frame: undefined };
@@ -163,6 +166,7 @@ export class HostTransport implements Transport {
   request(to: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
     const { nodeId: from, network, world, transportOf } = this.#options;
     return new Promise((resolve, reject) => {
+      if (!this.#options.isRunning()) return;
       const fail = (reason: string): void =>
         this.deliver(() => reject(new NoResponseError(to, reason, true)));
       const timeoutUs = Math.min(

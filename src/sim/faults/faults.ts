@@ -58,7 +58,6 @@ export class Faults {
   readonly #membership: Membership;
   readonly #seed: number;
   readonly #only: ReadonlySet<number> | undefined;
-  readonly #operator: RandomStream;
   /** Targeted faults in progress, at most one per region. */
   readonly #scripts = new Map<
     SimRegion,
@@ -179,7 +178,11 @@ export class Faults {
     "campaign": (target) => {
       const replica = this.#randomReplica(target);
       if (replica === undefined) return;
-      this.#cluster.hostOf(replica).push(target.region.regionId, { type: "campaign" });
+      const { regionId } = replica;
+      this.#cluster.hostOf(replica).call({
+        name: "campaign",
+        run: async (node) => await node.campaign(regionId),
+      });
     },
     "add-learner": ({ region, random }) => this.#membership.change(region, "add-learner", random),
     "promote": ({ region, random }) => this.#membership.change(region, "promote", random),
@@ -198,7 +201,6 @@ export class Faults {
     this.#membership = membership;
     this.#seed = seed;
     this.#only = only === undefined ? undefined : new Set(only);
-    this.#operator = new RandomStream(seed, STREAMS.faults - 1);
     this.#scheduleNext(0);
     this.#scheduleRepair();
     if (cluster.isMultiRegion) {
@@ -240,7 +242,7 @@ export class Faults {
   /** Schedules the simulated operator's periodic repairs, which continue after faults stop. */
   #scheduleRepair(): void {
     this.#world.schedule(REPAIR_INTERVAL_US, () => {
-      for (const region of this.#cluster.regions) this.#membership.repair(region, this.#operator);
+      for (const region of this.#cluster.regions) this.#membership.repair(region);
       this.#scheduleRepair();
     });
   }
@@ -331,8 +333,7 @@ export class Faults {
     const { coverage } = this.#world;
     coverage.add("leadership transfers requested");
     const before = this.#cluster.leaderOf(region);
-    const event = { type: "transfer-leader", to: to.peerId } as const;
-    this.#cluster.hostOf(through).push(region.regionId, event);
+    this.#cluster.transfer(through, to.peerId);
     this.#later(100_000, () => {
       if (before !== to && this.#cluster.leaderOf(region) === to) {
         coverage.add("leadership passed to the transferee");

@@ -3,8 +3,8 @@
  * permanently lost voters a minority. Requests are not awaited and may be lost, rejected or
  * superseded.
  *
- * Changes that `Node` supports use its request type. The others (demotions and explicit joint
- * configurations) reach the leader as forwarded proposals.
+ * Changes that `Node` supports use its methods. The others (demotions and explicit joint
+ * configurations) reach the leader as proposals forwarded by another member, as from raft-rs.
  *
  * @module
  */
@@ -22,11 +22,11 @@ import {
   NO_PEER,
   type PeerId,
 } from "../../raft/mod.ts";
-import type { MemberChange } from "../../node/mod.ts";
+import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
 import { encodeChangeContext } from "../../node/simulation.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import { operatorRequest } from "../cluster/member_requests.ts";
+import type { RoleChange } from "../checks/membership_oracle.ts";
 import { isQuorum } from "../checks/quorums.ts";
 import type { Replica } from "../cluster/replica.ts";
 
@@ -34,6 +34,16 @@ const VOTERS_MAX = 6;
 const LEARNERS_MAX = 2;
 const REQUEST_TIMEOUT_MS = 400;
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "joint-implicit", "joint-explicit"];
+
+const ROLES = { "add-node": "voter", "add-learner": "learner", "remove-node": "removed" } as const;
+
+/** A call of a membership method of `Node`. */
+interface MemberCall {
+  readonly name: string;
+  /** The role changes that the call may cause. It succeeds once the last has taken effect. */
+  readonly changes: readonly RoleChange[];
+  readonly run: (node: Node, options: RequestOptions) => Promise<MemberChangeResult>;
+}
 
 /** Kinds of membership change that the simulator injects. */
 export type MembershipChange = "add-learner" | "promote" | "demote" | "remove" | "replace";
@@ -52,9 +62,55 @@ export class Membership {
     if (this.#reusesId(region, kind, random)) return;
     const steps = this.#steps(region, confState, kind, random);
     if (steps === undefined) return;
-    const memberChange = this.#memberChange(region, confState, kind, steps);
-    if (memberChange === undefined) this.#propose(region, steps, random);
-    else this.#request(region, memberChange);
+    const leader = this.#cluster.leaderOf(region);
+    if (leader === undefined) return;
+    const [{ peerId }] = steps;
+    switch (kind) {
+      case "add-learner":
+        return this.#addLearner(leader, peerId);
+      case "promote":
+        return this.#call(leader, {
+          name: `promote(${peerId})`,
+          changes: [[peerId, "voter"]],
+          run: (node, options) => node.promote(peerId, options),
+        });
+      case "demote":
+        return this.#propose(region, steps, random);
+      case "remove":
+        return this.remove(leader, peerId, false);
+      case "replace":
+        return this.#replaceVoter(leader, steps[1].peerId, confState.learners[0] ?? peerId);
+    }
+  }
+
+  /** Calls `Node.remove` on a replica's node. */
+  remove(through: Replica, peerId: PeerId, force: boolean): void {
+    this.#call(through, {
+      name: `remove(${peerId})`,
+      changes: [[peerId, "removed"]],
+      run: (node, options) => node.remove(peerId, { ...options, force }),
+    });
+  }
+
+  #addLearner(through: Replica, peerId: PeerId): void {
+    const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
+    this.#call(through, {
+      name: `addLearner(${peerId})`,
+      changes: [[peerId, "learner"]],
+      run: (node, options) => node.addLearner({ peerId, nodeId }, options),
+    });
+  }
+
+  #replaceVoter(through: Replica, removed: PeerId, peerId: PeerId): void {
+    if (!through.oracle.configuration.learners.includes(peerId)) {
+      return this.#addLearner(through, peerId);
+    }
+    const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
+    this.#call(through, {
+      name: `replace(${removed}, ${peerId})`,
+      changes: [[peerId, "voter"], [removed, "removed"]],
+      run: (node, options) => node.replace(removed, { peerId, nodeId }, options),
+    });
   }
 
   /** Proposes replacing a voter with a learner through a joint configuration. */
@@ -77,51 +133,20 @@ export class Membership {
     if (configuration.votersOutgoing.length > 0 || !random.hits(250)) return false;
     world.coverage.add("attempts to reuse a peer id");
     const peerId = random.pick(removed);
-    if (random.hits(300)) {
-      const nodeId = this.#cluster.nodeOf(region.regionId, peerId);
-      this.#request(region, { kind: "add-learner", member: { peerId, nodeId } });
+    const leader = this.#cluster.leaderOf(region);
+    if (leader !== undefined && random.hits(300)) {
+      this.#addLearner(leader, peerId);
     } else {
       this.#propose(region, [{ type: random.pick(["add-node", "add-learner"]), peerId }], random);
     }
     return true;
   }
 
-  /** Returns the `Node` request that performs or starts `steps`, or undefined if there is none. */
-  #memberChange(
-    region: SimRegion,
-    { voters, learners }: ConfState,
-    kind: MembershipChange,
-    steps: readonly ConfChangeSingle[],
-  ): MemberChange | undefined {
-    const [{ peerId }] = steps;
-    const nodeId = this.#cluster.nodeOf(region.regionId, peerId);
-    switch (kind) {
-      case "add-learner":
-        return { kind, member: { peerId, nodeId } };
-      case "promote":
-        return { kind, peerId };
-      case "remove":
-        return { kind, peerId, force: false };
-      case "demote":
-        return undefined;
-      case "replace": {
-        const removed = steps[steps.length - 1].peerId;
-        const [promoted] = learners;
-        if (promoted === undefined && voters.includes(removed)) {
-          return { kind: "add-learner", member: { peerId, nodeId } };
-        }
-        return voters.includes(removed)
-          ? { kind: "swap", removed, promoted }
-          : { kind: "remove", peerId: removed, force: true };
-      }
-    }
-  }
-
   /**
    * Performs operator repairs: restarts stranded members with the current member list, leaves
    * explicit joint configurations, and replaces lost members.
    */
-  repair(region: SimRegion, random: RandomStream): void {
+  repair(region: SimRegion): void {
     const { configuration } = region.oracle;
     for (const id of [...configuration.voters, ...configuration.learners]) {
       const replica = region.replicas.get(id);
@@ -142,7 +167,7 @@ export class Membership {
       return;
     }
     const [lost] = this.#lost(region, configuration);
-    if (lost !== undefined) this.#replace(region, lost, random);
+    if (lost !== undefined) this.#replace(region, lost);
   }
 
   /**
@@ -154,7 +179,8 @@ export class Membership {
     const found = new Set([replica]);
     for (const each of found) {
       const { voters, learners, votersOutgoing } = each.confState;
-      const known = this.#cluster.hostOf(each).peersKnown(each.regionId);
+      const isLive = this.#cluster.isLive(each);
+      const known = isLive ? this.#cluster.hostOf(each).peersKnown(each.regionId) : [];
       for (const id of [...voters, ...learners, ...votersOutgoing, ...known]) {
         const other = allReplicas.get(id);
         if (other === undefined || other.isDestroyed) continue;
@@ -164,17 +190,14 @@ export class Membership {
     return !isQuorum(oracle.configuration, (id) => found.has(allReplicas.get(id)!));
   }
 
-  #replace(region: SimRegion, lost: PeerId, random: RandomStream): void {
-    const { configuration } = region.oracle;
-    const steps: ConfChangeSingle[] = [{ type: "remove-node", peerId: lost }];
-    if (configuration.voters.includes(lost)) {
-      steps.unshift({ type: "add-node", peerId: this.#fresh(region).peerId });
-    }
+  #replace(region: SimRegion, lost: PeerId): void {
+    const { voters, learners } = region.oracle.configuration;
+    const leader = this.#cluster.leaderOf(region);
+    if (leader === undefined) return;
+    if (!voters.includes(lost)) return this.remove(leader, lost, true);
     this.#cluster.world.coverage.add("replacements of lost voters requested");
-    const healthy = { ...configuration, learners: this.#healthy(region, configuration.learners) };
-    const memberChange = this.#memberChange(region, healthy, "replace", steps);
-    if (memberChange === undefined) this.#propose(region, steps, random);
-    else this.#request(region, memberChange);
+    const [learner = this.#fresh(region).peerId] = this.#healthy(region, learners);
+    this.#replaceVoter(leader, lost, learner);
   }
 
   /** Whether a node's disk may be lost without endangering the group. */
@@ -270,19 +293,26 @@ export class Membership {
     return encodeChangeContext({ id: [0, 0, 0], members });
   }
 
-  #request(region: SimRegion, change: MemberChange): void {
-    const leader = this.#cluster.leaderOf(region);
-    if (leader === undefined) return;
-    const { world } = this.#cluster;
-    const host = this.#cluster.hostOf(leader);
+  #call(through: Replica, { name, changes, run }: MemberCall): void {
+    const { regionId, oracle: { requests }, world } = through;
     world.coverage.add("membership changes requested");
-    if (world.trace.verbose) {
-      world.line(`operator request to ${leader.name}: ${JSON.stringify(change)}`);
-    }
-    const nodeOf = (peerId: PeerId): number => this.#cluster.nodeOf(region.regionId, peerId);
-    const deadline = host.clock.nowMs + REQUEST_TIMEOUT_MS;
-    const request = operatorRequest(change, region.oracle, world.coverage, nodeOf, deadline);
-    host.push(region.regionId, { type: "change-members", request });
+    if (world.trace.verbose) world.line(`operator calls ${name} on ${through.name}`);
+    requests.requested(changes);
+    this.#cluster.hostOf(through).call({
+      name,
+      regionId,
+      deadlineMs: REQUEST_TIMEOUT_MS,
+      run,
+      resolve: ({ index }) => {
+        world.coverage.add("membership changes applied");
+        requests.checkResponse(changes.at(-1)!, index);
+      },
+      reject: ({ message, mayHaveTakenEffect }) => {
+        world.coverage.add("membership changes rejected");
+        if (world.trace.verbose) world.line(`${name} fails: ${message}`);
+        if (!mayHaveTakenEffect) requests.dropped(changes);
+      },
+    });
   }
 
   #sendToLeader(region: SimRegion, change: ConfChange | ConfChangeV2): void {
@@ -297,12 +327,25 @@ export class Membership {
   }
 
   /** Delivers a configuration change to the leader as a forwarded proposal. */
-  #forward({ regionId }: SimRegion, leader: Replica, change: ConfChange | ConfChangeV2): void {
+  #forward(
+    { regionId, oracle }: SimRegion,
+    leader: Replica,
+    change: ConfChange | ConfChangeV2,
+  ): void {
     const entry = "changes" in change
       ? createEntry({ type: "conf-change-v2", command: encodeConfChangeV2(change) })
       : createEntry({ type: "conf-change", command: encodeConfChange(change) });
-    const message = createMessage({ type: "propose", to: leader.peerId, entries: [entry] });
-    this.#cluster.hostOf(leader).push(regionId, { type: "messages", messages: [message] });
+    const { voters, votersOutgoing, learners } = leader.confState;
+    const from = [...voters, ...votersOutgoing, ...learners].find((id) => id !== leader.peerId);
+    if (from === undefined) return;
+    const steps = "changes" in change ? change.changes : [change];
+    for (const { peerId, type } of steps) {
+      if (type !== "update-node") oracle.requests.requested([[peerId, ROLES[type]]]);
+    }
+    const message = createMessage({ type: "propose", from, to: leader.peerId, entries: [entry] });
+    this.#cluster.hostOf(leader).transport!.deliver((handler) =>
+      handler.receive(this.#cluster.nodeOf(regionId, from), [{ regionId, message }])
+    );
   }
 
   /** Members whose disk is lost, voters first. */

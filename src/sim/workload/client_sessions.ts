@@ -5,48 +5,85 @@
  * @module
  */
 
-import { SESSION_WINDOW, type SessionKey, type SessionOperation } from "../../node/mod.ts";
-import type { ClientSession } from "./calls.ts";
+import { SESSION_WINDOW, type SessionKey } from "../../node/mod.ts";
+import { formatSessionId, parseSessionId } from "../../node/simulation.ts";
+import type { ClientSession, SessionCommand } from "./calls.ts";
+import type { RegionOracle } from "../checks/region_oracle.ts";
+import type { Host } from "../cluster/host.ts";
 import type { RandomStream } from "../world/random.ts";
-import type { Environment } from "../world/environment.ts";
+import type { World } from "../world/world.ts";
 
 const USED_PER_MILLE = 800;
-const KEEP_ALIVE_PER_MILLE = 30;
+/** Per-mille probability of also opening an idle session, which the node keeps alive. */
+const IDLE_PER_MILLE = 15;
+const IDLE_US_MAX = 300_000;
 const CLOSED_PER_MILLE = 20;
 const ACKNOWLEDGED_LATE_PER_MILLE = 300;
 const LATE_MAX = 3;
 /** Per-mille probability that a command skips beyond the sequence window and is rejected. */
 const SKIPPED_PER_MILLE = 5;
 
+/** Options for `ClientSessions`. */
+export interface ClientSessionsOptions {
+  readonly world: World;
+  readonly random: RandomStream;
+  readonly oracle: RegionOracle;
+  readonly regionId: number;
+}
+
 /** The sessions of all clients of a region. */
 export class ClientSessions {
-  readonly #environment: Environment;
+  readonly #options: ClientSessionsOptions;
   readonly #random: RandomStream;
   readonly #sessions = new Map<number, ClientSession>();
 
-  constructor(environment: Environment, random: RandomStream) {
-    this.#environment = environment;
-    this.#random = random;
+  constructor(options: ClientSessionsOptions) {
+    this.#options = options;
+    this.#random = options.random;
   }
 
   /**
-   * Randomly chooses an open, keep-alive or close request to send before the client's next
-   * operation. Returns undefined for none.
+   * Randomly opens or closes the client's session before its next operation. If so, returns true
+   * and calls `done` on the response.
    */
-  prepare(client: number): SessionOperation | undefined {
-    if (!this.#environment.usesSessions) return undefined;
+  prepare(client: number, host: Host, done: () => void): boolean {
+    const { world, random, regionId, oracle } = this.#options;
+    if (!world.environment.usesSessions) return false;
+    if (random.hits(IDLE_PER_MILLE)) this.#openIdle(host);
     const session = this.#sessions.get(client);
-    if (session === undefined) return this.#random.hits(USED_PER_MILLE) ? this.#open() : undefined;
-    if (this.#random.hits(KEEP_ALIVE_PER_MILLE)) {
-      return { kind: "keep-alive", session: session.key };
+    if (!random.hits(session === undefined ? USED_PER_MILLE : CLOSED_PER_MILLE)) return false;
+    if (session !== undefined) {
+      this.#sessions.delete(client);
+      host.call({
+        name: "closeSessionId",
+        regionId,
+        run: (node, options) => node.closeSessionId(formatSessionId(session.key), options),
+        resolve: () => {
+          oracle.sessions.checkClosed(session.key);
+          done();
+        },
+        reject: done,
+      });
+      return true;
     }
-    if (!this.#random.hits(CLOSED_PER_MILLE)) return undefined;
-    this.#sessions.delete(client);
-    return { kind: "close", session: session.key };
+    const timeoutMs = random.skewed(60, 4_000);
+    host.call({
+      name: "openSessionId",
+      regionId,
+      run: (node, options) => node.openSessionId({ ...options, timeoutMs }),
+      resolve: (id) => {
+        const key = parseSessionId(id);
+        oracle.sessions.checkOpened(key, timeoutMs);
+        this.#sessions.set(client, { key, sequence: 0, acknowledged: 0 });
+        done();
+      },
+      reject: done,
+    });
+    return true;
   }
 
   /** Returns the next session command, or undefined if the client has no session. */
-  command(client: number): SessionOperation | undefined {
+  command(client: number): SessionCommand | undefined {
     const session = this.#sessions.get(client);
     if (session === undefined) return undefined;
     const late = this.#random.hits(ACKNOWLEDGED_LATE_PER_MILLE) ? this.#random.below(LATE_MAX) : 0;
@@ -60,18 +97,24 @@ export class ClientSessions {
     };
   }
 
-  /** Records a client's newly opened session. */
-  opened(client: number, key: SessionKey): void {
-    this.#sessions.set(client, { key, sequence: 0, acknowledged: 0 });
-  }
-
   /** Discards a client's expired session. */
   lost(client: number, key: SessionKey): void {
     if (this.#sessions.get(client)?.key.index === key.index) this.#sessions.delete(client);
   }
 
-  #open(): SessionOperation {
-    const timeoutMs = this.#random.skewed(60, 4_000);
-    return { kind: "open", nonce: this.#random.epoch(), owner: 0, timeoutMs };
+  #openIdle(host: Host): void {
+    const { world, random, regionId } = this.#options;
+    const { incarnation } = host;
+    const [timeoutMs, idleUs] = [random.between(60, 300), random.below(IDLE_US_MAX)];
+    host.call({
+      name: "openSession",
+      regionId,
+      run: (node, options) => node.openSession({ ...options, timeoutMs }),
+      resolve: (session) =>
+        world.schedule(idleUs, () => {
+          if (host.incarnation !== incarnation) return;
+          host.call({ name: "ClientSession.close", run: () => session.close() });
+        }),
+    });
   }
 }

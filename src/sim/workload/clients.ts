@@ -6,20 +6,9 @@
  * @module
  */
 
-import {
-  encodeSessionOperation,
-  ProposalRequest,
-  ReadRequest,
-  type RequestError,
-  type SessionKey,
-} from "../../node/mod.ts";
-import {
-  type Call,
-  isPendingOperation,
-  type PendingOperation,
-  type Purpose,
-  recordResponse,
-} from "./calls.ts";
+import type { RequestError } from "../../node/mod.ts";
+import { formatSessionId } from "../../node/simulation.ts";
+import type { Call, PendingOperation } from "./calls.ts";
 import type { RandomStream } from "../world/random.ts";
 import { ClientSessions } from "./client_sessions.ts";
 import { traceResponse } from "../world/fingerprint.ts";
@@ -40,7 +29,6 @@ const INTERRUPT_PER_MILLE = 60;
 /** Per-mille probability that a client starts a pause of all clients, and its maximum length. */
 const PAUSE_PER_MILLE = 60;
 const PAUSE_US_MAX = 500_000;
-const NO_COMMAND = new Uint8Array(0);
 
 /** Options for a region's simulated clients. */
 export interface ClientsOptions {
@@ -91,13 +79,15 @@ export class Clients {
   readonly #open = new Set<Call>();
   /** Operations with an unknown outcome that are waiting to be retried. */
   readonly #retrying = new Set<PendingOperation>();
+  /** The node at which each client is opening or closing its session. */
+  readonly #preparing = new Map<number, Host>();
   #logicalTime = 0;
   #pausedUntil = 0;
   #isOver = false;
 
   constructor(options: ClientsOptions) {
     this.#options = options;
-    this.#sessions = new ClientSessions(options.world.environment, options.random);
+    this.#sessions = new ClientSessions(options);
     for (let client = 0; client < options.count; client++) this.#think(() => this.#next(client));
   }
 
@@ -129,6 +119,7 @@ export class Clients {
   /** Abandons the in-flight requests to a crashed node. */
   hostEnded(host: Host): void {
     for (const call of [...this.#open]) if (call.host === host) this.#abandon(call);
+    for (const [client, at] of [...this.#preparing]) if (at === host) this.#prepared(client);
   }
 
   #think(action: () => void): void {
@@ -144,9 +135,18 @@ export class Clients {
 
   /** Starts a client's next session request or workload operation. */
   #next(client: number): void {
-    const session = this.#sessions.prepare(client);
-    if (session === undefined) this.#begin(client, undefined);
-    else this.#issue({ client, session });
+    const hosts = this.#options.hosts();
+    if (hosts.length === 0) return this.#think(() => this.#next(client));
+    const host = this.#choose(hosts);
+    if (this.#sessions.prepare(client, host, () => this.#prepared(client))) {
+      this.#preparing.set(client, host);
+    } else this.#begin(client, undefined);
+  }
+
+  #prepared(client: number): void {
+    this.#preparing.delete(client);
+    // After a failure, proceed without a session: opening the first one needs every member.
+    this.#think(() => this.#begin(client, undefined));
   }
 
   /** Starts a workload operation, or reissues `again` as a new operation. */
@@ -164,62 +164,54 @@ export class Clients {
     });
   }
 
-  #issue(purpose: Purpose): void {
-    const { random, oracle, world } = this.#options;
+  #issue(pending: PendingOperation): void {
+    const { random, oracle, workload } = this.#options;
+    const { operation, client, session } = pending;
     const hosts = this.#options.hosts();
-    if (hosts.length === 0) return this.#think(() => this.#issue(purpose));
+    if (hosts.length === 0) return this.#think(() => this.#issue(pending));
     const host = this.#choose(hosts);
-    const isRead = isPendingOperation(purpose) && purpose.operation.kind === "read";
+    const isRead = operation.kind === "read";
     if (isRead && host.isAwake && random.hits(SERIALIZABLE_PER_MILLE)) {
-      this.#readSerializably(host, purpose.operation);
-      return this.#think(() => this.#next(purpose.client));
+      this.#readSerializably(host, operation);
+      return this.#think(() => this.#next(client));
     }
-    const call: Call = {
-      purpose,
-      host,
-      floor: oracle.commitIndex,
-      attempt: isRead ? undefined : oracle.propose(this.#encode(purpose), purpose.session),
-      request: undefined,
-      hasResponse: false,
-    };
-    const deadline = host.clock.nowMs + random.between(20, world.environment.requestTimeoutMs);
+    const attempt = isRead ? undefined : oracle.propose(workload.encode(operation.input), session);
+    const call: Call = { pending, host, floor: oracle.commitIndex, attempt };
     this.#open.add(call);
-    if (random.hits(INTERRUPT_PER_MILLE)) this.#interruptLater(call);
-    this.#send(call, deadline);
+    this.#send(call);
   }
 
-  #encode(purpose: Purpose): Uint8Array {
-    if (!isPendingOperation(purpose)) return NO_COMMAND;
-    return this.#options.workload.encode(purpose.operation.input);
-  }
-
-  #send(call: Call, deadline: number): void {
-    const { regionId, world } = this.#options;
-    const { attempt, host, purpose } = call;
+  #send(call: Call): void {
+    const { regionId, world, random } = this.#options;
+    const { attempt, host, pending } = call;
+    const request = {
+      regionId,
+      deadlineMs: random.between(20, world.environment.requestTimeoutMs),
+      signal: random.hits(INTERRUPT_PER_MILLE) ? this.#interruptLater(call) : undefined,
+      reject: (error: RequestError) => this.#rejected(call, error),
+    };
     if (attempt === undefined) {
-      const read = new ReadRequest(deadline, {
-        resolve: ({ index }) => this.#readable(call, index),
-        reject: (error) => this.#rejected(call, error),
-      });
-      call.request = read;
       this.#noteEarlyRead(host);
-      return host.read(regionId, read);
+      return host.call({
+        ...request,
+        name: "read",
+        run: (node, options) => node.read(options),
+        resolve: ({ index }) => this.#readable(call, index),
+      });
     }
-    if (isPendingOperation(purpose)) {
-      this.#retrying.delete(purpose);
-      purpose.attempts.push(attempt);
-      if (purpose.attempts.length > 1) {
-        world.coverage.add("session commands retried");
-      }
-    }
-    const { session } = purpose;
-    const operation = session && encodeSessionOperation(session);
-    const proposal = new ProposalRequest(attempt.command, deadline, operation, {
+    this.#retrying.delete(pending);
+    if (pending.attempts.push(attempt) > 1) world.coverage.add("session commands retried");
+    const session = pending.session && {
+      id: formatSessionId(pending.session.session),
+      sequence: pending.session.sequence,
+      acknowledged: pending.session.acknowledged,
+    };
+    host.call({
+      ...request,
+      name: "propose",
+      run: (node, options) => node.propose(attempt.command, { ...options, session }),
       resolve: ({ index, result }) => this.#written(call, index, result),
-      reject: (error) => this.#rejected(call, error),
     });
-    call.request = proposal;
-    host.propose(regionId, proposal);
   }
 
   /** Reads a member's local state, which may be stale but must have been committed. */
@@ -250,15 +242,12 @@ export class Clients {
     }
   }
 
-  /** Cancels the request or drops the client's connection after a random delay. */
-  #interruptLater(call: Call): void {
-    const { world, random, regionId } = this.#options;
-    const { incarnation } = call.host;
-    const cancels = random.hits(400);
+  /** Drops the client's connection, or returns a signal that aborts, after a random delay. */
+  #interruptLater(call: Call): AbortSignal | undefined {
+    const { world, random } = this.#options;
+    if (random.hits(400)) return call.host.abortAfter(random.hits(200) ? 0 : random.below(20_000));
     world.schedule(random.below(20_000), () => {
-      const { host, request } = call;
-      if (!this.#open.has(call) || host.incarnation !== incarnation) return;
-      if (cancels) return host.push(regionId, { type: "cancel", request: request! });
+      if (!this.#open.has(call)) return;
       world.coverage.add("client connections lost");
       this.#abandon(call);
     });
@@ -266,36 +255,23 @@ export class Clients {
 
   #written(call: Call, index: number, result: unknown): void {
     const { world, oracle } = this.#options;
-    const { purpose, attempt } = call;
+    const { pending, attempt } = call;
     const isRetained = index < attempt!.committedIndex;
     traceResponse(world.trace, isRetained ? "kept" : "applied", index);
-    recordResponse(call);
     oracle.checkResponse(attempt!, index, result);
     if (isRetained) world.coverage.add("retained results returned");
-    if (isPendingOperation(purpose)) {
-      world.coverage.add("writes acknowledged");
-      return this.#return(
-        call,
-        this.#options.workload.output(result, purpose.operation.input),
-        undefined,
-      );
-    }
-    if (!this.#open.delete(call)) return;
-    if (purpose.session.kind === "open") {
-      this.#sessions.opened(purpose.client, result as SessionKey);
-    }
-    this.#think(() => this.#next(purpose.client));
+    world.coverage.add("writes acknowledged");
+    this.#return(call, this.#options.workload.output(result, pending.operation.input), undefined);
   }
 
   #readable(call: Call, index: number): void {
     const { workload, world, regionId } = this.#options;
     const replica = call.host.replicas.get(regionId)!;
     traceResponse(world.trace, "readable", index);
-    recordResponse(call);
     inspectRead(replica, index, call.floor);
     world.coverage.add("reads served");
-    if (replica.peer!.state !== "leader") world.coverage.add("reads served by followers");
-    const { operation } = call.purpose as PendingOperation;
+    if (replica.peer?.state !== "leader") world.coverage.add("reads served by followers");
+    const { operation } = call.pending;
     const { machine } = replica.state;
     this.#return(call, workload.read(machine, operation.input), machine.lastApplied());
   }
@@ -303,8 +279,7 @@ export class Clients {
   #rejected(call: Call, { mayHaveTakenEffect, code }: RequestError): void {
     const { world, oracle } = this.#options;
     traceResponse(world.trace, code, 0);
-    recordResponse(call);
-    const { attempt, purpose } = call;
+    const { attempt, pending } = call;
     if (code === "OVERLOADED") world.coverage.add("requests rejected by limits");
     if (code === "TIMED_OUT") world.coverage.add("requests timed out");
     const isRejection = code === "SESSION_EXPIRED" || code === "SEQUENCE_PASSED" ||
@@ -313,13 +288,10 @@ export class Clients {
       oracle.checkRejection(attempt!, code);
       world.coverage.add("results too large to retain");
       // The command took effect, but its result is no longer available.
-      (purpose as PendingOperation).isUncertain = true;
+      pending.isUncertain = true;
     } else if (isRejection) {
       oracle.checkRejection(attempt!, code);
-      const operation = purpose.session;
-      if (code === "SESSION_EXPIRED" && operation!.kind !== "open") {
-        this.#sessions.lost(purpose.client, operation!.session);
-      }
+      if (code === "SESSION_EXPIRED") this.#sessions.lost(pending.client, pending.session!.session);
     } else if (mayHaveTakenEffect) {
       return this.#abandon(call);
     } else if (attempt !== undefined) {
@@ -327,14 +299,14 @@ export class Clients {
     }
     if (!this.#open.delete(call)) return;
     // This attempt had no effect; an earlier one may have.
-    if (isPendingOperation(purpose) && purpose.isUncertain) this.#recordUncertain(purpose);
-    this.#think(() => this.#next(purpose.client));
+    if (pending.isUncertain) this.#recordUncertain(pending);
+    this.#think(() => this.#next(pending.client));
   }
 
   #return(call: Call, output: unknown, seenIndex: number | undefined): void {
     // Ignore a late response to a request that the client has already abandoned.
     if (!this.#open.delete(call)) return;
-    const { client, calledAt, operation, attempts } = call.purpose as PendingOperation;
+    const { client, calledAt, operation, attempts } = call.pending;
     const { input } = operation;
     this.#countComparison(input, output);
     const returned = { client, call: calledAt, return: this.#logicalTime++, input, output };
@@ -345,21 +317,21 @@ export class Clients {
   /** Handles a request with an unknown outcome, possibly by retrying it. */
   #abandon(call: Call): void {
     if (!this.#open.delete(call)) return;
-    const { purpose } = call;
+    const { pending } = call;
     const { random, world } = this.#options;
-    if (!isPendingOperation(purpose) || purpose.operation.kind === "read") {
-      return this.#think(() => this.#next(purpose.client));
+    if (pending.operation.kind === "read") {
+      return this.#think(() => this.#next(pending.client));
     }
-    purpose.isUncertain = true;
+    pending.isUncertain = true;
     world.coverage.add("writes of unknown outcome");
-    const shouldRetry = purpose.session !== undefined && !this.#isOver &&
-      purpose.attempts.length < ATTEMPTS_MAX && random.hits(RETRY_PER_MILLE);
+    const shouldRetry = pending.session !== undefined && !this.#isOver &&
+      pending.attempts.length < ATTEMPTS_MAX && random.hits(RETRY_PER_MILLE);
     if (shouldRetry) {
-      this.#retrying.add(purpose);
-      return this.#think(() => this.#issue(purpose));
+      this.#retrying.add(pending);
+      return this.#think(() => this.#issue(pending));
     }
-    this.#recordUncertain(purpose);
-    const { client, operation } = purpose;
+    this.#recordUncertain(pending);
+    const { client, operation } = pending;
     this.#think(() => this.#begin(client, random.hits(300) ? operation : undefined));
   }
 

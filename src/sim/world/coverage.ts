@@ -27,6 +27,7 @@ export const RARE_EVENTS = [
   "comparisons failed",
   "writes of unknown outcome",
   "sessions opened",
+  "sessions kept alive",
   "sessions expired",
   "sessions evicted",
   "session commands retried",

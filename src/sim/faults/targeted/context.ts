@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { PeerEvent } from "../../../node/mod.ts";
 import type { Message } from "../../../raft/mod.ts";
 import type { RandomStream } from "../../world/random.ts";
 import type { Cluster, SimRegion } from "../../cluster/cluster.ts";
@@ -122,9 +121,14 @@ export class FaultContext {
     return this.#cluster.hostOf(replica);
   }
 
-  /** Delivers an event to a replica's peer. */
-  push(replica: Replica, event: PeerEvent): void {
-    this.hostOf(replica).push(this.region.regionId, event);
+  /** Asks a leader to transfer its leadership. */
+  transfer(leader: Replica, to: Replica): void {
+    this.#cluster.transfer(leader, to.peerId);
+  }
+
+  /** Makes a replica's transport report another's node as unreachable. */
+  unreachable(from: Replica, to: Replica): void {
+    this.#cluster.unreachable(from.nodeId, to.nodeId);
   }
 
   /** Issues a linearizable read on a replica. */
@@ -217,7 +221,7 @@ export function* transferBack(
   for (let attempt = 0; attempt < attempts && !leadsAgain(); attempt++) {
     const successor = context.laterLeader(term);
     if (successor !== undefined && successor !== former) {
-      context.push(successor, { type: "transfer-leader", to: former.peerId });
+      context.transfer(successor, former);
     }
     yield until(leadsAgain, 2 * context.tickUs);
   }

@@ -65,11 +65,11 @@ export function* withholdSnapshot(context: FaultContext, leader: Replica): Scrip
     [follower],
     (message) => !hasEntries(message),
   );
-  context.push(leader, { type: "unreachable", peerId: follower.peerId });
+  context.unreachable(leader, follower);
   const isBehind = (): boolean =>
     context.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
   if (!(yield until(isBehind, 80_000))) return;
-  context.push(leader, { type: "unreachable", peerId: follower.peerId });
+  context.unreachable(leader, follower);
   const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
   for (const replica of rest) context.sever([replica], context.allExcept(replica));
   const { diskStalls } = leader.peer!.counters;

@@ -24,7 +24,7 @@ function isOvertaken(context: FaultContext, replica: Replica): boolean {
 export function* delayHeartbeatResponses(context: FaultContext, leader: Replica): Script {
   const [successor] = context.otherVoters(leader);
   if (successor === undefined) return;
-  context.push(leader, { type: "transfer-leader", to: successor.peerId });
+  context.transfer(leader, successor);
   const campaigns = (): boolean =>
     context.isLive(successor) && successor.peer!.state === "candidate";
   if (!(yield until(campaigns, 4 * context.tickUs)) || !context.leads(leader)) return;
@@ -51,7 +51,7 @@ export function* reelectDuringRead(context: FaultContext, leader: Replica): Scri
   if (rest.length + 1 < Math.floor(voters.length / 2) + 1) return;
   const { term } = leader.peer!;
   context.sever([follower], context.allExcept(follower, leader));
-  context.push(leader, { type: "transfer-leader", to: successor.peerId });
+  context.transfer(leader, successor);
   const campaigns = (): boolean =>
     context.isLive(successor) && successor.peer!.state === "candidate";
   if (!(yield until(campaigns, 4 * context.tickUs)) || !context.leads(leader)) return;

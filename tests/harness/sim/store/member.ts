@@ -14,7 +14,6 @@ import {
   type KvOutcome,
   type KvStore,
 } from "../../../../src/kv/mod.ts";
-import { ProposalRequest, ReadRequest } from "../../../../src/node/mod.ts";
 import { type RaftLogEntry, SILENT_LOGGER } from "../../../../src/raft/mod.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { Network } from "../../../../src/sim/cluster/network.ts";
@@ -182,21 +181,24 @@ export class Member implements ReplicatedNode {
       world.oracle.times.found(id, term, index, host.id);
     }
     const attempt = oracle.propose(command);
-    const deadline = host.clock.nowMs + deadlineMs / PACE;
     return new Promise((resolve, reject) => {
-      const proposal = new ProposalRequest(attempt.command, deadline, undefined, {
-        resolve: (value) => {
-          oracle.checkResponse(attempt, value.index, value.result);
-          replica.world.requestFlush();
-          resolve(value as ProposalResult);
-        },
-        reject: (error) => {
-          if (!error.mayHaveTakenEffect) oracle.dropped(attempt);
-          replica.world.requestFlush();
-          reject(error);
-        },
-      });
-      const submit = (): void => host.propose(regionId, proposal);
+      const submit = (): void =>
+        host.call({
+          name: "propose",
+          regionId,
+          deadlineMs: deadlineMs / PACE,
+          run: (node, options) => node.propose<KvOutcome>(attempt.command, options),
+          resolve: (value) => {
+            oracle.checkResponse(attempt, value.index, value.result);
+            replica.world.requestFlush();
+            resolve(value);
+          },
+          reject: (error) => {
+            if (!error.mayHaveTakenEffect) oracle.dropped(attempt);
+            replica.world.requestFlush();
+            reject(error);
+          },
+        });
       // Widen the race between renewals and an expiry that is not in the log yet.
       if (decoded.kind === "lease-expire" && world.random.hits(300)) {
         this.#deps.clock.after(world.random.below(500), submit);
@@ -209,8 +211,12 @@ export class Member implements ReplicatedNode {
     const { regionId, oracle } = replica;
     const floor = oracle.commitIndex;
     return new Promise((resolve, reject) => {
-      const response = {
-        resolve: ({ index }: { index: number }) => {
+      host.call({
+        name: "read",
+        regionId,
+        deadlineMs: deadlineMs / PACE,
+        run: (node, options) => node.read({ ...options, waitForApply }),
+        resolve: ({ index }) => {
           if (waitForApply || index < floor) inspectRead(replica, index, floor);
           if (index > this.store.lastApplied()) {
             world.count("leadership checks ahead of the applied index");
@@ -222,9 +228,7 @@ export class Member implements ReplicatedNode {
           replica.world.requestFlush();
           reject(error);
         },
-      };
-      const read = new ReadRequest(host.clock.nowMs + deadlineMs / PACE, response, waitForApply);
-      host.read(regionId, read);
+      });
     });
   }
 }
