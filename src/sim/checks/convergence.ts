@@ -67,10 +67,10 @@ async function serveReads(cluster: Cluster, region: SimRegion, end: number): Pro
       type !== "read-index" || requests++ > 0;
   }
   for (const replica of members) {
-    let read = cluster.probe(region, replica, Infinity);
+    let read = cluster.probe(replica, Infinity);
     await waitFor(cluster, end, () => {
       // The pending-read limit may stay exhausted until earlier client reads time out.
-      if (read.isRejected) read = cluster.probe(region, replica, Infinity);
+      if (read.isRejected) read = cluster.probe(replica, Infinity);
       return read.isServed ? undefined : `${replica.name} does not serve reads`;
     });
   }

@@ -137,9 +137,9 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
     await drill.until("the follower stays awake", () => missed > 0 && follower.peer!.isQuiesced);
   },
   async "a read's first messages are lost"(drill) {
-    const { leader, followers, cluster, region } = drill;
+    const { leader, followers, cluster } = drill;
     drill.filter([leader], followers, isNodeHeartbeat);
-    const read = cluster.probe(region, leader, Infinity);
+    const read = cluster.probe(leader, Infinity);
     await drill.ticks(1);
     cluster.network.heal();
     await drill.until("the read is not served", () => read.isServed);

@@ -136,7 +136,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   }
 
   /** Issues a linearizable read that is not recorded in the client history. */
-  probe(region: SimRegion, replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
+  probe(replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
     return new ProbeRead(this.hostOf(replica), replica, timeoutMs);
   }
 

@@ -133,7 +133,7 @@ export class FaultContext {
 
   /** Issues a linearizable read on a replica. */
   read(replica: Replica): ProbeRead {
-    return this.#cluster.probe(this.region, replica);
+    return this.#cluster.probe(replica);
   }
 
   /** Partitions two groups of replicas. Returns a function that heals the partition. */
