@@ -53,6 +53,7 @@ export {
   type RequestOptions,
   type SnapshotChunks,
   type StateMachine,
+  StateMachineError,
   StoppedError,
   TimedOutError,
   UnknownRegionError,

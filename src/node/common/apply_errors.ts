@@ -4,9 +4,7 @@
  * @module
  */
 
-import { constants } from "node:os";
 import { errorMessage } from "../../base/error_message.ts";
-import { RaftError } from "../../raft/mod.ts";
 import { ApplyError, StateMachineError } from "../contract/errors.ts";
 import type { Codec } from "../contract/state_machine.ts";
 
@@ -41,17 +39,57 @@ export function toApplyError(error: unknown): ApplyError {
 const RESOURCE_EXHAUSTED =
   /^(Maximum call stack size exceeded\.?|Array buffer allocation failed|Out of memory)$/;
 
+/** System errors for an exhausted or broken resource. */
+const SYSTEM_CODES = /^(ENOSPC|EIO|ENOMEM|EMFILE|ENFILE)$/;
+
+/** System errors that applications also use for a quota or a read-only mode of their own. */
+const AMBIGUOUS_SYSTEM_CODES = /^(EDQUOT|EROFS)$/;
+
+/** SQLite's primary result codes for the same, by name: https://sqlite.org/rescode.html. */
+const SQLITE_CODES: Readonly<Record<string, number>> = {
+  BUSY: 5,
+  NOMEM: 7,
+  IOERR: 10,
+  CORRUPT: 11,
+  FULL: 13,
+  PROTOCOL: 15,
+  NOTADB: 26,
+};
+
+/** The same by message, because errors of `exec` have no `errcode` on Deno. */
+const SQLITE_MESSAGES =
+  /^(database is locked|out of memory|disk I\/O error|database disk image is malformed|database or disk is full|locking protocol|file is not a database)$/;
+
+/** Limit on the chain of `cause`s, which may be cyclic. */
+const CAUSES_MAX = 8;
+
 /**
- * Returns whether an error is specific to this member: stack, memory, disk or a library bug.
- * Deterministic application errors must not match, or every member would crash on every replay.
+ * Returns whether an error or one of its causes is certainly specific to this member. An error that
+ * a command can provoke on every member must not match, or the cluster would stop on every replay.
  */
 function isLocalFailure(error: unknown): boolean {
-  if (error instanceof RaftError) return !(error instanceof ApplyError);
-  if (!(error instanceof Error)) return false;
-  const code = String((error as { code?: unknown }).code);
-  // System errors such as ENOSPC, and SQLite errors.
-  if (Object.hasOwn(constants.errno, code) || code === "ERR_SQLITE_ERROR") return true;
-  return error instanceof RangeError && RESOURCE_EXHAUSTED.test(error.message);
+  for (let depth = 0; depth < CAUSES_MAX && error instanceof Error; depth++) {
+    if (error instanceof StateMachineError || isResourceFailure(error)) return true;
+    error = error.cause;
+  }
+  return false;
+}
+
+function isResourceFailure(
+  error: Error & { code?: unknown; errcode?: unknown; syscall?: unknown },
+): boolean {
+  const { code, errcode, syscall, message } = error;
+  if (error instanceof RangeError && RESOURCE_EXHAUSTED.test(message)) return true;
+  if (typeof code !== "string") return false;
+  if (code === "ERR_SQLITE_ERROR") {
+    if (errcode === undefined) return SQLITE_MESSAGES.test(message);
+    return Object.values(SQLITE_CODES).includes(Number(errcode) & 0xff);
+  }
+  // better-sqlite3 and bun:sqlite report the name of the extended code: `SQLITE_IOERR_WRITE`.
+  if (code.startsWith("SQLITE_")) return Object.hasOwn(SQLITE_CODES, code.split("_")[1]);
+  // Errors of Deno's own file API have no `syscall`.
+  const isFromSystem = syscall !== undefined || /\(os error \d+\)/.test(message);
+  return SYSTEM_CODES.test(code) || (isFromSystem && AMBIGUOUS_SYSTEM_CODES.test(code));
 }
 
 /**

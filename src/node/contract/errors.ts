@@ -200,7 +200,10 @@ export class UnknownRegionError extends RequestError {
   }
 }
 
-/** The state machine threw, or broke its contract; the node has stopped. See `cause`. */
+/**
+ * The state machine failed or broke its contract, and the node has stopped. See `cause`. Throw it
+ * from `apply` to stop this member instead of rejecting the command.
+ */
 export class StateMachineError extends RaftError {
   /** Creates an error with code `STATE_MACHINE`. */
   constructor(message: string, options?: { cause?: unknown }) {

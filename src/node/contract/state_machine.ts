@@ -87,8 +87,8 @@ export type ResultCodec<Result = unknown> = Codec<Result>;
 export interface StateMachine<Command = Uint8Array, Result = unknown> {
   /**
    * Applies one command synchronously and returns its result. An exception fails the command with
-   * `ApplyError` on every member and rolls nothing back. Disk, memory and stack errors stop the
-   * member instead, because they are not deterministic.
+   * `ApplyError` on every member and rolls nothing back. The member stops instead if the error is
+   * certainly local: a `StateMachineError`, or an exhausted or broken disk, memory or stack.
    */
   apply(command: Command, entry: LogCommand): Result;
   /**

@@ -9,7 +9,6 @@
  */
 
 import { codecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
-import { StateMachineError } from "../contract/errors.ts";
 import { EncodedResult } from "../sessions/machine.ts";
 import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
@@ -164,7 +163,7 @@ export class MemoryMachine implements DurableStateMachine {
     }
     if (!(result instanceof Promise)) return result;
     result.catch(() => {});
-    throw new StateMachineError("apply() must be synchronous, but it returned a promise");
+    return toApplyError(new TypeError("apply() must be synchronous, but it returned a promise"));
   }
 }
 

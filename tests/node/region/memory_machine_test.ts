@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer";
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import {
   ApplyError,
@@ -13,7 +14,9 @@ import {
   Peer,
   ProposalRequest,
   type StateMachine,
+  StateMachineError,
 } from "../../../src/node/mod.ts";
+import { ConfigError } from "../../../src/raft/mod.ts";
 import { MemoryMachine } from "../../../src/node/region/memory_machine.ts";
 import { recoverMemory } from "../../../src/node/region/recovery.ts";
 import { type DuplicateResult, SessionMachine } from "../../../src/node/sessions/machine.ts";
@@ -379,8 +382,52 @@ test("a cached result that cannot be decoded fails retries but stops no member",
   });
 });
 
-test("a disk, memory or stack error stops only the affected member", async () => {
+/** Returns the error of a statement on a new in-memory database. */
+function sqliteError(sql: string): unknown {
+  const database = new DatabaseSync(":memory:");
+  try {
+    database.exec(sql);
+  } catch (error) {
+    return error;
+  } finally {
+    database.close();
+  }
+  throw new Error(`expected a failure: ${sql}`);
+}
+
+test("an error that a command can provoke on every member fails only that command", () =>
+  withSums(async (cluster, sums) => {
+    const cyclic = new Error("cyclic");
+    cyclic.cause = cyclic;
+    const errors = [
+      ...["EEXIST", "ENOENT", "EACCES", "EINVAL", "EDQUOT", "EROFS", "SQLITE_CONSTRAINT_UNIQUE"]
+        .map((code) => Object.assign(new Error(code), { code })),
+      sqliteError("CREATE TABLE t (a UNIQUE); INSERT INTO t VALUES (1), (1)"),
+      sqliteError("SELECT json('{')"),
+      new ConfigError("invalid command"),
+      cyclic,
+    ];
+    const applies = [
+      () => Promise.resolve(0),
+      ...errors.map((error) => () => {
+        throw error;
+      }),
+    ];
+    const leader = await cluster.leader();
+    for (const apply of applies) {
+      for (const sum of sums.values()) sum.apply = apply as never;
+      await cluster.complete(assert.rejects(on(cluster, leader).propose(1), { code: "APPLY" }));
+      for (const node of cluster.nodes.values()) await cluster.complete(node.read());
+    }
+  }));
+
+test("an error that is certainly local stops only the affected member", async () => {
   const errors = [
+    new StateMachineError("a local file is missing"),
+    new Error("wrapped", { cause: Object.assign(new Error("I/O error"), { code: "EIO" }) }),
+    Object.assign(new Error("read-only file system"), { code: "EROFS", syscall: "open" }),
+    Object.assign(new Error("disk I/O error"), { code: "SQLITE_IOERR_WRITE" }),
+    sqliteError("PRAGMA max_page_count = 2; CREATE TABLE t AS SELECT zeroblob(100000)"),
     Object.assign(new Error("no space left on device"), { code: "ENOSPC" }),
     new RangeError("Maximum call stack size exceeded"),
     new RangeError("Array buffer allocation failed"),
