@@ -15,6 +15,7 @@ import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
+import { UnknownPeers } from "./membership/unknown_peers.ts";
 import { NodeMembers } from "./region/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
 import { Random } from "./common/random.ts";
@@ -51,6 +52,7 @@ export interface NodeComponents extends NodeContext {
   readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
   readonly monitor: MemberMonitor;
+  readonly unknownPeers: UnknownPeers;
   readonly calls: Calls;
   readonly requests: ApplicationRequests;
   readonly sessions: ClientSessions;
@@ -97,12 +99,19 @@ export function createComponents(
   const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
   const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
   const receiver = new SnapshotReceiver(snapshots, logger);
-  const forwarding = new MemberForwarding(shared);
+  const unknownPeers = new UnknownPeers({
+    ...shared,
+    electionTick,
+    createsReplicas: replicas !== undefined,
+    // A quiesced leader sends nothing that the stranded replica could admit.
+    onStranded: (strandedNodeId) => scheduler.recovered(strandedNodeId),
+  });
+  const forwarding = new MemberForwarding({ ...shared, unknownPeers });
   const change = forwarding.change.bind(forwarding);
   const destroy = replicas &&
     (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
   const monitor = new MemberMonitor({ ...shared, change, electionTick, destroy });
-  const scheduler = new Scheduler({
+  const scheduler: Scheduler = new Scheduler({
     ...shared,
     monitor,
     sender,
@@ -131,7 +140,6 @@ export function createComponents(
     }
     throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
   };
-  const refreshMembers = monitor.refreshMembers.bind(monitor);
   const { requestTimeoutMs, regions } = checked;
   const handshakeWaitMs = electionTick * checked.tickMs;
   const calls = new Calls({
@@ -154,6 +162,7 @@ export function createComponents(
     bootstrap,
     forwarding,
     monitor,
+    unknownPeers,
     calls,
     requests,
     sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy),
@@ -162,7 +171,7 @@ export function createComponents(
     sender,
     router: new Router({
       ...shared,
-      refreshMembers,
+      unknownPeers,
       bootstrap,
       receiver,
       scheduler,
@@ -189,7 +198,7 @@ function sessionFeaturesOf({ replicas }: NodeOptions, { regions }: CheckedNodeOp
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
   const { options, checked, router, regions, sender, forwarding, sessions } = components;
-  const { bootstrap, scheduler, transfers } = components;
+  const { bootstrap, scheduler, transfers, unknownPeers } = components;
   await options.transport.start(router);
   bootstrap.start();
   for (const region of regions.values()) {
@@ -205,6 +214,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     transfers.expire(now);
     sender.tick();
     forwarding.tick();
+    unknownPeers.tick();
     sessions.tick();
   });
 }

@@ -119,7 +119,7 @@ export class EventLoop {
   #post(region: Region, message: Message): void {
     const { nodeId, directory, counters, notifier } = this.#deps;
     const { regionId } = region;
-    const to = directory.nodeOf(regionId, message.to);
+    const to = directory.routeTo(regionId, message.to);
     if (to !== 0 && to !== nodeId) {
       const batch = this.#outbox.get(to);
       if (batch === undefined) this.#outbox.set(to, [{ regionId, message }]);
@@ -176,7 +176,7 @@ export class EventLoop {
     if (leaderState === undefined) return;
     const { directory, transfers, notifier } = this.#deps;
     const { leaderPeerId } = leaderState;
-    const leaderNodeId = directory.nodeOf(region.regionId, leaderPeerId);
+    const leaderNodeId = directory.routeTo(region.regionId, leaderPeerId);
     notifier.leaderState(region.peer, leaderState, leaderNodeId);
     transfers.settle(region.regionId, leaderPeerId);
   }

@@ -6,11 +6,15 @@
 
 import { NO_PEER, type PeerId } from "../../raft/mod.ts";
 
+const NO_PEERS: ReadonlyMap<PeerId, number> = new Map();
+
 /** Maps a region ID and peer ID to a node ID. */
 export class PeerDirectory {
   readonly #nodes = new Map<number, Map<PeerId, number>>();
   /** Number of known peers by node ID. */
   readonly #counts = new Map<number, number>();
+  /** Unknown peers that are admitted as candidates or leaders. They do not count as known. */
+  readonly #provisional = new Map<number, Map<PeerId, number>>();
 
   /** Records the node that hosts a peer. */
   set(regionId: number, peerId: PeerId, nodeId: number): void {
@@ -58,6 +62,29 @@ export class PeerDirectory {
   /** Returns the node that hosts a peer, or 0 if unknown. */
   nodeOf(regionId: number, peerId: PeerId): number {
     return this.#nodes.get(regionId)?.get(peerId) ?? 0;
+  }
+
+  /** Returns the node that receives the messages for a known or provisional peer, or 0. */
+  routeTo(regionId: number, peerId: PeerId): number {
+    return this.nodeOf(regionId, peerId) || (this.provisional(regionId).get(peerId) ?? 0);
+  }
+
+  /** Returns the nodes of a region's provisional peers by peer ID, oldest first. */
+  provisional(regionId: number): ReadonlyMap<PeerId, number> {
+    return this.#provisional.get(regionId) ?? NO_PEERS;
+  }
+
+  /** Adds a provisional peer. */
+  admit(regionId: number, peerId: PeerId, nodeId: number): void {
+    const peers = this.#provisional.get(regionId) ?? new Map();
+    this.#provisional.set(regionId, peers.set(peerId, nodeId));
+  }
+
+  /** Removes a provisional peer. */
+  revoke(regionId: number, peerId: PeerId): void {
+    const peers = this.#provisional.get(regionId);
+    peers?.delete(peerId);
+    if (peers?.size === 0) this.#provisional.delete(regionId);
   }
 
   /** Returns the peers of a region that a node hosts. */

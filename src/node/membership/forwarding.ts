@@ -30,12 +30,14 @@ import {
 } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "../region/node_members.ts";
+import type { UnknownPeers } from "./unknown_peers.ts";
 import type { NodeContext } from "../region/node_context.ts";
 
 /** Dependencies of `MemberForwarding`. */
 export interface MemberForwardingDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
+  readonly unknownPeers: UnknownPeers;
 }
 
 /** Routes membership changes to the leader, and serves those of other nodes. */
@@ -89,13 +91,17 @@ export class MemberForwarding {
   }
 
   /**
-   * Handles a membership request from another node. Only members may change the membership or query
-   * the role of another node's peer.
+   * Handles a membership request from another node. Only members may change the membership, list
+   * the members or query the role of another node's peer.
    *
    * @throws NodeRequestError if the request is malformed or not permitted.
    */
   async respond(fromNodeId: number, bytes: Uint8Array): Promise<Uint8Array> {
     const request = decodeMemberRequest(bytes);
+    if (request.kind === "introduction") {
+      this.#deps.unknownPeers.introduced(fromNodeId, request.address);
+      return new Uint8Array(0);
+    }
     const region = this.#deps.regions.get(request.regionId);
     if (region === undefined || this.#stopped) {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
@@ -110,7 +116,8 @@ export class MemberForwarding {
       if (nodeId === fromNodeId) members.moved(region.peer, request.peerId, request.address);
       return encodeMemberRole({
         role: roleOf(region, request.peerId),
-        members: members.records(region.peer),
+        members: isMember ? members.records(region.peer) : [],
+        leaderPeerId: isMember ? region.peer.activeLeader : undefined,
         servesSessions: region.sessions !== undefined,
       });
     }

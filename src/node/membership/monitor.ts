@@ -23,9 +23,6 @@ const LEADERLESS_TIMEOUTS = 2;
  */
 const REMOVED_TIMEOUTS = 2;
 
-/** Minimum ticks between member list queries triggered by unknown senders. */
-const REFRESH_TICKS = 3;
-
 /** Timeout of a member role query. */
 const REQUEST_MS = 2_000;
 
@@ -56,24 +53,15 @@ interface MonitorState {
   busy: boolean;
   /** Number of queries sent, for choosing nodes round-robin. */
   queryCount: number;
-  /** Earliest tick of the node at which an unknown sender may trigger another query. */
-  nextRefreshTick: number;
 }
 
 /** Runs the background membership tasks of all regions of a node. */
 export class MemberMonitor {
   readonly #deps: MemberMonitorDeps;
   readonly #monitored = new Map<number, MonitorState>();
-  /** Ticks of the node. A quiesced region receives none. */
-  #ticks = 0;
 
   constructor(deps: MemberMonitorDeps) {
     this.#deps = deps;
-  }
-
-  /** Counts a tick of the node. */
-  countTick(): void {
-    this.#ticks++;
   }
 
   /** Returns whether a region has a background task, which needs ticks even if it is quiesced. */
@@ -127,17 +115,6 @@ export class MemberMonitor {
     if (change !== undefined) this.#change(region, monitored, change);
   }
 
-  /**
-   * Fetches the member list from a known member after a message from an unknown peer, which may
-   * have been added while this node was offline.
-   */
-  refreshMembers(region: Region, unknownNodeId: number): void {
-    const monitored = this.#of(region);
-    if (monitored.busy || this.#ticks < monitored.nextRefreshTick) return;
-    monitored.nextRefreshTick = this.#ticks + REFRESH_TICKS;
-    this.#queryRole(region, monitored, unknownNodeId);
-  }
-
   #of(region: Region): MonitorState {
     let monitored = this.#monitored.get(region.regionId);
     if (monitored === undefined) {
@@ -149,7 +126,6 @@ export class MemberMonitor {
         waitLogged: false,
         busy: false,
         queryCount: 0,
-        nextRefreshTick: 0,
       };
       this.#monitored.set(region.regionId, monitored);
     }
@@ -181,12 +157,12 @@ export class MemberMonitor {
   }
 
   /**
-   * Queries a node other than `exceptNodeId` for this replica's role and the member list. The query
+   * Queries another node for this replica's role and the member list. The query
    * carries this node's address, because a leader with a stale address could never reach it.
    */
-  #queryRole(region: Region, monitored: MonitorState, exceptNodeId = 0): void {
+  #queryRole(region: Region, monitored: MonitorState): void {
     const { members, transport, logger } = this.#deps;
-    const nodes = members.otherNodes(region.peer).filter((nodeId) => nodeId !== exceptNodeId);
+    const nodes = members.otherNodes(region.peer);
     if (nodes.length === 0) return;
     const nodeId = nodes[monitored.queryCount++ % nodes.length];
     const { regionId, peerId } = region;

@@ -33,6 +33,8 @@ export interface MemberRole {
   readonly members: readonly MemberRecord[];
   /** Set if the responder's replica supports client sessions. */
   readonly servesSessions?: boolean;
+  /** The responder's active leader, if it has one. */
+  readonly leaderPeerId?: PeerId;
 }
 
 /**
@@ -55,8 +57,9 @@ export async function requestMemberRole(
   return decodeMemberRole(await transport.request(nodeId, request, deadlineMs));
 }
 
-/** A forwarded membership change, or a query for a replica's role. */
+/** A forwarded membership change, a query for a replica's role, or the sender's address. */
 export type MemberRequest =
+  | { readonly kind: "introduction"; readonly address?: string }
   | {
     readonly kind: "change";
     readonly regionId: number;
@@ -74,6 +77,7 @@ export type MemberRequest =
 
 /** Encodes a `PeerRequest`. */
 export function encodeMemberRequest(request: MemberRequest): Uint8Array {
+  if (request.kind === "introduction") return pb.PeerRequest.encode({ introduction: request });
   if (request.kind === "role") return pb.PeerRequest.encode({ memberRole: request });
   const { regionId, deadlineMs, change } = request;
   const timeoutMs = Math.min(deadlineMs, Number.MAX_SAFE_INTEGER);
@@ -86,7 +90,11 @@ export function encodeMemberRequest(request: MemberRequest): Uint8Array {
  * @throws NodeRequestError if it is malformed or of another kind.
  */
 export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
-  const { request, memberRole, memberChange } = decodePayload(pb.PeerRequest, bytes);
+  const { request, memberRole, memberChange, introduction } = decodePayload(pb.PeerRequest, bytes);
+  if (request === "introduction") {
+    const { address } = introduction!;
+    return { kind: "introduction", ...(isAddress(address) && { address }) };
+  }
   if (request === "memberRole") {
     const { regionId, peerId, address } = memberRole!;
     return {
@@ -132,8 +140,8 @@ export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
 }
 
 /** Encodes a `MemberRoleResponse`. */
-export function encodeMemberRole({ role, members, servesSessions }: MemberRole): Uint8Array {
-  return pb.MemberRoleResponse.encode({ role: ROLES.indexOf(role), members, servesSessions });
+export function encodeMemberRole(answer: MemberRole): Uint8Array {
+  return pb.MemberRoleResponse.encode({ ...answer, role: ROLES.indexOf(answer.role) });
 }
 
 /**
@@ -145,8 +153,13 @@ export function decodeMemberRole(bytes: Uint8Array): MemberRole {
   const response = decodePayload(pb.MemberRoleResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
-  const { members, servesSessions } = response;
-  return { role, members: members.map(readMember), ...(servesSessions && { servesSessions }) };
+  const { members, servesSessions, leaderPeerId } = response;
+  return {
+    role,
+    members: members.map(readMember),
+    ...(servesSessions && { servesSessions }),
+    ...(leaderPeerId !== 0 && { leaderPeerId }),
+  };
 }
 
 function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {

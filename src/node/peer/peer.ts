@@ -108,6 +108,8 @@ export class Peer {
   #reported: LeaderState | undefined;
   /** The highest term among applied entries. */
   #appliedTerm = 0;
+  readonly #electionTick: number;
+  #leaderlessTicks = 0;
   #stopped = false;
 
   /**
@@ -123,6 +125,7 @@ export class Peer {
     this.counters = this.#counters;
     this.#logger = options.logger ?? SILENT_LOGGER;
     const electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
+    this.#electionTick = electionTick;
     this.#disk = new DiskWatchdog(electionTick, this.#logger, this.#name);
     this.#activity = new FollowerActivity(electionTick);
     this.#stateRequest = new SnapshotRequester(electionTick);
@@ -240,6 +243,16 @@ export class Peer {
   /** Peer ID of the leader, or 0 if unknown. */
   get leader(): PeerId {
     return this.#basic.leader;
+  }
+
+  /** Ticks since this replica last led or heard from a leader. Quiesced ticks do not count. */
+  get leaderlessTicks(): number {
+    return this.#leaderlessTicks;
+  }
+
+  /** The leader, or 0 if it has been silent for an election timeout. A learner never forgets it. */
+  get activeLeader(): PeerId {
+    return this.#leaderlessTicks < this.#electionTick ? this.leader : NO_PEER;
   }
 
   /** Whether a local proposal, read or membership change is pending. */
@@ -419,6 +432,7 @@ export class Peer {
   #refresh(): void {
     const { softState, hardState, leadTransferee } = this.#core.basicStatus();
     const basic = this.#basic;
+    if (softState.role === "leader") this.#leaderlessTicks = 0;
     basic.role = softState.role;
     basic.leader = softState.leader;
     basic.term = hardState.currentTerm;
@@ -455,6 +469,7 @@ export class Peer {
       case "messages":
         for (const message of event.messages) {
           if (this.#quiescence?.admits(message) === false) continue;
+          if (isFromLeader(message) && message.term >= this.term) this.#leaderlessTicks = 0;
           if (!this.lacksState || this.#stateRequest.admits(message)) {
             this.#input.receive(message, effects);
           }
@@ -495,6 +510,7 @@ export class Peer {
     this.#watchDisk();
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
     if (this.isQuiesced) return;
+    this.#leaderlessTicks++;
     this.#activity.tick(this.progress);
     if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
@@ -583,4 +599,8 @@ export class Peer {
   get #name(): string {
     return `region ${this.regionId} peer ${this.id}:`;
   }
+}
+
+function isFromLeader({ type }: Message): boolean {
+  return type === "append" || type === "heartbeat";
 }

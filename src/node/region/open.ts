@@ -78,7 +78,7 @@ export async function hostRegion(
     isWatched: () => stateMachine.isWatched?.() ?? false,
     wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
-    nodeOf: (peer) => directory.nodeOf(regionId, peer),
+    nodeOf: (peer) => directory.routeTo(regionId, peer),
     liveness: deps.scheduler.liveness,
     logger,
   });

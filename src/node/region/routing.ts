@@ -4,8 +4,7 @@
  * A message's `from` field can be forged, but the transport identifies the sending node (by
  * certificate, with TLS). A node may therefore send only on behalf of the peers it hosts.
  *
- * An unknown peer may have been added while this node was offline. Its messages are rejected until
- * a known member confirms it.
+ * An unknown peer may have been added while this node was offline; see `unknown_peers.ts`.
  *
  * @module
  */
@@ -17,6 +16,7 @@ import type {
   SnapshotSink,
   TransportHandler,
 } from "../../transport/contract.ts";
+import type { UnknownPeers } from "../membership/unknown_peers.ts";
 import type { Region } from "./region.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "../scheduling/liveness.ts";
@@ -34,8 +34,7 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 /** Dependencies of a `Router`. */
 export interface RouterDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
-  /** Refreshes the member list after `nodeId` sent a message for an unknown peer. */
-  readonly refreshMembers: (region: Region, nodeId: number) => void;
+  readonly unknownPeers: UnknownPeers;
   /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
@@ -68,6 +67,7 @@ export class Router implements TransportHandler {
     if (this.#stopped || !this.#deps.bootstrap.isComplete) return;
     const { regions, notifier, counters, scheduler: { liveness }, mayBeAbsent } = this.#deps;
     liveness?.heard(fromNodeId);
+    this.#deps.unknownPeers.heard(fromNodeId);
     for (const { regionId, message } of batch) {
       if (regionId === NODE_REGION_ID) {
         liveness?.receive(fromNodeId, message);
@@ -156,7 +156,7 @@ export class Router implements TransportHandler {
   }
 
   #reason(region: Region, { type, from }: Message, fromNodeId: number): string | undefined {
-    const { directory, refreshMembers } = this.#deps;
+    const { directory, unknownPeers } = this.#deps;
     const { regionId, peer } = region;
     if (FORWARDED_TYPES.has(type)) {
       if (directory.peersOn(regionId, fromNodeId).length > 0) return undefined;
@@ -172,9 +172,10 @@ export class Router implements TransportHandler {
       directory.learn(regionId, from, fromNodeId);
       return undefined;
     }
-    refreshMembers(region, fromNodeId);
-    return `no known member has confirmed that peer ${from} is a member; if it is, and all ` +
-      "known members are gone, add it to this node's configured members";
+    // A forwarded message does not name its sender, so there is no peer to ask about.
+    if (FORWARDED_TYPES.has(type)) return `node ${fromNodeId} hosts no known member`;
+    if (unknownPeers.admits(region, type, from, fromNodeId)) return undefined;
+    return `no known member has confirmed that peer ${from} is a member`;
   }
 
   #hasNoKnownMembers({ regionId, peerId, peer }: Region): boolean {

@@ -141,6 +141,7 @@ export class Scheduler implements LivenessListener {
   }
 
   recovered(nodeId: number): void {
+    if (this.liveness === undefined) return;
     const { regions, directory } = this.#deps;
     for (const region of regions.values()) {
       if (region.peer.state !== "leader") continue;
@@ -153,7 +154,6 @@ export class Scheduler implements LivenessListener {
     const { liveness } = this;
     const { monitor, sender } = this.#deps;
     this.#ticks++;
-    monitor.countTick();
     if (liveness !== undefined) {
       liveness.tick();
       this.#sendWakeUps();

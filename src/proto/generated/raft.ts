@@ -23,13 +23,14 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
-  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application"]}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"introduction":{"id":6,"type":".flaredb.raft.v1.Introduction"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application","introduction"]}}},
   "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
+  "flaredb.raft.v1.Introduction": {"fields":{"address":{"id":1,"type":"string"}}},
   "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"servesSessions":{"id":3,"type":"bool","options":{"protoName":"serves_sessions"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
+  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"servesSessions":{"id":3,"type":"bool","options":{"protoName":"serves_sessions"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap"]}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
@@ -254,8 +255,10 @@ export interface PeerRequest {
   readonly dashboard?: DashboardRequest;
   /** Defined by the application, as is the response. The etcd server uses etcd/lease.proto. */
   readonly application?: Uint8Array;
+  /** Response: empty. Fails unless a replica of the receiver has long lacked a known leader. */
+  readonly introduction?: Introduction;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard" | "application";
+  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard" | "application" | "introduction";
 }
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
@@ -312,6 +315,14 @@ export interface BootstrapDisk {
 /** @ignore */
 export const BootstrapDisk: Codec<BootstrapDisk> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapDisk");
 
+/** The address of a leader or candidate, sent to a silent member whose member list may lack it. */
+export interface Introduction {
+  /** The sender's host:port. Optional. */
+  readonly address: string;
+}
+/** @ignore */
+export const Introduction: Codec<Introduction> = /* @__PURE__ */ codec(".flaredb.raft.v1.Introduction");
+
 /** Looks up a peer's role and the member list. Any member can respond from its applied state. */
 export interface MemberRoleRequest {
   /** `flaredb.raft.v1.MemberRoleRequest.region_id`. */
@@ -328,10 +339,12 @@ export const MemberRoleRequest: Codec<MemberRoleRequest> = /* @__PURE__ */ codec
 export interface MemberRoleResponse {
   /** `flaredb.raft.v1.MemberRoleResponse.role`. */
   readonly role: number;
-  /** `flaredb.raft.v1.MemberRoleResponse.members`. */
+  /** Empty unless the caller is a member. */
   readonly members: readonly Member[];
   /** Whether the responder's replica can apply client session entries. */
   readonly servesSessions: boolean;
+  /** The leader, if the responder is it or heard from it within an election timeout. Otherwise 0. */
+  readonly leaderPeerId: number;
 }
 /** @ignore */
 export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleResponse");

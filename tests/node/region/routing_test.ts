@@ -106,30 +106,123 @@ test("a member follows a leader added during its downtime once a known member co
   });
 });
 
-test("a member whose known peers were all replaced recovers when configured with a new one", async () => {
+/** Replaces a voter with a new node, and stops the old one. */
+async function replace(cluster: TestCluster, via: number, removed: number, peerId: number) {
+  const by = { peerId, address: "memory:1" };
+  await join(cluster, by, `${crypto.randomUUID()}/${peerId}`);
+  await cluster.complete(cluster.node(via).replace(removed, by, { deadlineMs: 60_000 }));
+  await cluster.crash(removed);
+}
+
+for (const quiesce of [false, true]) {
+  test(`a member whose known peers were all replaced catches up (quiesce: ${quiesce})`, async () => {
+    await withResource(await TestCluster.open({ node: { quiesce } }), async (cluster) => {
+      const leader = await cluster.leader();
+      const [away, third] = cluster.others(leader);
+      await cluster.crash(away);
+      await replace(cluster, leader, third, 4);
+      await replace(cluster, 4, leader, 5);
+      await cluster.complete(cluster.node(4).propose(command("a")));
+      await cluster.ticks(20);
+      await cluster.start(away);
+      await cluster.until("it has the write", () => cluster.machine(away).texts.includes("a"));
+    });
+  });
+}
+
+for (const absence of ["stopped", "partitioned"]) {
+  test(`a voter that was ${absence} during a replacement elects the new member`, async () => {
+    await withResource(await open(), async (cluster) => {
+      const leader = await cluster.leader();
+      const [away, third] = cluster.others(leader);
+      if (absence === "stopped") await cluster.crash(away);
+      else cluster.network.partition([away], [leader, third, 4]);
+      await replace(cluster, leader, third, 4);
+      await cluster.complete(cluster.node(4).propose(command("a")));
+      await cluster.crash(leader);
+      if (absence === "stopped") await cluster.start(away);
+      else cluster.network.heal();
+      assert.equal(await cluster.leader(), 4);
+      await cluster.complete(cluster.node(away).propose(command("b")));
+      assert.deepEqual(cluster.machine(away).texts, ["a", "b"]);
+    });
+  });
+}
+
+/** Sends a message on every tick for six election timeouts, and returns the last observation. */
+async function persist(cluster: TestCluster, transport: Transport, message: Partial<Message>) {
+  for (let tick = 0; tick < 60; tick++) {
+    await send(cluster, transport, message);
+    await cluster.ticks(1);
+  }
+  return await send(cluster, transport, message);
+}
+
+test("an unknown node is rejected while a known member reports a leader", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
-    const [away, third] = cluster.others(leader);
-    await cluster.crash(away);
-    for (const [peerId, replaced] of [[4, third], [5, leader]]) {
-      const by = { peerId, address: "memory:1" };
-      await join(cluster, by, `left/${peerId}`);
-      const [any] = cluster.nodes.keys();
-      await cluster.complete(cluster.node(any).replace(replaced, by, { deadlineMs: 60_000 }));
-      await cluster.crash(replaced);
-    }
-    const node = await cluster.start(away);
-    await cluster.until(
-      "a message from the new leader is rejected",
-      () => node.status().nodeCounters.messagesUnauthorized > 0,
-    );
-    await cluster.ticks(30);
-    assert.equal(node.status().leaderPeerId, 0);
-    await cluster.crash(away);
-    const members = [...cluster.members, { peerId: 4, address: "memory:1" }];
-    const stateMachine = cluster.machine(away);
-    await cluster.start(away, { regions: [{ members, stateMachine }] });
-    await cluster.leader([away, 4, 5]);
+    const [to] = cluster.others(leader);
+    const { term } = cluster.node(to).status();
+    cluster.network.partition([to], [leader]);
+    await withTransport(cluster, 9, async (transport) => {
+      const found = await persist(cluster, transport, { from: 9, to, term: term + 100 });
+      assert.deepEqual(found, { term, leaderPeerId: 0, rejected: 61 });
+    });
+  });
+});
+
+test("a removed node is rejected by a leaderless member, also under a new peer ID", async () => {
+  await withResource(await open(), async (cluster) => {
+    const leader = await cluster.leader();
+    const [to, removed] = cluster.others(leader);
+    await cluster.complete(cluster.node(leader).remove(removed));
+    await cluster.until("it knows", () => cluster.node(to).members().length === 2);
+    for (const nodeId of [removed, leader]) await cluster.crash(nodeId);
+    const { term } = cluster.node(to).status();
+    await withTransport(cluster, removed, async (transport) => {
+      for (const from of [removed, 9]) {
+        const found = await persist(cluster, transport, { from, to, term: term + 100 });
+        assert.equal(found.term, term);
+      }
+    });
+  });
+});
+
+test("a peer is rejected if a known member knows that it was removed", async () => {
+  await withResource(await TestCluster.open({ nodes: 5 }), async (cluster) => {
+    const leader = await cluster.leader();
+    const [to, witness, ...rest] = cluster.others(leader);
+    await cluster.crash(to);
+    await cluster.complete(cluster.node(witness).addLearner({ peerId: 9, address: "memory:1" }));
+    await cluster.complete(cluster.node(witness).remove(9));
+    await cluster.complete(cluster.node(witness).read());
+    for (const nodeId of [leader, ...rest]) await cluster.crash(nodeId);
+    const { term } = (await cluster.start(to)).status();
+    await withTransport(cluster, 9, async (transport) => {
+      const found = await persist(cluster, transport, { from: 9, to, term: term + 100 });
+      assert.equal(found.term, term);
+    });
+  });
+});
+
+test("a provisional peer cannot read or propose, and is dropped once there is a leader", async () => {
+  await withResource(await open(), async (cluster) => {
+    const to = await cluster.leader();
+    const others = cluster.others(to);
+    for (const nodeId of others) await cluster.crash(nodeId);
+    const { term } = cluster.node(to).status();
+    await withTransport(cluster, 9, async (transport) => {
+      const preVote = { type: "pre-vote", from: 9, to, term: term + 1 } as const;
+      const { rejected } = await persist(cluster, transport, preVote);
+      assert.equal((await send(cluster, transport, preVote)).rejected, rejected);
+      const types = ["propose", "read-index", "transfer-leader", "append-response"] as const;
+      const found = await send(cluster, transport, ...types.map((type) => ({ type, from: 9, to })));
+      assert.equal(found.rejected, rejected + types.length);
+      for (const nodeId of others) await cluster.start(nodeId);
+      const leaderPeerId = await cluster.leader();
+      const after = await send(cluster, transport, { from: 9, to, term: term + 100 });
+      assert.equal(after.leaderPeerId, leaderPeerId);
+    });
   });
 });
 
@@ -139,7 +232,7 @@ test("a non-member may query only its own role", async () => {
     const query = (peerId: number) => encodeMemberRequest({ kind: "role", regionId: 1, peerId });
     await withTransport(cluster, 9, async (transport) => {
       const own = await transport.request(leader, query(9), 1_000);
-      assert.equal(decodeMemberRole(own).role, "none");
+      assert.deepEqual(decodeMemberRole(own), { role: "none", members: [] });
       await assert.rejects(
         transport.request(leader, query(leader), 1_000),
         /may not query peer/,

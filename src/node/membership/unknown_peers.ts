@@ -1,0 +1,239 @@
+/**
+ * Handles senders that a replica's member list lacks, such as a member that was added while the
+ * replica was offline. See `docs/internals/membership.md` for the safety argument.
+ *
+ * The replica asks its known members about the sender. If one lists it, it is a member. If none
+ * can tell and none has a leader, the replica admits the sender provisionally: as a candidate or
+ * leader, but not as a client or follower.
+ *
+ * @module
+ */
+
+import { type MessageType, NO_PEER, type PeerId } from "../../raft/mod.ts";
+import { checkReachable } from "../../transport/address.ts";
+import { NodeRequestError } from "../contract/errors.ts";
+import type { NodeContext } from "../region/node_context.ts";
+import type { NodeMembers } from "../region/node_members.ts";
+import type { Region } from "../region/region.ts";
+import { encodeMemberRequest, type MemberRole, requestMemberRole } from "./request_codec.ts";
+
+/** Election timeouts without a leader before a replica is stranded. An election takes one or two. */
+const STRANDED_TIMEOUTS = 3;
+
+/** Minimum ticks between two inquiries of a region. */
+const INQUIRY_TICKS = 3;
+
+/** Timeout of a role query or an introduction. */
+const REQUEST_MS = 2_000;
+
+/** Maximum number of unknown nodes that are tracked for each purpose. */
+const SENDERS_MAX = 16;
+
+/** The messages of a candidate or leader. None of them reads or proposes anything. */
+const PROVISIONAL_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
+  "pre-vote",
+  "vote",
+  "append",
+  "heartbeat",
+  "snapshot",
+  "timeout-now",
+  "read-index-response",
+]);
+
+/** Dependencies of `UnknownPeers`. */
+export interface UnknownPeersDeps
+  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "logger"> {
+  readonly regions: ReadonlyMap<number, Region>;
+  readonly members: NodeMembers;
+  /** Election timeout, in ticks. */
+  readonly electionTick: number;
+  /** Whether a node can receive a new replica, and so a new peer ID, after its removal. */
+  readonly createsReplicas: boolean;
+  /** Called when a silent node turns out to be running but stranded. */
+  readonly onStranded: (nodeId: number) => void;
+}
+
+interface Inquiries {
+  /** Claimed peer IDs by node ID, in order of arrival. */
+  readonly waiting: Map<number, PeerId>;
+  /** Earliest tick of the next inquiry; Infinity while one is in flight. */
+  nextTick: number;
+}
+
+/** Verifies or provisionally admits unknown senders, and introduces this node to silent ones. */
+export class UnknownPeers {
+  readonly #deps: UnknownPeersDeps;
+  readonly #inquiries = new WeakMap<Region, Inquiries>();
+  /** Regions with provisional peers. */
+  readonly #admitting = new Set<Region>();
+  /** Addresses from introductions, by node ID. */
+  readonly #addresses = new Map<number, string>();
+  /** Nodes that were added to the transport only because they host a provisional peer. */
+  #connected = new Set<number>();
+  /** Nodes that sent a message in the current election timeout. */
+  readonly #heard = new Set<number>();
+  /** Nodes with an introduction in flight. */
+  readonly #introducing = new Set<number>();
+  #ticks = 0;
+
+  constructor(deps: UnknownPeersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Records traffic from a node. */
+  heard(nodeId: number): void {
+    if (this.#deps.directory.hosts(nodeId)) this.#heard.add(nodeId);
+  }
+
+  /** Returns whether to accept a message of an unknown peer. If not, asks the known members. */
+  admits(region: Region, type: MessageType, peerId: PeerId, nodeId: number): boolean {
+    if (!PROVISIONAL_TYPES.has(type) || !isProvisional(region, peerId, nodeId, this.#deps)) {
+      this.#inquire(region, peerId, nodeId);
+      return false;
+    }
+    return true;
+  }
+
+  /**
+   * Records the address of a node that receives no responses from this one.
+   *
+   * @throws NodeRequestError unless a replica is stranded or has a provisional peer.
+   * @throws ConfigError if the address is a wildcard.
+   */
+  introduced(nodeId: number, address: string | undefined): void {
+    const isNeeded = this.#admitting.size > 0 ||
+      [...this.#deps.regions.values()].some((region) => this.#isStranded(region));
+    if (!isNeeded) throw new NodeRequestError("no replica of this node lacks a known leader");
+    if (address === undefined) return;
+    checkReachable("address", address);
+    this.#addresses.delete(nodeId);
+    this.#addresses.set(nodeId, address);
+    if (this.#addresses.size > SENDERS_MAX) this.#addresses.delete(first(this.#addresses.keys()));
+  }
+
+  /** Ends provisional admissions that are no longer needed, and sends introductions. */
+  tick(): void {
+    if (this.#admitting.size > 0) this.#updateAdmissions();
+    if (++this.#ticks % this.#deps.electionTick !== 0) return;
+    for (const nodeId of this.#deps.directory.nodes()) {
+      if (nodeId !== this.#deps.nodeId && !this.#heard.has(nodeId)) this.#introduce(nodeId);
+    }
+    this.#heard.clear();
+  }
+
+  #isStranded({ peer }: Region): boolean {
+    return peer.leaderlessTicks >= STRANDED_TIMEOUTS * this.#deps.electionTick;
+  }
+
+  /** Detects a removed node that claims a new peer ID, where node IDs and peer IDs are equal. */
+  #isRemovedNode({ peerId, peer }: Region, nodeId: number): boolean {
+    return !this.#deps.createsReplicas && peerId === this.#deps.nodeId && peer.isRemoved(nodeId);
+  }
+
+  /** Queues a sender, and starts an inquiry about the one that has waited longest if one is due. */
+  #inquire(region: Region, peerId: PeerId, nodeId: number): void {
+    const inquiries = this.#inquiries.get(region) ?? { waiting: new Map(), nextTick: 0 };
+    this.#inquiries.set(region, inquiries);
+    const { waiting } = inquiries;
+    if (waiting.size < SENDERS_MAX && peerId !== NO_PEER) waiting.set(nodeId, peerId);
+    if (waiting.size === 0 || this.#ticks < inquiries.nextTick) return;
+    const [nextNodeId, nextPeerId] = first(waiting);
+    waiting.delete(nextNodeId);
+    const nextTick = this.#ticks + INQUIRY_TICKS;
+    inquiries.nextTick = Infinity;
+    this.#verify(region, nextPeerId, nextNodeId)
+      .catch((error) => this.#deps.logger.debug(`region ${region.regionId}: ${error.message}`))
+      .finally(() => inquiries.nextTick = nextTick);
+  }
+
+  async #verify(region: Region, peerId: PeerId, nodeId: number): Promise<void> {
+    const { members, transport, directory, logger } = this.#deps;
+    const { regionId, peer } = region;
+    const ask = async (known: number): Promise<MemberRole> => {
+      const answer = await requestMemberRole(transport, known, regionId, peerId, REQUEST_MS);
+      if (!region.isStopped) members.learn(peer, answer.members);
+      return answer;
+    };
+    const known = members.otherNodes(peer).filter((other) => other !== nodeId);
+    const answers = await Promise.allSettled(known.map(ask));
+    const isVetoed = answers.some((answer) =>
+      answer.status === "fulfilled" && vetoes(answer.value, peerId)
+    );
+    if (isVetoed || region.isStopped || !this.#isStranded(region)) return;
+    if (this.#isRemovedNode(region, nodeId)) return;
+    const admitted = directory.provisional(regionId);
+    if (directory.nodeOf(regionId, peerId) !== 0 || admitted.get(peerId) === nodeId) return;
+    if (admitted.size >= SENDERS_MAX) directory.revoke(regionId, first(admitted.keys()));
+    directory.admit(regionId, peerId, nodeId);
+    this.#admitting.add(region);
+    this.#updateAdmissions();
+    logger.warn(
+      `region ${regionId} peer ${peer.id}: no known member has a leader: accepting votes and ` +
+        `entries from unknown peer ${peerId} on node ${nodeId}`,
+    );
+  }
+
+  /** Revokes obsolete admissions, and keeps the transport connected to the remaining ones. */
+  #updateAdmissions(): void {
+    const { directory, members, transport } = this.#deps;
+    const nodes = new Set<number>();
+    for (const region of this.#admitting) {
+      const { regionId } = region;
+      for (const [peerId, nodeId] of directory.provisional(regionId)) {
+        const isNeeded = !region.isStopped && directory.nodeOf(regionId, peerId) === 0 &&
+          isProvisional(region, peerId, nodeId, this.#deps);
+        if (isNeeded) nodes.add(nodeId);
+        else directory.revoke(regionId, peerId);
+      }
+      if (directory.provisional(regionId).size === 0) this.#admitting.delete(region);
+    }
+    // An introduction never changes the address of a known node.
+    const isUnknown = (nodeId: number) => !directory.hosts(nodeId) && !members.hasNode(nodeId);
+    for (const nodeId of this.#connected) {
+      if (!nodes.has(nodeId) && isUnknown(nodeId)) transport.removeNode(nodeId);
+    }
+    this.#connected = new Set([...nodes].filter(isUnknown));
+    for (const nodeId of this.#connected) {
+      const address = this.#addresses.get(nodeId);
+      if (address !== undefined) transport.addNode(nodeId, address);
+    }
+  }
+
+  /** Sends this node's address to a silent node from which a leader or candidate needs responses. */
+  #introduce(nodeId: number): void {
+    const { regions, directory, members, transport, onStranded } = this.#deps;
+    if (this.#introducing.has(nodeId)) return;
+    const region = [...regions.values()].find(({ regionId, peer }) =>
+      peer.state !== "follower" && directory.peersOn(regionId, nodeId).length > 0
+    );
+    if (region === undefined) return;
+    const own = members.list(region.peer).find(({ peerId }) => peerId === region.peerId);
+    const request = encodeMemberRequest({ kind: "introduction", address: own?.address });
+    this.#introducing.add(nodeId);
+    transport.request(nodeId, request, REQUEST_MS)
+      .then(() => onStranded(nodeId), () => {})
+      .finally(() => this.#introducing.delete(nodeId));
+  }
+}
+
+/** Returns whether a peer is admitted. A replica with an active leader listens to no other. */
+function isProvisional(
+  { regionId, peer }: Region,
+  peerId: PeerId,
+  nodeId: number,
+  { directory }: UnknownPeersDeps,
+): boolean {
+  const { activeLeader } = peer;
+  return directory.provisional(regionId).get(peerId) === nodeId &&
+    (activeLeader === NO_PEER || activeLeader === peerId);
+}
+
+/** Returns whether a known member's answer shows that the region does not need the unknown peer. */
+function vetoes({ role, leaderPeerId = NO_PEER }: MemberRole, peerId: PeerId): boolean {
+  return role === "removed" || (leaderPeerId !== NO_PEER && leaderPeerId !== peerId);
+}
+
+function first<Value>(values: Iterable<Value>): Value {
+  const [value] = values;
+  return value;
+}
