@@ -94,9 +94,9 @@ async function serve(
     counters,
     durations,
     dataBytes,
-    backup: () => ({
+    backup: (signal) => ({
       // As on the client port, a backup needs no quorum.
-      chunks: toMessages(node.backup({ stale: true })),
+      chunks: toMessages(node.backup({ stale: true, signal })),
       estimatedBytes: dataBytes(),
       logBytes: () => fileBytes(data, "-wal"),
     }),

@@ -69,7 +69,8 @@ export interface RestoredBackup {
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
-  const { file, nodeId, bumpRevision } = options;
+  const { file, nodeId, bumpRevision, signal } = options;
+  signal?.throwIfAborted();
   const voters = [...options.voters].sort((a, b) => a - b);
   const validIds = new Set(voters.filter((id) => Number.isSafeInteger(id) && id > 0));
   if (validIds.size !== voters.length || !validIds.has(nodeId)) {
@@ -77,7 +78,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
       `voters must be distinct positive integers including nodeId ${nodeId}: got [${voters}]`,
     );
   }
-  const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file);
+  const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file, signal);
   const clusterId = typeof options.clusterId === "string"
     ? options.clusterId
     : options.clusterId(backup?.clusterId);
@@ -105,7 +106,9 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
     const identity = { clusterId, nodeId };
     const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
     try {
-      return { clusterId, index: await seedStorage(storage, seed), format, alarms };
+      const index = await seedStorage(storage, seed);
+      signal?.throwIfAborted();
+      return { clusterId, index, format, alarms };
     } finally {
       await storage.close();
     }

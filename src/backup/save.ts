@@ -11,6 +11,7 @@ import { errorMessage } from "../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../base/files.ts";
 import { openBackup } from "../node/backup/format.ts";
 import type { BackupOptions, Node } from "../node/mod.ts";
+import { CancelledError } from "../node/contract/errors.ts";
 import { BackupError } from "../node/backup/errors.ts";
 
 /** A client that downloads backups from remote members, such as `EtcdClient`. */
@@ -36,6 +37,7 @@ export interface SavedBackup {
  *
  * @param options Options for `Node.backup`. A client uses only `signal`.
  * @throws The errors of `Node.backup`, or EtcdError if no endpoint delivers a backup.
+ * @throws CancelledError if `signal` aborts. `file` is then unchanged.
  * @throws BackupError `BACKUP_NOT_DURABLE` if the file's directory cannot be synced.
  */
 export async function saveBackup(
@@ -48,28 +50,36 @@ export async function saveBackup(
       ? await saveTo(partial, () => source.backup(options))
       : await saveFromAny(source, partial, options.signal);
     // Verify the checksum now, so that corruption is not first discovered during a restore.
-    const { index } = await openBackup(partial);
+    const { index } = await openBackup(partial, options.signal);
     return { bytes, index };
-  });
+  }, options.signal);
 }
 
-/** Lets `write` create and sync a temporary file, then durably renames that to `file`. */
+/**
+ * Lets `write` create and sync a temporary file, then durably renames that to `file`.
+ *
+ * @throws CancelledError if `signal` aborts before the rename.
+ */
 export async function replaceFile<Result>(
   file: string,
   write: (partial: string) => Promise<Result>,
+  signal?: AbortSignal,
 ): Promise<Result> {
   await removeAbandoned(file);
   // A unique name keeps overlapping saves from publishing each other's incomplete file.
   const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
+  let result: Result;
   try {
-    const result = await write(partial);
+    signal?.throwIfAborted();
+    result = await write(partial);
+    signal?.throwIfAborted();
     await rename(partial, file);
-    syncParent(file);
-    return result;
   } catch (error) {
     await rm(partial, { force: true });
-    throw error;
+    throw signal?.aborted ? new CancelledError("backup", false, { cause: signal.reason }) : error;
   }
+  syncParent(file);
+  return result;
 }
 
 /** Time without a write after which a temporary file is considered abandoned. */

@@ -26,8 +26,8 @@ export interface AdminServerOptions
   extends Omit<MemberOptions, "version" | keyof typeof TIMEOUT_DEFAULTS> {
   /** Returns the size of the node's data in bytes. */
   readonly dataBytes: () => number;
-  /** Opens a backup of the local state. */
-  readonly backup: () => BackupSource;
+  /** Opens a backup of the local state, which `signal` cancels. */
+  readonly backup: (signal: AbortSignal) => BackupSource;
 }
 
 /**
@@ -46,7 +46,10 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
   const methods = new MemberMethods(served, handlers, options);
   addMemberMethods(methods, options);
   addClusterMethods(methods, options);
-  served.set(METHODS.snapshot.path, snapshotMethod(options, options.backup));
+  served.set(
+    METHODS.snapshot.path,
+    snapshotMethod(options, ({ signal }) => options.backup(signal)),
+  );
   for (const path of API_METHODS.keys()) {
     if (!served.has(path)) served.set(path, unimplementedMethod(path, "flaredb: an embedded node"));
   }

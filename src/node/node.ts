@@ -224,11 +224,12 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
 
   /**
    * Streams a checksummed backup file that includes every write acknowledged before iteration
-   * starts. Writes continue meanwhile. Finish or cancel the iteration to release the snapshot.
-   * `saveBackup` in `@flaredb/raft/backup` writes the stream to a file.
+   * starts. Writes continue meanwhile. Finish or cancel the iteration, or abort `signal`, to
+   * release the snapshot. `saveBackup` in `@flaredb/raft/backup` writes the stream to a file.
    *
    * @throws The errors of `read` and of a durable state machine's `snapshot`.
-   * @throws BackupError if the snapshot of an in-memory state machine cannot be saved.
+   * @throws BackupError if the snapshot of an in-memory state machine cannot be saved, or
+   * `BACKUP_INTERRUPTED` if this member installs a snapshot meanwhile.
    *
    * @example
    * ```ts

@@ -47,7 +47,7 @@ export async function exportEtcdSnapshot(
     const saved = `${partial}.backup`;
     try {
       if (typeof source !== "string") await saveBackup(source, saved, options);
-      const backup = await openBackup(typeof source === "string" ? source : saved);
+      const backup = await openBackup(typeof source === "string" ? source : saved, options.signal);
       if (backup.format !== "kv") {
         throw new BackupError(
           "BACKUP",
@@ -59,7 +59,7 @@ export async function exportEtcdSnapshot(
     } finally {
       await rm(saved, { force: true });
     }
-  });
+  }, options.signal);
 }
 
 async function writeSnapshot(
@@ -95,7 +95,12 @@ async function writeSnapshot(
     }
   }
   const bytes = bolt.finish();
-  await output.write(await sha256Of(output, bytes), 0, SHA256_BYTES, bytes);
+  await output.write(
+    await sha256Of(output, bytes, () => signal?.throwIfAborted()),
+    0,
+    SHA256_BYTES,
+    bytes,
+  );
   await output.sync();
   return { bytes: bytes + SHA256_BYTES, revision: state.revision };
 }

@@ -51,7 +51,7 @@ export interface ImportOptions {
   readonly skipHashCheck?: boolean;
   /** Called about once per MiB. */
   readonly onProgress?: (progress: ImportProgress) => void;
-  /** Cancels the import, which then rejects with the signal's reason. */
+  /** Cancels the restore, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 

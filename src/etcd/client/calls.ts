@@ -9,12 +9,13 @@ import { steadyNow } from "../../grpc/client/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { ConfigError } from "../../raft/errors.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
+import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { attemptCall } from "./endpoint.ts";
 import { closedError, type EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError, mostInformativeError } from "../api/errors.ts";
 import { isTransient, writeExactlyOnce } from "./exactly_once.ts";
 import { type ApiMethod, METHODS, type Positioned } from "../api/methods.ts";
-import type { EtcdSession } from "./session.ts";
+import type { EtcdSession, SessionWrite } from "./session.ts";
 
 /** Backoff bounds between rounds of attempts on all endpoints. */
 const RETRY_WAIT_MS_MIN = 50;
@@ -53,7 +54,9 @@ export class ClientCalls {
    * @throws EtcdError if the call fails.
    */
   async endSession(options: CallOptions): Promise<void> {
-    await this.#session?.end((id) => this.call(METHODS.sessionClose, { id }, options));
+    throwIfCancelled(options.signal);
+    const ended = this.#session?.end((id) => this.call(METHODS.sessionClose, { id }, options));
+    if (ended !== undefined) await unlessCancelled(ended, options.signal);
   }
 
   /**
@@ -69,17 +72,20 @@ export class ClientCalls {
   ): Promise<Response> {
     const session = this.#session;
     if (session === undefined) return await this.call(plain, request, options);
-    const write = options.write ?? await session.begin();
+    const { signal } = options;
+    const write = options.write ?? await beginWrite(session, signal);
     try {
       return await writeExactlyOnce(write, this.deadlineOf(options), {
         open: async (deadlineMs) => {
-          const opening = { ...options, deadlineMs };
+          // Other writes wait for the same session, so this one must not cancel it.
+          const opening = { endpoint: options.endpoint, deadlineMs };
           return (await this.call(METHODS.sessionOpen, { timeoutMs: 0 }, opening)).id;
         },
         plain: (deadlineMs) => this.call(plain, request, { ...options, deadlineMs }),
         attempt: (position, until) =>
-          this.#attempt(once, { position, request }, options.endpoint, until, until),
+          this.#attempt(once, { position, request }, options, until, until),
         hasLoggedInAgain: ({ reason }) => this.#endpoints.login?.mayHelp(reason) === true,
+        signal,
       });
     } finally {
       if (options.write === undefined) write.end();
@@ -105,14 +111,15 @@ export class ClientCalls {
       const shares = method.write ? 1 : Math.max(1, count - attempt);
       const headersDeadline = steadyNow() + (deadline - steadyNow()) / shares;
       try {
-        return await this.#attempt(method, request, options.endpoint, deadline, headersDeadline);
+        return await this.#attempt(method, request, options, deadline, headersDeadline);
       } catch (error) {
         if (!(error instanceof EtcdError) || !error.retryable) throw error;
         reportedError = mostInformativeError(reportedError, error);
         if ((attempt + 1) % count !== 0) continue;
         // A retry this close to the deadline could turn a definite failure into an unknown outcome.
         if (steadyNow() + 2 * waitMs > deadline) throw reportedError;
-        await new Promise((resolve) => setTimeout(resolve, waitMs));
+        await pause(waitMs, options.signal);
+        throwIfCancelled(options.signal);
         if (steadyNow() + waitMs > deadline) throw reportedError;
         waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX);
       }
@@ -123,21 +130,22 @@ export class ClientCalls {
   async #attempt<Request, Response>(
     method: ApiMethod<Request, Response>,
     request: Request,
-    name: string | undefined,
+    { endpoint: name, signal }: CallOptions,
     deadline: number,
     headersDeadline: number,
   ): Promise<Response> {
     const current = this.#endpoints.get(name);
     const endpoint = current.channel.isReady
       ? current
-      : await this.#endpoints.connected(name, deadline);
+      : await this.#endpoints.connected(name, deadline, signal);
     const { login, token } = this.#endpoints;
-    const attempt = () => attemptCall(endpoint, method, request, { deadline, headersDeadline });
+    const attempt = () =>
+      attemptCall(endpoint, method, request, { deadline, headersDeadline, signal });
     try {
       return await attempt().catch(async (error) => {
         const isLoggedOut = error instanceof EtcdError && login?.mayHelp(error.reason);
         if (!isLoggedOut) throw error;
-        await login!.renew(token, deadline);
+        await unlessCancelled(login!.renew(token, deadline), signal);
         return await attempt();
       });
     } catch (error) {
@@ -151,6 +159,17 @@ export class ClientCalls {
   errorOf(error: EtcdError): EtcdError {
     if (!this.#endpoints.isClosed || error.status !== GrpcStatus.UNAVAILABLE) return error;
     return closedError(error.endpoint, error.mayHaveTakenEffect);
+  }
+}
+
+/** Waits for a sequence number. One that becomes free after an abort is released again. */
+async function beginWrite(session: EtcdSession, signal?: AbortSignal): Promise<SessionWrite> {
+  const begun = session.begin();
+  try {
+    return await unlessCancelled(begun, signal);
+  } catch (error) {
+    void begun.then((write) => write.end());
+    throw error;
   }
 }
 

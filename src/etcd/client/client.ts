@@ -35,6 +35,7 @@ import type {
   WriteOptions,
 } from "./options.ts";
 import { ClientCalls } from "./calls.ts";
+import { throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { toEtcdError } from "./endpoint.ts";
 import { EndpointPool } from "./endpoint_pool.ts";
 import type {
@@ -108,9 +109,9 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    const { prefix, rangeEnd, deadlineMs, endpoint, ...rest } = options;
+    const { prefix, rangeEnd, deadlineMs, endpoint, signal, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
-    return this.#calls.call(METHODS.range, request, { deadlineMs, endpoint });
+    return this.#calls.call(METHODS.range, request, { deadlineMs, endpoint, signal });
   }
 
   /**
@@ -128,11 +129,12 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
-    const { deadlineMs, endpoint, write, ...rest } = options;
+    const { deadlineMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
     return this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
       deadlineMs,
       endpoint,
+      signal,
       write,
     });
   }
@@ -428,28 +430,31 @@ export class EtcdClient {
 
   /**
    * Streams a backup from the member at `options.endpoint`, or from any reachable member. The
-   * caller must consume or cancel the stream. `deadlineMs` covers the whole transfer.
+   * caller must consume or cancel the stream, or abort `signal`. `deadlineMs` covers the whole
+   * transfer.
    *
    * @throws EtcdError during iteration if the transfer fails.
    */
   async *snapshot(options: CallOptions = {}): AsyncGenerator<Uint8Array> {
+    const { signal } = options;
     const deadline = this.#calls.deadlineOf(options);
     for (let isRetry = false;; isRetry = true) {
-      const endpoint = await this.#endpoints.connected(options.endpoint, deadline);
+      const endpoint = await this.#endpoints.connected(options.endpoint, deadline, signal);
       const { login, token } = this.#endpoints;
       const failure = yield* endpoint.channel.stream(
         METHODS.snapshot.path,
         NO_BYTES,
         (bytes) => METHODS.snapshot.response.decode(bytes).blob,
-        { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS },
+        { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS, signal },
       );
+      throwIfCancelled(signal);
       if (failure === undefined) return;
       if (isRetry || !login?.mayHelp(failure.details)) {
         // Make a retry use a different endpoint.
         this.#endpoints.leave(endpoint);
         throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
       }
-      await login.renew(token, deadline);
+      await unlessCancelled(login.renew(token, deadline), signal);
     }
   }
 

@@ -1,10 +1,12 @@
 /**
- * Deadline helpers.
+ * Deadline and cancellation helpers.
  *
  * @module
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { abortable } from "../../base/abortable.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
@@ -38,5 +40,37 @@ export function awaitShared<Result>(
       Math.max(0, Math.min(deadline - steadyNow(), LONGEST_TIMER_MS)),
     );
     operation.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
+
+/**
+ * Waits for a step that precedes a request and may be shared with other calls, such as a login.
+ *
+ * @throws EtcdError `CANCELLED` as soon as `signal` aborts. The step continues.
+ */
+export function unlessCancelled<Result>(
+  step: Promise<Result>,
+  signal: AbortSignal | undefined,
+): Promise<Result> {
+  return abortable(step, signal, cancelledError);
+}
+
+/** Waits for `ms` milliseconds, or until `signal` aborts. */
+export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  return sleep(ms, undefined, { signal }).catch(() => {});
+}
+
+/** Throws `EtcdError` `CANCELLED` if `signal` has aborted. For calls with no write in flight. */
+export function throwIfCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw cancelledError();
+}
+
+function cancelledError(): EtcdError {
+  return new EtcdError({
+    status: GrpcStatus.CANCELLED,
+    reason: "the call was cancelled",
+    endpoint: "the cluster",
+    mayHaveTakenEffect: false,
+    retryable: false,
   });
 }

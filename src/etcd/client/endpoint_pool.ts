@@ -12,6 +12,7 @@ import { steadyNow } from "../../grpc/client/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";
 import { EtcdError, type UnreachableEndpoint } from "../api/errors.ts";
+import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { Login } from "./login.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 
@@ -72,26 +73,32 @@ export class EndpointPool {
    * Returns a connected endpoint for a call.
    *
    * @param deadline a time on the `steadyNow()` clock.
-   * @throws EtcdError if no endpoint connects in time, or the client is closed.
+   * @throws EtcdError if no endpoint connects in time, the client is closed or `signal` aborts.
    */
-  async connected(name: string | undefined, deadline: number): Promise<Endpoint> {
+  async connected(
+    name: string | undefined,
+    deadline: number,
+    signal?: AbortSignal,
+  ): Promise<Endpoint> {
     for (let waitMs = RETRY_WAIT_MS_MIN;; waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX)) {
+      throwIfCancelled(signal);
       if (this.#isClosed) throw closedError(this.get(name).name);
       const endpoint = this.get(name);
       if (endpoint.channel.isReady) {
-        await this.login?.begin(deadline);
+        if (this.login !== undefined) await unlessCancelled(this.login.begin(deadline), signal);
         return endpoint;
       }
       const candidates = name === undefined
         ? [...this.#all.slice(this.#current), ...this.#all.slice(0, this.#current)]
         : [endpoint];
-      const found = await firstReady(candidates, deadline);
+      const found = await firstReady(candidates, deadline, signal);
+      throwIfCancelled(signal);
       if (found !== undefined) {
         if (name === undefined) this.#current = this.#all.indexOf(found);
         continue;
       }
       if (!this.#isClosed && steadyNow() + waitMs > deadline) throw unreachableError(candidates);
-      await new Promise((resolve) => setTimeout(resolve, waitMs));
+      await pause(waitMs, signal);
     }
   }
 
@@ -113,10 +120,11 @@ export class EndpointPool {
   }
 }
 
-/** Returns the first endpoint to complete a handshake, or undefined if all fail or time out. */
+/** Returns the first endpoint to complete a handshake, or undefined on failure, timeout or abort. */
 function firstReady(
   endpoints: readonly Endpoint[],
   deadline: number,
+  signal: AbortSignal | undefined,
 ): Promise<Endpoint | undefined> {
   return new Promise((resolve) => {
     let begun = 0;
@@ -125,8 +133,11 @@ function firstReady(
     const end = (found?: Endpoint): void => {
       clearTimeout(headStart);
       clearTimeout(deadlineTimer);
+      signal?.removeEventListener("abort", abort);
       resolve(found);
     };
+    const abort = (): void => end();
+    signal?.addEventListener("abort", abort);
     const next = (): void => {
       clearTimeout(headStart);
       const endpoint = endpoints[begun];

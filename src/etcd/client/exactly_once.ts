@@ -9,7 +9,7 @@ import type { SessionPosition } from "../../node/mod.ts";
 import { steadyNow } from "../../grpc/client/mod.ts";
 import { EtcdError, mostInformativeError } from "../api/errors.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
-import { awaitShared } from "./deadline.ts";
+import { awaitShared, pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import type { SessionWrite } from "./session.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 
@@ -23,6 +23,8 @@ export interface ExactlyOnceCalls<Response> {
   readonly attempt: (position: SessionPosition, until: number) => Promise<Response>;
   /** Whether the error came from an invalid auth token that has since been replaced. */
   readonly hasLoggedInAgain?: (error: EtcdError) => boolean;
+  /** Cancels the waits between attempts and for the session. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Maximum duration of one attempt before the write fails over to another endpoint. */
@@ -57,7 +59,7 @@ export async function writeExactlyOnce<Response>(
     const isExpired = error.reason === EtcdStatus.sessionExpired.details;
     const renewed = (isExpired || isCachedRejection && !write.isInDoubt) && settleExpired(write);
     if (!renewed && !isTransient(error) || left() <= waitMs) throw finalError(reportedError, write);
-    await new Promise((resolve) => setTimeout(resolve, waitMs));
+    await pause(waitMs, calls.signal);
   }
 }
 
@@ -77,12 +79,14 @@ async function attemptWithin<Response>(
   calls: ExactlyOnceCalls<Response>,
 ): Promise<Outcome<Response>> {
   try {
+    throwIfCancelled(calls.signal);
     let isOpening = false;
     const pending = write.position(() => {
       isOpening = true;
       return orUndefined(calls.open(leftUntil(deadline)));
     });
-    const position = await (isOpening ? pending : awaitShared(pending, deadline, "the session"));
+    const opened = isOpening ? pending : awaitShared(pending, deadline, "the session");
+    const position = await unlessCancelled(opened, calls.signal);
     if (position === undefined) return { type: "no-sessions" };
     // Leave time for another attempt.
     const until = steadyNow() + Math.min(ATTEMPT_MS_MAX, leftUntil(deadline) / 2);

@@ -19,7 +19,7 @@ const RETRY_WAIT_MS = 200;
 /** The `EtcdClient` methods that lease keep-alive uses. */
 export interface LeaseCalls {
   /** Grants a lease of `ttl` seconds. */
-  leaseGrant(ttl: number): Promise<LeaseGrantResponse>;
+  leaseGrant(ttl: number, options?: CallOptions): Promise<LeaseGrantResponse>;
   /** Renews a lease and returns its TTL in seconds, or 0 if it no longer exists. */
   leaseKeepAlive(id: bigint, options?: CallOptions): Promise<number>;
   /** Revokes a lease and deletes its keys. */
@@ -64,9 +64,10 @@ export class HeldLease {
     client: LeaseCalls,
     ttl: number,
     monotonicMs: () => number = () => performance.now(),
+    signal?: AbortSignal,
   ): Promise<HeldLease> {
     const requestedAt = monotonicMs();
-    const granted = await client.leaseGrant(ttl);
+    const granted = await client.leaseGrant(ttl, { signal });
     const lease = new HeldLease(client, granted.id, requestedAt + granted.ttl * 1000, monotonicMs);
     lease.#renewIn(granted.ttl * 1000 / 3);
     return lease;

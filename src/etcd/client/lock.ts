@@ -6,9 +6,10 @@
  */
 
 import { Buffer } from "node:buffer";
-import { setTimeout } from "node:timers/promises";
+import { abortable } from "../../base/abortable.ts";
 import type { KeyValue, RangeRequest, TxnRequest } from "../../kv/model/mod.ts";
-import type { WatchOptions } from "./options.ts";
+import { pause } from "./deadline.ts";
+import type { CallOptions, WatchOptions } from "./options.ts";
 import { EtcdError } from "../api/errors.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
 import { HeldLease, type LeaseCalls, lostError } from "./lease.ts";
@@ -27,6 +28,9 @@ import type { RangeResponse, TxnResponse } from "../api/messages.ts";
 /** Delay before a failed call is retried. */
 const RETRY_WAIT_MS = 100;
 
+/** Maximum time for which a cancelled acquisition waits for its lease to be revoked. */
+const REVOKE_WAIT_MS = 1_000;
+
 /** Options for acquiring a lock or campaigning in an election. */
 export interface LockOptions {
   /**
@@ -43,9 +47,9 @@ export interface LockOptions {
 /** The `EtcdClient` methods that locks and elections use. */
 export interface LockCalls extends LeaseCalls {
   /** Executes a transaction. */
-  txn(request: TxnRequest): Promise<TxnResponse>;
+  txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse>;
   /** Reads a key range. */
-  range(request: RangeRequest): Promise<RangeResponse>;
+  range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse>;
   /** Watches a key or a key range. */
   watch(key: Uint8Array, options: WatchOptions): AsyncIterable<KeyChange>;
 }
@@ -121,7 +125,10 @@ export async function acquire(
   { ttl = 10, signal }: LockOptions,
 ): Promise<{ readonly slot: QueueSlot; readonly lease: HeldLease }> {
   signal?.throwIfAborted();
-  const lease = await HeldLease.grant(client, ttl);
+  const granted = HeldLease.grant(client, ttl, undefined, signal);
+  const lease = await granted.catch((error) => {
+    throw signal?.aborted ? signal.reason : error;
+  });
   const ended = signal === undefined ? lease.lost : AbortSignal.any([lease.lost, signal]);
   const store = queueStore(client, ended);
   try {
@@ -133,7 +140,9 @@ export async function acquire(
     return { slot, lease };
   } catch (error) {
     // Revoking the lease deletes the lock key. If the call fails, the lease expires anyway.
-    await lease.revoke().catch(() => {});
+    const revoked = lease.revoke();
+    const patience = signal?.aborted ? AbortSignal.timeout(REVOKE_WAIT_MS) : undefined;
+    await abortable(revoked, patience, () => error).catch(() => {});
     throw error;
   }
 }
@@ -151,7 +160,7 @@ export async function readLeader(
 }
 
 /**
- * Yields each leader of an election and each value that it proclaims.
+ * Yields each leader of an election and each value that it proclaims, until `signal` aborts.
  *
  * @throws EtcdError if the call fails.
  */
@@ -160,7 +169,11 @@ export async function* observeLeaders(
   name: Uint8Array,
   signal: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<KeyValue> {
-  for await (const { kv } of observeFirst(queueStore(client, signal), name, signal)) yield kv;
+  try {
+    for await (const { kv } of observeFirst(queueStore(client, signal), name, signal)) yield kv;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
 }
 
 /**
@@ -171,8 +184,8 @@ export async function* observeLeaders(
  */
 function queueStore(client: LockCalls, signal?: AbortSignal): QueueStore {
   return {
-    txn: (request) => withRetries(() => client.txn(request), signal),
-    range: (request) => withRetries(() => client.range(request), signal),
+    txn: (request) => withRetries(() => client.txn(request, { signal }), signal),
+    range: (request) => withRetries(() => client.range(request, { signal }), signal),
     async *watch(key, rangeEnd, startRevision, signal) {
       try {
         yield* client.watch(key, { rangeEnd, startRevision, signal });
@@ -192,11 +205,11 @@ async function withRetries<Response>(
     try {
       return await call();
     } catch (error) {
+      signal?.throwIfAborted();
       const isTransient = error instanceof EtcdError &&
         (error.status === GrpcStatus.UNAVAILABLE || error.status === GrpcStatus.DEADLINE_EXCEEDED);
       if (!isTransient || signal === undefined) throw error;
-      await setTimeout(RETRY_WAIT_MS);
-      signal.throwIfAborted();
+      await pause(RETRY_WAIT_MS, signal);
     }
   }
 }

@@ -87,6 +87,11 @@ export interface CallOptions {
    * @default any endpoint
    */
   readonly endpoint?: string;
+  /**
+   * Cancels the call, which then fails with `CANCELLED`. A write that was already sent may still
+   * take effect; see `EtcdError.mayHaveTakenEffect`.
+   */
+  readonly signal?: AbortSignal;
 }
 
 /** Options common to all writes. */

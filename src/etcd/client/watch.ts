@@ -11,6 +11,7 @@ import { type Endpoint, toEtcdError } from "./endpoint.ts";
 import type { EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError } from "../api/errors.ts";
 import { EtcdStatus } from "../api/statuses.ts";
+import { unlessCancelled } from "./deadline.ts";
 import { isTransient } from "./exactly_once.ts";
 import {
   encodeWatchCreate,
@@ -140,7 +141,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
       const { login, token } = this.#endpoints;
       try {
         const deadline = isCreated ? steadyNow() + this.#deadlineMs : startBy;
-        const endpoint = await this.#endpoints.connected(undefined, deadline);
+        const endpoint = await this.#endpoints.connected(undefined, deadline, this.#ended.signal);
         for await (const response of this.#stream(endpoint)) {
           isCreated = true;
           yield response;
@@ -148,7 +149,8 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (login?.mayHelp(error.reason)) {
-          await login.renew(token, steadyNow() + this.#deadlineMs).catch((failed) => {
+          const renewed = login.renew(token, steadyNow() + this.#deadlineMs);
+          await unlessCancelled(renewed, this.#ended.signal).catch((failed) => {
             // After a transient failure, the next stream is rejected too and triggers a new login.
             if (!(failed instanceof EtcdError && isTransient(failed))) throw failed;
           });

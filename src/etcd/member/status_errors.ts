@@ -44,6 +44,7 @@ export function statusOfError(error: unknown, knowsLeader: () => boolean): Statu
   if (!(error instanceof RaftError)) return undefined;
   const details = error.message;
   switch (error.code) {
+    case "BACKUP_INTERRUPTED":
     case "KV_READ_INTERRUPTED":
       return { code: GrpcStatus.UNAVAILABLE, details: `etcdserver: ${details}` };
     case "TIMED_OUT":

@@ -8,13 +8,7 @@
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { freeBytes } from "../../base/free_bytes.ts";
-import {
-  type Call,
-  CallRejection,
-  GrpcStatus,
-  type StreamCall,
-  type StreamMethod,
-} from "../../grpc/mod.ts";
+import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
 import { type BackupChunk, backupChunks } from "../../node/backup/format.ts";
 import type { StoreView } from "../../kv/mod.ts";
 import { METHODS } from "../api/methods.ts";
@@ -63,7 +57,7 @@ export function storeBackup(
 /** Creates the `Maintenance.Snapshot` method. */
 export function snapshotMethod(
   options: MemberOptions,
-  open: (call: Call) => BackupSource,
+  open: (call: StreamCall<undefined, Uint8Array>) => BackupSource,
 ): StreamMethod<undefined, Uint8Array> {
   const slots = new Slots();
   return {

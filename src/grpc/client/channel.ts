@@ -15,6 +15,7 @@ import { asBuffer, ClientConnection } from "./connection.ts";
 import {
   type CallFailure,
   callFailure,
+  CANCELLED,
   type ConnectionProblem,
   NOT_SENT,
   pendingProblem,
@@ -32,6 +33,8 @@ export interface CallLimits {
    * @default deadline
    */
   readonly headersDeadline?: number;
+  /** Cancels the call. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of a server-streaming call. */
@@ -46,8 +49,6 @@ export interface StreamLimits extends CallLimits {
   readonly mayIdle?: boolean;
   /** Additional request metadata. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Cancels the call. */
-  readonly signal?: AbortSignal;
 }
 
 /** A channel to one endpoint, with one active connection at a time. */
@@ -110,6 +111,8 @@ export class Channel {
     limits: CallLimits,
     done: (failure: CallFailure | undefined, response?: Buffer) => void,
   ): void {
+    const { signal } = limits;
+    if (signal?.aborted) return done({ ...CANCELLED, notProcessed: true });
     if (!this.isReady) return done(NOT_SENT);
     const connection = this.#connection!;
     const metadata = requestMetadata(this.metadata, limits);
@@ -121,9 +124,13 @@ export class Channel {
       request,
       metadata,
       (error, response) => {
-        done(error ? timeout ?? callFailure(error) : undefined, response);
+        signal?.removeEventListener("abort", cancel);
+        if (!error) done(undefined, response);
+        else done(signal?.aborted ? CANCELLED : timeout ?? callFailure(error));
       },
     );
+    const cancel = () => cancelSoon(call);
+    signal?.addEventListener("abort", cancel);
     connection.track(call);
     this.#onDeadline(call, limits, () => {
       timeout = TIMED_OUT;
@@ -152,8 +159,7 @@ export class Channel {
     const ended = new Promise<CallFailure | undefined>((resolve) => {
       call.on("error", () => {}).on("status", (status) => resolve(timeout ?? callFailure(status)));
     });
-    // Deferred, because grpc-js opens the stream asynchronously and cannot reset it before that.
-    const cancel = () => void setImmediate(() => call.cancel());
+    const cancel = () => cancelSoon(call);
     const expire = (): void => {
       timeout = TIMED_OUT;
       call.cancel();
@@ -168,6 +174,7 @@ export class Channel {
         const next = await messages.next().catch(() => undefined).finally(stop);
         if (next === undefined || next.done) return await ended;
         yield decode(next.value);
+        if (limits.signal?.aborted) return CANCELLED;
       }
     } finally {
       limits.signal?.removeEventListener("abort", cancel);
@@ -195,6 +202,11 @@ export class Channel {
     let timer = wait();
     call.on("metadata", () => hasHeaders = true).on("status", () => clearTimeout(timer));
   }
+}
+
+/** Cancels a call later: grpc-js opens the stream asynchronously and cannot reset it before that. */
+function cancelSoon(call: Pick<ClientUnaryCall, "cancel">): void {
+  setImmediate(() => call.cancel());
 }
 
 /**

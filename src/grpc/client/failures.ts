@@ -40,6 +40,9 @@ export const TIMED_OUT: CallFailure = localFailure(
   "timed out waiting for the response",
 );
 
+/** Failure of a call whose signal aborted. Its outcome is unknown. */
+export const CANCELLED: CallFailure = localFailure(GrpcStatus.CANCELLED, "the call was cancelled");
+
 /** Returns the failure of a call whose response is invalid. Its outcome is unknown. */
 export function malformedResponse(reason: string): CallFailure {
   return localFailure(GrpcStatus.UNKNOWN, `malformed response: ${reason}`);

@@ -10,6 +10,7 @@ import { RaftError } from "../../raft/errors.ts";
  * Cause of a {@linkcode BackupError}.
  *
  * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
+ * - `BACKUP_INTERRUPTED`: the member installed a snapshot during the backup. Retry it.
  * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
  * - `RESTORE_REQUIRED`: a data directory holds etcd's data or an unfinished restore.
  * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
@@ -20,6 +21,7 @@ import { RaftError } from "../../raft/errors.ts";
  */
 export type BackupErrorCode =
   | "BACKUP"
+  | "BACKUP_INTERRUPTED"
   | "DATA_EXISTS"
   | "RESTORE_REQUIRED"
   | "BACKUP_NOT_DURABLE"

@@ -100,14 +100,16 @@ export interface OpenBackup extends BackupDescription {
 /**
  * Opens a backup and verifies its checksum.
  *
+ * @param signal Cancels the verification and `state()`, which then fail with its reason.
  * @throws BackupError if the file is unreadable, corrupt or not a FlareDB backup.
  */
-export async function openBackup(path: string): Promise<OpenBackup> {
+export async function openBackup(path: string, signal?: AbortSignal): Promise<OpenBackup> {
   let handle: FileHandle | undefined;
   try {
     handle = await open(path, "r");
-    return await readBackup(path, handle);
+    return await readBackup(path, handle, signal);
   } catch (cause) {
+    signal?.throwIfAborted();
     if (cause instanceof BackupError) throw cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new BackupError("BACKUP", `Cannot read ${path}: ${reason}`, { cause });
@@ -116,7 +118,11 @@ export async function openBackup(path: string): Promise<OpenBackup> {
   }
 }
 
-async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup> {
+async function readBackup(
+  path: string,
+  handle: FileHandle,
+  signal: AbortSignal | undefined,
+): Promise<OpenBackup> {
   const { size } = await handle.stat();
   const head = await readAt(path, handle, 0, MAGIC.length + 4);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
@@ -125,7 +131,7 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
       `Cannot read ${path}: not a FlareDB snapshot`,
     );
   }
-  const sha256 = await verifyChecksum(path, handle, size);
+  const sha256 = await verifyChecksum(path, handle, size, signal);
   const descriptionBytes = head.readUInt32BE(MAGIC.length);
   if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw corruptionError(path);
   const description = JSON.parse(
@@ -148,18 +154,24 @@ async function readBackup(path: string, handle: FileHandle): Promise<OpenBackup>
       "the backup is empty because its member had not caught up: retry, or back up another member",
     );
   }
-  const state = () => readState(path, { size, sha256 }, start, start + stateBytes);
+  const state = () => readState(path, { size, sha256 }, start, start + stateBytes, signal);
   return { clusterId, index, regionId, format, hasSessions, sha256, state };
 }
 
 /** Verifies the file's checksum and returns it in hexadecimal. */
-async function verifyChecksum(path: string, handle: FileHandle, size: number): Promise<string> {
+async function verifyChecksum(
+  path: string,
+  handle: FileHandle,
+  size: number,
+  signal: AbortSignal | undefined,
+): Promise<string> {
   if (size % BLOCK_BYTES !== SHA256_BYTES) {
     throw new BackupError("BACKUP", `Cannot read ${path}: the file is truncated at ${size} bytes`);
   }
   const hash = createHash("sha256");
   const end = size - SHA256_BYTES;
   for (let position = 0; position < end; position += READ_BYTES) {
+    signal?.throwIfAborted();
     hash.update(await readAt(path, handle, position, Math.min(READ_BYTES, end - position)));
   }
   const digest = hash.digest();
@@ -173,11 +185,13 @@ async function* readState(
   expected: { size: number; sha256: string },
   start: number,
   end: number,
+  signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
   const handle = await open(path, "r");
   try {
     const hash = createHash("sha256").update(await readAt(path, handle, 0, start));
     for (let at = start; at < end; at += READ_BYTES) {
+      signal?.throwIfAborted();
       const chunk = await readAt(path, handle, at, Math.min(READ_BYTES, end - at));
       hash.update(chunk);
       yield chunk;

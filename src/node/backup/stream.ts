@@ -5,6 +5,7 @@
  * @module
  */
 
+import { abortable } from "../../base/abortable.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import type { NodeComponents } from "../assembly.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
@@ -23,21 +24,23 @@ export async function* streamBackup(
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;
+  const cancelled = () => new CancelledError("backup", false, { cause: signal?.reason });
   /** Returns the region, or throws if the backup was cancelled or the node has stopped. */
   const active = (): Region => {
-    if (signal?.aborted) throw new CancelledError("backup", false, { cause: signal.reason });
+    if (signal?.aborted) throw cancelled();
     return calls.region(options.regionId);
   };
   const deadline = calls.deadline(options);
   active();
   if (!bootstrap.isComplete) await bootstrap.wait("backup", deadline, signal);
   if (!options.stale) await calls.read(options);
-  const { regionId, stateMachine, retention, sessions } = active();
+  const region = active();
+  const { regionId, stateMachine, retention, sessions } = region;
   const index = stateMachine.lastApplied();
   let snapshot: ReturnType<Region["openSnapshot"]>;
   while ((snapshot = active().openSnapshot(index)) === undefined) {
     if (retention?.saving !== undefined) {
-      const failure = await retention.saving;
+      const failure = await abortable(retention.saving, signal, cancelled);
       if (failure === undefined) continue;
       active();
       const text = `cannot take a snapshot: ${errorMessage(failure.cause)}`;
@@ -55,8 +58,45 @@ export async function* streamBackup(
     format: formatOf(stateMachine),
     hasSessions: sessions?.wasUsed ?? false,
   };
-  for await (const { bytes } of backupChunks(description, snapshot.chunks)) {
-    yield bytes;
-    active();
+  const state = closedOnAbort(snapshot.chunks, signal);
+  const chunks = backupChunks(description, state);
+  const { installs } = region;
+  try {
+    for (;;) {
+      const next = await abortable(chunks.next(), signal, cancelled);
+      // A snapshot that an abort has closed ends early, and must not get a checksum.
+      active();
+      if (next.done === true) return;
+      yield next.value.bytes;
+      active();
+    }
+  } catch (cause) {
+    if (active().installs === installs) throw cause;
+    const text = "this member installed a snapshot during the backup: retry it";
+    throw new BackupError("BACKUP_INTERRUPTED", text, { cause });
+  } finally {
+    if (!signal?.aborted) await chunks.return(undefined);
   }
+}
+
+/** Closes a snapshot as soon as `signal` aborts, because the consumer may never read again. */
+function closedOnAbort(
+  chunks: AsyncIterable<Uint8Array>,
+  signal: AbortSignal | undefined,
+): AsyncIterable<Uint8Array> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  let isOpen = true;
+  const close = async (): Promise<IteratorResult<Uint8Array>> => {
+    signal?.removeEventListener("abort", abort);
+    if (isOpen) {
+      isOpen = false;
+      await iterator.return?.();
+    }
+    return { done: true, value: undefined };
+  };
+  const abort = (): void => void close().catch(() => {});
+  if (signal?.aborted) abort();
+  else signal?.addEventListener("abort", abort);
+  const next = () => isOpen ? iterator.next() : close();
+  return { [Symbol.asyncIterator]: () => ({ next, return: close }) };
 }

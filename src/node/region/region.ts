@@ -75,6 +75,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly stateMachine: DurableStateMachine;
   readonly sessions: SessionMachine | undefined;
   readonly retention: SnapshotRetention | undefined;
+  /** Number of snapshot installations that have been started. */
+  installs = 0;
   readonly #storage: RaftStorage;
   readonly #commands: Codec | undefined;
   readonly #compactor: Compactor;
@@ -306,6 +308,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     const done = { type: "appended", id: work.id } as const;
     if (this.#install?.appendId === work.id) {
       const { stored } = this.#install;
+      this.installs++;
       this.#installing = this.#setWriteBarrier(this.#installSnapshot(work, stored));
       this.#installing.then(() => {
         this.#install = undefined;
