@@ -94,6 +94,6 @@ function readFailure(code: KvReadErrorCode, found: number, limit: number): strin
     case "KV_RESPONSE_TOO_LARGE":
       return `The response exceeds ${limit} bytes: set a limit on the range request`;
     case "KV_READ_INTERRUPTED":
-      return "The read was interrupted by a snapshot restore or compaction: retry it";
+      return "The request was interrupted by a snapshot restore or compaction: retry it";
   }
 }

@@ -8,7 +8,7 @@ import { freeBytes } from "../../base/free_bytes.ts";
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { type Database, reasonOf } from "../sqlite/database.ts";
-import { KvCorruptError, KvSnapshotError } from "../model/errors.ts";
+import { KvCorruptError, KvReadError, KvSnapshotError } from "../model/errors.ts";
 import { sequenceHash } from "../index/history_index.ts";
 import { ROWS_DIFFER } from "../verify/consistency.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
@@ -24,6 +24,8 @@ import { HistoryTable } from "../sqlite/history_table.ts";
 
 /** Callbacks for the owner of a snapshot's connection. */
 export interface SnapshotListener {
+  /** Returns whether a restore has closed the connection. */
+  isReplaced(): boolean;
   /** Called once only history rows are left to read. Rows appended later are ignored. */
   onHistory(): void;
   /** Called after the connection is closed. */
@@ -63,7 +65,7 @@ function* recordsOf(
  */
 export function snapshotChunks(
   reader: Database,
-  { onHistory, onClose, onCorruption }: SnapshotListener,
+  { isReplaced, onHistory, onClose, onCorruption }: SnapshotListener,
 ): SnapshotChunks {
   const spare: Uint8Array[] = [];
   const chunks = encodeSnapshot(recordsOf(reader, onHistory), spare);
@@ -80,7 +82,9 @@ export function snapshotChunks(
           if (result.done === true) release();
           return Promise.resolve(result);
         } catch (cause) {
+          const isInterrupted = isReplaced();
           release();
+          if (isInterrupted) return Promise.reject(new KvReadError("KV_READ_INTERRUPTED"));
           if (cause instanceof KvCorruptError) onCorruption(cause);
           if (cause instanceof KvSnapshotError) return Promise.reject(cause);
           const message = `Cannot stream the snapshot: ${reasonOf(cause)}`;

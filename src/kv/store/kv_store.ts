@@ -389,7 +389,8 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   /**
    * Replaces the store's state with a snapshot. The snapshot is written to a temporary file, which
    * replaces the database once verified and synced. Until then, reads see the old state. Outgoing
-   * snapshot streams that are still open at that point fail.
+   * snapshot streams and hashes that are still running at that point fail with
+   * `KV_READ_INTERRUPTED`, as does maintenance that is requested during the restore.
    *
    * @param lastApplied Expected applied index of the snapshot.
    * @throws KvSnapshotError if the stream is corrupt. The old state is kept.

@@ -8,7 +8,7 @@
 import type { SnapshotChunks } from "../../node/contract/state_machine.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
-import { KvClosedError, KvCorruptError, KvUsageError } from "../model/errors.ts";
+import { KvClosedError, KvCorruptError, KvReadError, KvUsageError } from "../model/errors.ts";
 import { readMeta } from "../sqlite/schema.ts";
 import { snapshotChunks } from "../snapshot/snapshot.ts";
 import type { StoreTables } from "./tables.ts";
@@ -85,17 +85,24 @@ export class LiveDatabase {
 
   /** Runs `read` on a temporary connection with a point-in-time view of the store. */
   async withReader<T>(operation: string, read: (reader: Database) => Promise<T>): Promise<T> {
-    this.expectOpen(operation);
+    this.expectAvailable(operation);
     const reader = this.guard(operation, () => this.openReader());
     try {
       return await read(reader);
     } catch (cause) {
+      if (this.status === "closed") throw this.unusable(operation);
+      this.#expectConnected(reader);
       const error = databaseError(operation, this.path, cause);
       if (error instanceof KvCorruptError) this.fail(error);
       throw error;
     } finally {
       this.closeReader(reader);
     }
+  }
+
+  /** Throws `KvReadError` if a restore has closed `reader`. */
+  #expectConnected(reader: Database): void {
+    if (!this.#readers.has(reader)) throw new KvReadError("KV_READ_INTERRUPTED");
   }
 
   /** Opens a read connection with a point-in-time view of the store. */
@@ -136,10 +143,11 @@ export class LiveDatabase {
 
   /** See `KvStore.snapshot`. */
   snapshot(): SnapshotChunks {
-    this.expectOpen("snapshot");
+    this.expectAvailable("snapshot");
     return this.guard("snapshot", () => {
       const reader = this.openReader();
       return snapshotChunks(reader, {
+        isReplaced: () => !this.#readers.has(reader),
         onHistory: () => this.#unpin(reader),
         onClose: () => this.#readers.delete(reader),
         onCorruption: (error) => this.fail(error),
@@ -178,6 +186,12 @@ export class LiveDatabase {
   /** Throws `KvClosedError` or `KvUsageError` unless the store is writable. */
   expectOpen(operation: string): void {
     if (this.status !== "open") throw this.unusable(operation);
+  }
+
+  /** As {@linkcode expectOpen}, for requests that may coincide with a restore and can be retried. */
+  expectAvailable(operation: string): void {
+    if (this.status === "restoring") throw new KvReadError("KV_READ_INTERRUPTED");
+    this.expectOpen(operation);
   }
 
   /** Throws `KvClosedError` unless the store is readable. */

@@ -55,7 +55,7 @@ export class Maintenance {
 
   /** Returns the currently free pages to the file system. */
   defragment(): Promise<void> {
-    this.#database.expectOpen("defragment");
+    this.#database.expectAvailable("defragment");
     return this.#enqueue(async () => {
       // Fix the page count up front, so that the loop ends even if more pages keep being freed.
       let left = this.#database.writable?.database.freePages ?? 0;
@@ -70,7 +70,8 @@ export class Maintenance {
         left -= released;
         await this.#pause();
       }
-      if (this.#database.writable !== undefined) this.#database.flush();
+      this.#database.expectAvailable("defragment");
+      this.#database.flush();
     });
   }
 
@@ -80,7 +81,7 @@ export class Maintenance {
    * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
    */
   hashVersions(revision: number): Promise<KvHash> {
-    this.#database.expectOpen("hash");
+    this.#database.expectAvailable("hash");
     return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
         const { meta, versions } = this.#database.writable!;
@@ -99,15 +100,16 @@ export class Maintenance {
 
   /** Returns the hash that the latest compaction has kept, if it was at `revision`. */
   async compactionHash(revision: number): Promise<KvHash | undefined> {
-    this.#database.expectOpen("hash");
+    this.#database.expectAvailable("hash");
     await this.compacted();
+    this.#database.expectAvailable("hash");
     const { lastHash } = this.#database.tables.purge;
     return lastHash?.revision === revision ? lastHash : undefined;
   }
 
   /** Hashes all key versions, leases, alarms, users and roles. */
   hashAll(): Promise<number> {
-    this.#database.expectOpen("hash");
+    this.#database.expectAvailable("hash");
     return this.#enqueue(() =>
       this.#database.withReader("hash", async (reader) => {
         return hashRecords(reader, await hashVersions(reader, undefined, this.#clock));

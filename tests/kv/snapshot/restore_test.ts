@@ -107,7 +107,7 @@ test("a restore fails snapshot streams that are still open", () =>
       await target.restore(streamOf([await snapshotOf(source)]), source.lastApplied());
       await assert.rejects(async () => {
         for (let i = 0; i < 100; i++) await reading.next();
-      }, { code: "KV_SNAPSHOT" });
+      }, { code: "KV_READ_INTERRUPTED" });
       assert.equal(contentOf(target), contentOf(source));
       assert.ok(!existsSync(`${target.path}-restoring`));
     })
