@@ -145,7 +145,7 @@ export function createComponents(
   const calls = new Calls({
     ...shared,
     bootstrap,
-    change,
+    forwarding,
     defaultRegionId: regions[0]?.regionId,
     prioritize: (region) => scheduler.prioritize(region),
     requestTimeoutMs,

@@ -163,3 +163,16 @@ fullTest(
       assert.match(await run(admin(1), "member", "list", ...as("alice")), /https:/);
     }),
 );
+
+fullTest(
+  "a new cluster knows all admin ports, and its leader can remove itself",
+  SLOW,
+  () =>
+    withNodes([1, 2, 3], async ({ start, admin }) => {
+      const [first] = await Promise.all([1, 2, 3].map((id) => start(id, { tickMs: 100 })));
+      await until("all are known", () => first.members().every((member) => member.clientAddress));
+      assert.doesNotMatch((await flaredb("doctor", admin(1))).text, /not advertised/);
+      await first.transferLeader(1, LONG);
+      assert.deepEqual((await first.remove(1, LONG)).voters, [2, 3]);
+    }),
+);

@@ -71,6 +71,7 @@ const ERRORS: Readonly<Partial<Record<string, StatusError>>> = {
   PEER_ID_USED: EtcdStatus.memberIdExists,
   NOT_A_LEARNER: EtcdStatus.memberNotLearner,
   NOT_CAUGHT_UP: EtcdStatus.learnerNotReady,
+  CANNOT_LEAD: EtcdStatus.badLeaderTransferee,
   LAST_VOTER: EtcdStatus.notEnoughStarted,
   QUORUM_AT_RISK: EtcdStatus.notEnoughStarted,
   CHANGE_IN_PROGRESS: EtcdStatus.changeInFlight,

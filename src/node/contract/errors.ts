@@ -125,10 +125,10 @@ export class ApplyError extends RequestError {
 }
 
 /**
- * Reasons why a membership change failed:
+ * Reasons why a membership change or leadership transfer failed:
  *
  * - `CHANGE_IN_PROGRESS`: another change has not been applied yet. Retry.
- * - `NOT_ACCEPTED`: the leader is not accepting proposals, as during a leadership transfer.
+ * - `NOT_ACCEPTED`: the leader is not accepting proposals, or the caller is not a member.
  * - `DROPPED`: the change was lost in a leader change.
  * - `ALREADY_MEMBER`: the peer, or another peer on its node, is already a member.
  * - `UNKNOWN_PEER`: the peer is not a member, or the peer to replace is not a voter.
@@ -136,6 +136,7 @@ export class ApplyError extends RequestError {
  * - `PEER_ID_USED`: the ID belonged to a removed member.
  * - `NOT_CAUGHT_UP`: the learner is too far behind to be promoted. Retry later.
  * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.
+ * - `CANNOT_LEAD`: the target of a leadership transfer is a learner, lags or does not respond.
  * - `LAST_VOTER`: no voter would remain.
  * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum.
  */
@@ -149,6 +150,7 @@ export type MembershipErrorCode =
   | "PEER_ID_USED"
   | "NOT_CAUGHT_UP"
   | "OUTCOME_UNKNOWN"
+  | "CANNOT_LEAD"
   | "LAST_VOTER"
   | "QUORUM_AT_RISK";
 

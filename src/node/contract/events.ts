@@ -124,14 +124,16 @@ export type MemberChange =
   | { readonly kind: "promote"; readonly peerId: PeerId }
   | { readonly kind: "remove"; readonly peerId: PeerId; readonly force: boolean }
   /** Atomically replaces a voter with a learner. */
-  | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId };
+  | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId }
+  /** Makes a voter the leader. Writes no log entry. */
+  | { readonly kind: "transfer"; readonly peerId: PeerId };
 
 /** A request to change the membership. */
 export class MemberChangeRequest {
   /** The requested change. */
   readonly change: MemberChange;
-  /** Member addresses known to the caller, to be recorded with the change. */
-  readonly members: readonly MemberRecord[];
+  /** Returns the member records to replicate with the change. Called when it is proposed. */
+  readonly members: () => readonly MemberRecord[];
   /** Deadline on the monotonic clock, in milliseconds. */
   readonly deadline: number;
   /** Callbacks through which the driver reports the outcome. */
@@ -140,12 +142,12 @@ export class MemberChangeRequest {
   /** Creates a request that times out at `deadline`. */
   constructor(
     change: MemberChange,
-    members: readonly MemberRecord[],
+    members: readonly MemberRecord[] | (() => readonly MemberRecord[]),
     deadline: number,
     caller: WaitingCaller<MemberChangeResult> = NO_CALLER,
   ) {
     this.change = change;
-    this.members = members;
+    this.members = typeof members === "function" ? members : () => members;
     this.deadline = deadline;
     this.caller = caller;
   }
@@ -166,7 +168,7 @@ export type PeerEvent =
   /** A caller cancelled its request. */
   | {
     readonly type: "cancel";
-    readonly request: ProposalRequest | ReadRequest;
+    readonly request: ProposalRequest | ReadRequest | MemberChangeRequest;
     readonly reason?: unknown;
   }
   /** A log write is durable. Writes complete in the order they were issued. */

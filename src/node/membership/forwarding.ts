@@ -1,10 +1,13 @@
 /**
- * Forwards membership changes to the leader by RPC, outside the Raft message stream. The leader
- * responds once it has applied the change.
+ * Forwards membership changes and leadership transfers to the leader by RPC, outside the Raft
+ * message stream. The leader responds once it has completed the request.
  *
  * @module
  */
 
+import type { MemberRecord, PeerId } from "../../raft/mod.ts";
+import { cancellable, inDoubt, throwIfCancelled } from "../common/cancellation.ts";
+import { operationOf } from "../peer/member_changes.ts";
 import { NoResponseError } from "../../transport/contract.ts";
 import {
   MembershipError,
@@ -40,11 +43,22 @@ export interface MemberForwardingDeps extends NodeContext {
   readonly unknownPeers: UnknownPeers;
 }
 
+/** Errors after which an idempotent change is repeated. */
+const RETRYABLE = new Set(["NOT_LEADER", "CHANGE_IN_PROGRESS", "DROPPED", "OUTCOME_UNKNOWN"]);
+
+/** A caller's request. `operation` names it in errors. */
+interface Call {
+  readonly operation: string;
+  readonly region: Region;
+  readonly deadline: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** Routes membership changes to the leader, and serves those of other nodes. */
 export class MemberForwarding {
   readonly #deps: MemberForwardingDeps;
   /** Retries waiting for the next tick. */
-  #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
   #stopped = false;
 
   constructor(deps: MemberForwardingDeps) {
@@ -59,34 +73,132 @@ export class MemberForwarding {
 
   /** Resumes waiting retries. */
   tick(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve();
+    for (const resolve of this.#waiting) resolve();
+    this.#waiting.clear();
   }
 
-  /**
-   * Submits a membership change to the region's leader. See `Node.addLearner` for errors.
-   *
-   * @param retryTransient Also retry while a learner lags or another change is in progress.
-   */
+  /** Submits a membership change to the region's leader. See `Node.addLearner` for errors. */
   async change(
     region: Region,
     change: MemberChange,
     deadline: number,
-    retryTransient = false,
+    signal?: AbortSignal,
   ): Promise<MemberChangeResult> {
-    const { clock } = this.#deps;
+    const call = { operation: operationOf(change), region, deadline, signal };
     for (;;) {
       try {
-        return await this.#changeAtLeader(region, change, deadline);
+        return await this.#changeAtLeader(call, change);
       } catch (error) {
-        // Retry on `NotLeaderError`: the next leader may accept the change.
-        const reachedLeader = !(error instanceof NotLeaderError);
-        if (reachedLeader && !(retryTransient && isTransient(error))) throw error;
-        if (this.#stopped) throw new StoppedError(false);
-        if (clock.now() >= deadline) {
-          throw reachedLeader ? error : new TimedOutError("membership change", false);
-        }
+        // The next leader may accept the change.
+        if (!(error instanceof NotLeaderError)) throw error;
       }
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      await this.#nextTick(call);
+    }
+  }
+
+  /** Implements `Node.transferLeader`. */
+  async transfer(
+    region: Region,
+    to: PeerId,
+    deadline: number,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const call = { operation: "leadership transfer", region, deadline, signal };
+    const { peer, regionId } = region;
+    throwIfCancelled(call.operation, signal);
+    let isInDoubt = false;
+    try {
+      while (peer.leader !== to) {
+        try {
+          await this.#changeAtLeader(call, { kind: "transfer", peerId: to });
+          if (peer.leader === to) return;
+          isInDoubt = true;
+          this.#checkRunning(region);
+          return await this.#deps.transfers.wait(regionId, to, deadline, false, signal);
+        } catch (error) {
+          const isUnanswered = (error as Error).cause instanceof NoResponseError;
+          if (!isUnanswered && !(error instanceof NotLeaderError)) throw error;
+          if (isUnanswered && peer.leader !== to && peer.status().voters.includes(to)) {
+            // A leader of another Raft implementation serves no RPC, but accepts this message.
+            region.inbox.push({ type: "transfer-leader", to });
+            isInDoubt = true;
+          }
+          isInDoubt ||= (error as RequestError).mayHaveTakenEffect;
+        }
+        if (peer.leader !== to) await this.#nextTick(call);
+      }
+    } catch (error) {
+      throw isInDoubt && error instanceof RequestError ? inDoubt(call.operation, error) : error;
+    }
+  }
+
+  /**
+   * Implements `Node.replace`: records the replacement in the log, which is idempotent, and waits
+   * until the leader's `MemberMonitor` has completed it.
+   */
+  async replace(
+    region: Region,
+    member: MemberRecord,
+    deadline: number,
+    signal: AbortSignal | undefined,
+  ): Promise<MemberChangeResult> {
+    const call = { operation: "replacement", region, deadline, signal };
+    const { peer } = region;
+    const { peerId, replaces = 0 } = member;
+    throwIfCancelled(call.operation, signal);
+    let recordedAt: number | undefined;
+    let isInDoubt = false;
+    const result = (): MemberChangeResult | undefined => {
+      const { voters, learners } = peer.status();
+      // A replaced member may stop before it sees the end of the joint configuration.
+      const isOver = region.isStopped ? peer.isRemoved(replaces) : peer.hasLeft(replaces);
+      if (!isOver || !voters.includes(peerId)) return undefined;
+      return { index: peer.confStateIndex, voters, learners };
+    };
+    try {
+      for (;;) {
+        if (result() !== undefined) return result()!;
+        if (recordedAt === undefined) {
+          try {
+            recordedAt = (await this.#changeAtLeader(call, { kind: "add-learner", member })).index;
+            isInDoubt = true;
+            continue;
+          } catch (error) {
+            if (!(error instanceof RequestError && RETRYABLE.has(error.code))) throw error;
+            isInDoubt ||= error.mayHaveTakenEffect;
+          }
+        } else if (peer.lastApplied >= recordedAt && !isReplacing(region, peerId, replaces)) {
+          const text = `peer ${peerId} no longer replaces peer ${replaces}: ` +
+            "a later membership change superseded the replacement";
+          throw new MembershipError("DROPPED", text, true);
+        }
+        await this.#nextTick(call);
+      }
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      const completed = result();
+      if (completed !== undefined) return completed;
+      throw isInDoubt ? inDoubt(call.operation, error) : error;
+    }
+  }
+
+  /** Waits for the next tick. Throws an error without effect if the call must end instead. */
+  async #nextTick({ operation, region, deadline, signal }: Call): Promise<void> {
+    this.#checkRunning(region);
+    if (this.#deps.clock.now() >= deadline) throw new TimedOutError(operation, false);
+    let resume: () => void;
+    const tick = new Promise<void>((resolve) => this.#waiting.add(resume = resolve));
+    await cancellable(operation, tick, signal, () => {
+      this.#waiting.delete(resume);
+      return false;
+    });
+    this.#checkRunning(region);
+  }
+
+  #checkRunning(region: Region): void {
+    if (this.#stopped) throw new StoppedError(false);
+    if (this.#deps.regions.get(region.regionId) !== region) {
+      throw new UnknownRegionError(region.regionId);
     }
   }
 
@@ -127,37 +239,35 @@ export class MemberForwarding {
     }
     try {
       const deadline = clock.now() + request.deadlineMs;
-      return encodeChangeOutcome(await this.#changeLocally(region, request.change, deadline));
+      const call = { operation: operationOf(request.change), region, deadline };
+      return encodeChangeOutcome(await this.#changeLocally(call, request.change));
     } catch (error) {
       if (error instanceof RequestError) return encodeChangeOutcome(error);
       throw error;
     }
   }
 
-  async #changeAtLeader(
-    region: Region,
-    change: MemberChange,
-    deadline: number,
-  ): Promise<MemberChangeResult> {
-    if (this.#deps.regions.get(region.regionId) !== region) {
-      throw new UnknownRegionError(region.regionId);
-    }
+  async #changeAtLeader(call: Call, change: MemberChange): Promise<MemberChangeResult> {
+    const { operation, region, deadline, signal } = call;
+    // A sent request cannot be withdrawn, so let a caller that aborts synchronously go first.
+    if (signal !== undefined) await undefined;
+    throwIfCancelled(operation, signal);
+    this.#checkRunning(region);
     const { leader, state } = region.peer;
-    if (state === "leader") return await this.#changeLocally(region, change, deadline);
+    if (state === "leader") return await this.#changeLocally(call, change);
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);
     if (nodeId === 0) throw new NotLeaderError(leader, 0);
-    return await this.#forward(nodeId, region, change, deadline);
+    const response = this.#forward(nodeId, region, change, deadline);
+    return await cancellable(operation, response, signal, () => true);
   }
 
-  #changeLocally(
-    region: Region,
-    change: MemberChange,
-    deadline: number,
-  ): Promise<MemberChangeResult> {
-    const members = this.#deps.members.prepare(region.peer, change);
-    return new Promise((resolve, reject) => {
-      const request = new MemberChangeRequest(change, members, deadline, { resolve, reject });
-      region.inbox.push({ type: "change-members", request });
+  #changeLocally(call: Call, change: MemberChange): Promise<MemberChangeResult> {
+    const { operation, region: { peer, inbox }, deadline, signal } = call;
+    const members = () => this.#deps.members.prepare(peer, change);
+    return inbox.request<MemberChangeResult>(operation, signal, (caller) => {
+      const request = new MemberChangeRequest(change, members, deadline, caller);
+      inbox.push({ type: "change-members", request });
+      return request;
     });
   }
 
@@ -175,19 +285,21 @@ export class MemberForwarding {
       return decodeChangeOutcome(await transport.request(nodeId, request, deadlineMs));
     } catch (error) {
       if (!(error instanceof NoResponseError || error instanceof NodeRequestError)) throw error;
-      if (error instanceof NoResponseError && !error.mayHaveArrived) throw new NotLeaderError(0, 0);
+      if (error instanceof NoResponseError && !error.mayHaveArrived) {
+        throw Object.assign(new NotLeaderError(0, 0), { cause: error });
+      }
       const text =
-        `the membership change was sent to the leader on node ${nodeId}, but no response ` +
+        `the ${operationOf(change)} was sent to the leader on node ${nodeId}, but no response ` +
         `arrived: ${error.message}`;
       throw new MembershipError("OUTCOME_UNKNOWN", text, true, { cause: error });
     }
   }
 }
 
-/** Returns whether a rejected membership change may succeed if retried. */
-function isTransient(error: unknown): boolean {
-  const { code } = error as { code?: unknown };
-  return code === "NOT_CAUGHT_UP" || code === "CHANGE_IN_PROGRESS";
+/** Returns whether a member is still to replace a voter, or the two are being swapped. */
+function isReplacing({ peer }: Region, peerId: PeerId, replaces: PeerId): boolean {
+  return peer.recordOf(peerId)?.replaces === replaces ||
+    (peer.isRemoved(replaces) && peer.status().voters.includes(peerId));
 }
 
 function roleOf({ peer }: Region, peerId: number): MemberRole["role"] {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
+import { checkInteger, ConfigError, type MemberRecord, type PeerId } from "../../raft/mod.ts";
 import { NAME_LENGTH_MAX } from "../common/member_list.ts";
 import type { Calls } from "../region/calls.ts";
 import { checkMemberAddresses } from "../region/resolved_options.ts";
@@ -101,6 +101,12 @@ export abstract class Membership {
    * ```
    */
   async addLearner(member: NewMember, options: RequestOptions = {}): Promise<MemberChangeResult> {
+    const change = { kind: "add-learner", member: this.#recordOf(member) } as const;
+    return await this.#deps.calls.changeMembers(change, options);
+  }
+
+  /** Validates a new member. */
+  #recordOf(member: NewMember): MemberRecord {
     const { peerId, nodeId = peerId, address, clientAddress, becomesVoter, replaces } = member;
     checkInteger("peerId", peerId, 1);
     checkInteger("nodeId", nodeId, 1);
@@ -108,14 +114,14 @@ export abstract class Membership {
     if (replaces !== undefined) checkInteger("replaces", replaces, 1);
     const goal = becomesVoter || replaces !== undefined ? { becomesVoter: true, replaces } : {};
     const record = { peerId, nodeId, address, clientAddress, ...goal };
-    const change = { kind: "add-learner", member: this.#deps.members.withAddress(record) } as const;
-    return await this.#deps.calls.changeMembers(change, options);
+    return this.#deps.members.withAddress(record);
   }
 
   /**
    * Promotes a learner to a voter.
    *
-   * @throws MembershipError `NOT_CAUGHT_UP` if the learner is more than 1,024 entries behind. See
+   * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
+   * 1,024 committed entries and does not receive them within an election timeout. See
    * `addLearner` for other errors.
    *
    * @example Promotion fails until the learner is running
@@ -168,7 +174,8 @@ export abstract class Membership {
   }
 
   /**
-   * Removes a member. Its ID can never be reused. A removed leader steps down.
+   * Removes a member. Its ID can never be reused. The leader transfers leadership before it is
+   * removed.
    *
    * @throws MembershipError `QUORUM_AT_RISK` if too few remaining voters are active. See
    * `addLearner` for other errors.
@@ -191,9 +198,12 @@ export abstract class Membership {
   }
 
   /**
-   * Replaces a voter with a new member without reducing the number of voters. Adds the member as a
-   * learner if needed, waits for it to catch up, then swaps the two through joint consensus (thesis
-   * §4.3). Calling it again after a failure resumes the replacement. See `addLearner` for errors.
+   * Replaces a voter with a new member or a learner, without reducing the number of voters. Calls
+   * `addLearner` with `replaces`, and waits until the leader has swapped the two through joint
+   * consensus (thesis §4.3). Idempotent.
+   *
+   * Once recorded, the replacement continues after a timeout, cancellation or restart. To withdraw
+   * it, remove the learner or replace the voter with another member. See `addLearner` for errors.
    *
    * @example Move a single-member cluster to another node
    * ```ts
@@ -213,19 +223,19 @@ export abstract class Membership {
     by: NewMember,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    const { calls } = this.#deps;
-    const deadline = calls.deadline(options);
-    const { learners } = calls.region(options.regionId).peer.status();
-    if (!learners.includes(by.peerId)) await this.addLearner(by, options);
-    const deadlineMs = Math.max(0, deadline - calls.now());
-    const swap = { kind: "swap", removed: peerId, promoted: by.peerId } as const;
-    return await calls.changeMembers(swap, { ...options, deadlineMs }, true);
+    checkInteger("peerId", peerId, 1);
+    const { calls, members } = this.#deps;
+    const nodeId = by.nodeId ??
+      (members.nodeOf(calls.region(options.regionId).peer, by.peerId) || by.peerId);
+    return await calls.replace(this.#recordOf({ ...by, nodeId, replaces: peerId }), options);
   }
 
   /**
    * Transfers leadership to a peer. Resolves once this member sees that peer as the leader.
    *
-   * @throws TimedOutError if the deadline passes. The transfer may still complete.
+   * @throws MembershipError `UNKNOWN_PEER`, or `CANNOT_LEAD` if the peer is a learner, lags or does
+   * not respond. Writes are not paused in these cases.
+   * @throws TimedOutError or CancelledError. A transfer that has begun may still complete.
    *
    * @example A transfer to the current leader succeeds
    * ```ts

@@ -53,6 +53,10 @@ interface MonitorState {
   busy: boolean;
   /** Number of queries sent, for choosing nodes round-robin. */
   queryCount: number;
+  /** Earliest value of `ticks` at which this replica may publish its addresses again. */
+  nextUpdateTick: number;
+  /** Number of checks for a learner to promote, for choosing learners round-robin. */
+  promotions: number;
 }
 
 /** Runs the background membership tasks of all regions of a node. */
@@ -108,10 +112,12 @@ export class MemberMonitor {
       }
       return;
     }
-    if (monitored.ticks % electionTick !== 0) return;
-    const round = monitored.ticks / electionTick;
-    const change = (state === "leader" ? promotionOf(region, round) : undefined) ??
-      this.#deps.members.ownUpdate(region.peer);
+    const update = monitored.ticks < monitored.nextUpdateTick
+      ? undefined
+      : this.#deps.members.ownUpdate(region.peer);
+    if (update !== undefined) monitored.nextUpdateTick = monitored.ticks + electionTick;
+    const change = update ??
+      (state === "leader" ? promotionOf(region, monitored.promotions++) : undefined);
     if (change !== undefined) this.#change(region, monitored, change);
   }
 
@@ -126,6 +132,8 @@ export class MemberMonitor {
         waitLogged: false,
         busy: false,
         queryCount: 0,
+        nextUpdateTick: 0,
+        promotions: 0,
       };
       this.#monitored.set(region.regionId, monitored);
     }
@@ -201,6 +209,7 @@ export class MemberMonitor {
  * block the others. Its lag is checked when the change is proposed.
  */
 function promotionOf({ peer }: Region, round: number): MemberChange | undefined {
+  if (!peer.members.records.some((record) => record.becomesVoter)) return undefined;
   const { voters, learners } = peer.status();
   const waiting = learners.filter((id) => peer.recordOf(id)?.becomesVoter === true);
   if (waiting.length === 0) return undefined;

@@ -174,6 +174,8 @@ function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
       return { remove: change };
     case "swap":
       return { swap: change };
+    case "transfer":
+      return { transfer: change };
   }
 }
 
@@ -189,6 +191,8 @@ function readChange(request: pb.MemberChangeRequest): MemberChange {
       return { kind: "remove", ...positive(request.remove!) };
     case "swap":
       return { kind: "swap", ...positive(request.swap!) };
+    case "transfer":
+      return { kind: "transfer", ...positive(request.transfer!) };
     default:
       throw new NodeRequestError("unsupported kind of membership change");
   }

@@ -20,6 +20,7 @@ import {
   type MemberList,
   type Message,
   type MessageType,
+  NO_PEER,
   type PeerId,
   type RaftError,
   type RaftLogEntry,
@@ -187,7 +188,21 @@ export class CoreInput {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
       this.reject(new MessageRejectedError("STALE_PROPOSAL", text), effects);
     }
-    if (fresh !== undefined) this.step(this.#withLocalTime(fresh), effects);
+    if (fresh === undefined) return;
+    const isTransferring = this.#deps.core.basicStatus().leadTransferee !== NO_PEER;
+    if (isTransferring && this.#forwarded.hold(fresh)) return;
+    this.releaseProposals(effects);
+    this.step(this.#withLocalTime(fresh), effects);
+  }
+
+  /** Appends the forwarded proposals that were held during a leadership transfer, if it failed. */
+  releaseProposals(effects: PeerEffects): void {
+    if (!this.#forwarded.isHolding) return;
+    const { softState, hardState, leadTransferee } = this.#deps.core.basicStatus();
+    if (leadTransferee !== NO_PEER) return;
+    const held = this.#forwarded.release(hardState.currentTerm);
+    if (softState.role !== "leader") return;
+    for (const message of held) this.step(this.#withLocalTime(message), effects);
   }
 
   /** Replaces the timestamps of forwarded proposals, so that only the leader's clock counts. */

@@ -7,6 +7,9 @@
  * - An attempt for term T is either an entry of term T or absent. Once an entry of a later term is
  *   applied without it, it can never take effect.
  *
+ * The core drops proposals during a leadership transfer. If the transfer fails, the term does not
+ * change and their origins would never retry them, so the leader holds them until it ends.
+ *
  * @module
  */
 
@@ -16,6 +19,10 @@ import { PENDING_PROPOSALS_BOUND } from "../contract/limits.ts";
 
 const WINDOW_BITS = 2 * PENDING_PROPOSALS_BOUND;
 const ORIGINS_MAX = 512;
+/** Bounds the memory of the proposals held during a leadership transfer. */
+const HELD_BYTES_MAX = 256 * 1024 * 1024;
+/** Estimated memory of an entry, apart from its command. */
+const ENTRY_BYTES = 256;
 
 /**
  * Sliding window over the newest 65,536 sequence numbers of one origin. Older numbers count as
@@ -60,6 +67,28 @@ class SequenceWindow {
 export class ForwardedProposals {
   #term = 0;
   readonly #windows = new Map<string, SequenceWindow>();
+  #held: Message[] = [];
+  #heldBytes = 0;
+
+  /** Whether any proposal is held. */
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
+  /** Keeps a result of `filter` until `release`. Returns false if too many are held. */
+  hold(message: Message): boolean {
+    if (this.#heldBytes >= HELD_BYTES_MAX) return false;
+    for (const { command } of message.entries) this.#heldBytes += ENTRY_BYTES + command.length;
+    this.#held.push(message);
+    return true;
+  }
+
+  /** Forgets the held proposals, and returns them if they were accepted for `term`. */
+  release(term: number): Message[] {
+    this.#heldBytes = 0;
+    const held = this.#held.splice(0);
+    return term === this.#term ? held : [];
+  }
 
   /**
    * Removes duplicate and wrong-term entries from a forwarded `propose` message. Returns the same
@@ -68,6 +97,7 @@ export class ForwardedProposals {
    */
   filter(message: Message, term: number): Message | undefined {
     if (term !== this.#term) {
+      this.release(term);
       this.#term = term;
       this.#windows.clear();
     }

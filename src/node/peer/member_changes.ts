@@ -1,5 +1,11 @@
 /**
- * Validates, proposes and tracks membership changes on the leader, one at a time (thesis §4.1).
+ * Validates, proposes and tracks membership changes on the leader, one at a time (thesis §4.1), and
+ * runs requested leadership transfers (thesis §3.10).
+ *
+ * A request that cannot start yet is queued and validated again after every batch of events. It has
+ * no effect and blocks nothing while it waits. A transfer pauses writes, so it starts only after its
+ * target has answered a heartbeat and caught up. A leader that is to be removed transfers leadership
+ * first and answers `NOT_LEADER`, so that the caller repeats the request on its successor.
  *
  * @module
  */
@@ -9,15 +15,19 @@ import {
   ConfChangeError,
   type ConfChangeV2,
   type ConfState,
+  createMessage,
   decodeConfChange,
   type MemberList,
   type MemberRecord,
+  type Message,
+  NO_PEER,
   type PeerId,
   ProposalDroppedError,
   type RaftLogEntry,
   type Status,
 } from "../../raft/mod.ts";
 import {
+  CancelledError,
   MembershipError,
   NotLeaderError,
   type RequestError,
@@ -27,13 +37,20 @@ import {
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext } from "../common/member_list.ts";
 
-/** Maximum number of entries by which a learner may lag the leader when it is promoted. */
+/**
+ * Number of committed entries that a learner may lack and be promoted immediately. One that lacks
+ * more has an election timeout to acknowledge those committed before the request (thesis §4.2.1).
+ */
 export const PROMOTION_LAG_MAX = 1_024;
+
+/** Ticks that a transfer waits for a target that appears to be down. */
+const SILENT_TICKS = 2;
 
 /** The subset of the Raft core that membership changes need. */
 export interface ChangeCore {
   status(): Status;
   proposeConfChange(change: ConfChange | ConfChangeV2): void;
+  transferLeader(to: PeerId): void;
 }
 
 /** Peer information used to validate membership changes. */
@@ -44,6 +61,39 @@ export interface KnownPeers {
   isAlive(peerId: PeerId): boolean;
   /** Returns the replicated member list. */
   list(): MemberList;
+  /** Returns the best target for a leadership transfer, or 0. */
+  successor(): PeerId;
+  /** Returns whether this leader has applied all entries of earlier terms. */
+  isEstablished(): boolean;
+}
+
+/** A change that is written to the log. */
+type LoggedChange = Exclude<MemberChange, { kind: "transfer" }>;
+
+/** Why a request fails, or `wait` if it stays queued, or undefined if it goes ahead. */
+type Outcome = RequestError | "wait" | undefined;
+
+/** A request that has not been proposed. */
+interface Queued {
+  readonly request: MemberChangeRequest;
+  /** Set once the request waits for a peer to catch up. */
+  catchUp?: {
+    readonly peerId: PeerId;
+    /** The index that the peer must acknowledge. */
+    readonly index: number;
+    ticks: number;
+    hasResponded: boolean;
+    isUnreachable: boolean;
+  };
+  /** The voter that takes over if the request removes the leader. 0 if there is none. */
+  successor?: PeerId;
+  /** Whether the request has started a leadership transfer. */
+  hasTransferred: boolean;
+}
+
+/** Returns the name of a change for error messages. */
+export function operationOf({ kind }: MemberChange): string {
+  return kind === "transfer" ? "leadership transfer" : "membership change";
 }
 
 interface Pending {
@@ -54,12 +104,16 @@ interface Pending {
   applied: boolean;
 }
 
-/** Tracks the leader's pending membership change. */
+/** Tracks the leader's membership changes and leadership transfers. */
 export class MemberChanges {
   readonly #peerId: PeerId;
   readonly #epoch: number;
   readonly #core: () => ChangeCore;
   readonly #peers: KnownPeers;
+  readonly #electionTick: number;
+  readonly #queued = new Set<Queued>();
+  /** Followers that have ever responded to this replica. */
+  readonly #responders = new Set<PeerId>();
   #pending: Pending | undefined;
   #sequence = 0;
 
@@ -68,7 +122,9 @@ export class MemberChanges {
     epoch: number,
     core: () => ChangeCore,
     peers: KnownPeers,
+    electionTick: number,
   ) {
+    this.#electionTick = electionTick;
     this.#peerId = peerId;
     this.#epoch = epoch;
     this.#core = core;
@@ -77,27 +133,142 @@ export class MemberChanges {
 
   /** Whether a caller waits for a change. */
   get isPending(): boolean {
-    return this.#pending !== undefined;
+    return this.#pending !== undefined || this.#queued.size > 0;
   }
 
-  /** Validates a change, then proposes or rejects it. */
-  add(request: MemberChangeRequest, effects: PeerEffects): void {
-    const status = this.#core().status();
-    const rejection = this.#rejection(request.change, status);
-    if (rejection !== undefined) return reject(request, rejection, effects);
+  /** Queues a request for the next `advance`. */
+  add(request: MemberChangeRequest): void {
+    this.#queued.add({ request, hasTransferred: false });
+  }
+
+  /** Notes a message that this replica received as the leader. */
+  received({ type, from }: Message): void {
+    if (type !== "append-response" && type !== "heartbeat-response") return;
+    this.#responders.add(from);
+    if (this.#queued.size === 0) return;
+    for (const { catchUp } of this.#queued) {
+      if (catchUp?.peerId === from) catchUp.hasResponded = true;
+    }
+  }
+
+  /** Notes that messages to a peer were lost. */
+  unreachable(peerId: PeerId): void {
+    for (const { catchUp } of this.#queued) {
+      if (catchUp?.peerId === peerId) catchUp.isUnreachable = true;
+    }
+  }
+
+  /** Starts, completes or rejects the queued requests that need not wait any longer. */
+  advance(effects: PeerEffects): void {
+    if (this.#queued.size === 0) return;
+    for (const queued of this.#queued) {
+      const outcome = this.#advance(queued, this.#core().status(), effects);
+      if (outcome === "wait") continue;
+      this.#queued.delete(queued);
+      if (outcome !== undefined) reject(queued.request, outcome, effects);
+    }
+  }
+
+  #advance(queued: Queued, status: Status, effects: PeerEffects): Outcome {
+    const { request, request: { change } } = queued;
+    const { id, softState: { leader, role }, confState, hardState, leadTransferee } = status;
+    const isDone = change.kind === "transfer"
+      ? leader === change.peerId
+      : role === "leader" && change.kind === "add-learner" && this.#isRecorded(change, confState);
+    if (isDone) {
+      effects.changed.push({ request, index: Math.max(1, hardState.commitIndex), confState });
+      return undefined;
+    }
+    if (queued.hasTransferred) {
+      if (leader === NO_PEER || leadTransferee !== NO_PEER) return "wait";
+      if (change.kind === "transfer") {
+        const text = `peer ${change.peerId} did not take over: peer ${leader} is the leader`;
+        return new MembershipError("CANNOT_LEAD", text, true);
+      }
+    }
+    if (role !== "leader") return new NotLeaderError(leader, this.#peers.nodeOf(leader));
+    if (change.kind === "transfer") {
+      return this.#rejectTarget(change.peerId, status) ??
+        this.#transfer(queued, change.peerId, status, effects);
+    }
+    // Members publish their addresses in the background, which must not fail a caller's change.
+    const isBusy = this.#pending?.request.change.kind === "update" || leadTransferee !== NO_PEER;
+    if (isBusy || !this.#peers.isEstablished()) return "wait";
+    const obstacle = this.#rejection(queued, change, status);
+    if (obstacle !== undefined) return obstacle;
+    const removed = change.kind === "swap"
+      ? change.removed
+      : change.kind === "remove" && change.peerId;
+    const successor = queued.successor ??= removed === id ? this.#peers.successor() : NO_PEER;
+    // If no voter takes over, the leader removes itself.
+    if (!queued.hasTransferred && confState.voters.includes(successor)) {
+      if (this.#transfer(queued, successor, status, effects) === "wait") return "wait";
+      // Try another voter if this one has just failed.
+      queued.successor = this.#peers.successor();
+      if (queued.successor !== successor && queued.successor !== NO_PEER) return "wait";
+    }
+    return this.#propose(request, change, status);
+  }
+
+  /** Returns whether a request repeats a replacement that is already recorded or complete. */
+  #isRecorded({ member }: { member: MemberRecord }, confState: ConfState): boolean {
+    const { peerId, replaces } = member;
+    if (replaces === undefined || !this.#isSameMember(member)) return false;
+    const { records, removed } = this.#peers.list();
+    if (confState.voters.includes(peerId)) return removed.includes(replaces);
+    return records.some((record) => record.peerId === peerId && record.replaces === replaces);
+  }
+
+  #isSameMember({ peerId, nodeId, address }: MemberRecord): boolean {
+    const record = this.#peers.list().records.find((record) => record.peerId === peerId);
+    return record?.nodeId === nodeId && (address === undefined || address === record.address);
+  }
+
+  #rejectTarget(peerId: PeerId, { confState }: Status): RequestError | undefined {
+    if (confState.learners.includes(peerId)) return cannotLead(peerId, "is a learner");
+    return confState.voters.includes(peerId) ? undefined : unknownPeer(peerId);
+  }
+
+  /** Transfers leadership once the target has responded and caught up. */
+  #transfer(queued: Queued, to: PeerId, status: Status, effects: PeerEffects): Outcome {
+    const { id: from, hardState: { currentTerm: term, commitIndex }, leadTransferee } = status;
+    const { state, matchIndex } = status.progress!.get(to)!;
+    if (state === "snapshot") return cannotLead(to, "needs a snapshot");
+    if (queued.catchUp?.peerId !== to) {
+      const commit = Math.min(matchIndex, commitIndex);
+      effects.messages.push(createMessage({ type: "heartbeat", from, to, term, commit }));
+    }
+    const { index, ticks, hasResponded, isUnreachable } = catchUpOf(queued, to, status);
+    if (hasResponded && state === "replicate" && matchIndex >= index) {
+      if (leadTransferee !== NO_PEER && leadTransferee !== to) return "wait";
+      this.#core().transferLeader(to);
+      queued.hasTransferred = true;
+      return "wait";
+    }
+    // A follower that was silent gets a short wait, because it may just have restarted.
+    const isSilent = !hasResponded && (isUnreachable || !this.#peers.isAlive(to));
+    if (ticks < (isSilent ? SILENT_TICKS : this.#electionTick)) return "wait";
+    return cannotLead(
+      to,
+      hasResponded ? `is ${commitIndex - matchIndex} entries behind` : "does not respond",
+    );
+  }
+
+  #propose(request: MemberChangeRequest, change: LoggedChange, status: Status): Outcome {
     const sequence = ++this.#sequence;
     const context = encodeChangeContext({
       id: [this.#peerId, this.#epoch, sequence],
-      members: request.members,
+      members: request.members(),
     });
     try {
       const { learners } = status.confState;
-      this.#core().proposeConfChange(encode(request.change, learners, context));
+      this.#core().proposeConfChange(encode(change, learners, context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
-      return reject(request, new MembershipError("NOT_ACCEPTED", error.message, false), effects);
+      return new MembershipError("NOT_ACCEPTED", error.message, false);
     }
     this.#pending = { request, sequence, index: 0, applied: false };
+    return undefined;
   }
 
   /** Records the log index of the pending change if it is among the entries being written. */
@@ -135,18 +306,52 @@ export class MemberChanges {
     effects.changed.push({ request: pending.request, index: pending.index, confState });
   }
 
-  /** Rejects the pending change if its deadline has passed. */
+  /** Counts a tick, and rejects the requests whose deadline has passed. */
   expire(now: number, effects: PeerEffects): void {
-    if (this.#pending === undefined || this.#pending.request.deadline > now) return;
-    reject(this.#pending.request, new TimedOutError("membership change", true), effects);
-    this.#pending = undefined;
+    if (!this.isPending) return;
+    this.#end(
+      ({ deadline }) => deadline <= now,
+      (operation, hasBegun) => new TimedOutError(operation, hasBegun),
+      effects,
+    );
+    for (const { catchUp } of this.#queued) if (catchUp !== undefined) catchUp.ticks++;
+    const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#core().status();
+    if (progress?.get(to)?.matchIndex !== lastIndex) return;
+    // The message may have been lost, or ignored because of an unapplied configuration change.
+    const term = hardState.currentTerm;
+    effects.messages.push(createMessage({ type: "timeout-now", from, to, term }));
   }
 
-  /** Rejects the pending change with `StoppedError`. */
+  /** Rejects a request with `CancelledError` if it is still queued or pending. */
+  cancel(request: MemberChangeRequest, cause: unknown, effects: PeerEffects): void {
+    this.#end(
+      (other) => other === request,
+      (operation, hasBegun) => new CancelledError(operation, hasBegun, { cause }),
+      effects,
+    );
+  }
+
+  /** Rejects all requests with `StoppedError`. */
   stop(cause: unknown, effects: PeerEffects): void {
-    if (this.#pending === undefined) return;
-    reject(this.#pending.request, new StoppedError(true, { cause }), effects);
+    this.#end(() => true, (_, hasBegun) => new StoppedError(hasBegun, { cause }), effects);
+  }
+
+  #end(
+    matches: (request: MemberChangeRequest) => boolean,
+    errorOf: (operation: string, hasBegun: boolean) => RequestError,
+    effects: PeerEffects,
+  ): void {
+    for (const queued of this.#queued) {
+      const { request, hasTransferred } = queued;
+      if (!matches(request)) continue;
+      this.#queued.delete(queued);
+      const hasBegun = request.change.kind === "transfer" && hasTransferred;
+      reject(request, errorOf(operationOf(request.change), hasBegun), effects);
+    }
+    const request = this.#pending?.request;
+    if (request === undefined || !matches(request)) return;
     this.#pending = undefined;
+    reject(request, errorOf(operationOf(request.change), true), effects);
   }
 
   #isPending(entry: RaftLogEntry): boolean {
@@ -157,11 +362,8 @@ export class MemberChanges {
       id[2] === this.#pending?.sequence;
   }
 
-  #rejection(change: MemberChange, status: Status): RequestError | undefined {
-    const { softState, confState } = status;
-    if (softState.role !== "leader") {
-      return new NotLeaderError(softState.leader, this.#peers.nodeOf(softState.leader));
-    }
+  #rejection(queued: Queued, change: LoggedChange, status: Status): Outcome {
+    const { confState } = status;
     if (this.#pending !== undefined || confState.votersOutgoing.length > 0) {
       return new MembershipError(
         "CHANGE_IN_PROGRESS",
@@ -177,19 +379,26 @@ export class MemberChanges {
           ? undefined
           : unknownPeer(change.member.peerId);
       case "promote":
-        return this.#rejectPromotion(change.peerId, status);
+        return this.#rejectPromotion(queued, change.peerId, status);
       case "remove":
         return this.#rejectRemoval(change.peerId, change.force, status);
       case "swap":
         return rejectReplacing(change.removed, confState) ??
-          this.#rejectPromotion(change.promoted, status);
+          (queued.successor !== undefined &&
+              confState.learners.includes(change.promoted)
+            // The learner had caught up, and the request now waits for this leader's successor.
+            ? undefined
+            : this.#rejectPromotion(queued, change.promoted, status));
     }
   }
 
-  #rejectAdding(
-    { peerId, nodeId, replaces }: MemberRecord,
-    confState: ConfState,
-  ): RequestError | undefined {
+  #rejectAdding(member: MemberRecord, confState: ConfState): RequestError | undefined {
+    const { peerId, nodeId, replaces } = member;
+    if (
+      replaces !== undefined && confState.learners.includes(peerId) && this.#isSameMember(member)
+    ) {
+      return rejectReplacing(replaces, confState);
+    }
     if (this.#peers.list().removed.includes(peerId)) {
       const text = `peer ${peerId} was removed, and its ID cannot be reused`;
       return new MembershipError("PEER_ID_USED", text, false);
@@ -198,33 +407,34 @@ export class MemberChanges {
     if (isMember(peerId, confState)) {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
-    const other = members.find((member) => this.#peers.nodeOf(member) === nodeId);
+    const other = members.find((id) => this.#peers.nodeOf(id) === nodeId);
     if (other === undefined) return rejectReplacing(replaces, confState);
     const text = `node ${nodeId} already hosts peer ${other} of this region`;
     return new MembershipError("ALREADY_MEMBER", text, false);
   }
 
-  #rejectPromotion(
-    peerId: PeerId,
-    { confState, progress, lastIndex }: Status,
-  ): RequestError | undefined {
+  #rejectPromotion(queued: Queued, peerId: PeerId, status: Status): Outcome {
+    const { confState, progress, hardState } = status;
     if (!confState.learners.includes(peerId)) {
       return confState.voters.includes(peerId)
         ? new MembershipError("NOT_A_LEARNER", `peer ${peerId} is already a voter`, false)
         : unknownPeer(peerId);
     }
-    const replica = progress?.get(peerId);
-    const lag = lastIndex - (replica?.matchIndex ?? 0);
-    const alive = this.#peers.isAlive(peerId);
-    if (alive && replica?.state === "replicate" && lag <= PROMOTION_LAG_MAX) {
-      return undefined;
+    const { state, matchIndex } = progress!.get(peerId)!;
+    const lag = hardState.commitIndex - matchIndex;
+    let problem = `is ${lag} committed entries behind: retry when it has caught up`;
+    if (!this.#responders.has(peerId)) {
+      problem = "has not responded: start it, and check its address";
+    } else if (!this.#peers.isAlive(peerId)) {
+      problem = "has stopped responding: check that it is running and reachable";
+    } else if (state !== "snapshot") {
+      const { index, ticks } = catchUpOf(queued, peerId, status);
+      const isCaughtUp = lag <= PROMOTION_LAG_MAX || matchIndex >= index;
+      if (state === "replicate" && isCaughtUp) return undefined;
+      if (ticks < this.#electionTick) return "wait";
     }
-    return new MembershipError(
-      "NOT_CAUGHT_UP",
-      `peer ${peerId} must be at most ${PROMOTION_LAG_MAX} entries behind to be promoted: it is ${lag} ` +
-        `behind${alive ? "" : " and inactive"}`,
-      false,
-    );
+    const text = `peer ${peerId} cannot be promoted because it ${problem}`;
+    return new MembershipError("NOT_CAUGHT_UP", text, false);
   }
 
   /** A removal must leave at least one voter and, unless forced, an active quorum. */
@@ -250,6 +460,19 @@ export class MemberChanges {
   }
 }
 
+/** Returns a request's wait for a peer, which begins with the first call. */
+function catchUpOf(queued: Queued, peerId: PeerId, { hardState }: Status) {
+  if (queued.catchUp?.peerId === peerId) return queued.catchUp;
+  const index = hardState.commitIndex;
+  return queued.catchUp = { peerId, index, ticks: 0, hasResponded: false, isUnreachable: false };
+}
+
+function cannotLead(peerId: PeerId, problem: string): MembershipError {
+  const text =
+    `peer ${peerId} cannot become the leader because it ${problem}: choose another voter`;
+  return new MembershipError("CANNOT_LEAD", text, false);
+}
+
 function unknownPeer(peerId: PeerId): MembershipError {
   return new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
 }
@@ -271,7 +494,7 @@ function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {
 }
 
 function encode(
-  change: MemberChange,
+  change: LoggedChange,
   learners: readonly PeerId[],
   context: Uint8Array,
 ): ConfChange | ConfChangeV2 {

@@ -38,6 +38,7 @@ import { InternalError, StoppedError } from "../contract/errors.ts";
 import {
   createPeerEffects,
   type LeaderState,
+  MemberChangeRequest,
   type PeerEffects,
   type PeerEvent,
   ProposalRequest,
@@ -148,7 +149,9 @@ export class Peer {
       nodeOf: this.#nodeOf,
       isAlive: (peerId) => this.isAlive(peerId),
       list: () => this.members,
-    });
+      successor: () => this.successor,
+      isEstablished: () => this.#appliedTerm === this.term,
+    }, electionTick);
     this.#appends = new AppendQueue(storage.initialState().hardState, counters);
     const applied = {
       lastApplied,
@@ -303,10 +306,12 @@ export class Peer {
 
   /** Submits queued proposals and reads, and collects the core's output as effects. */
   #advance(now: number, effects: PeerEffects): void {
+    this.#input.releaseProposals(effects);
     this.#refresh();
     // Delay proposals until the replica has state. Otherwise its first snapshot could cover them,
     // and their results would be lost.
     if (this.lastApplied > 0) this.#submitProposals();
+    this.#changes.advance(effects);
     this.#output.takeReady(effects);
     this.#refresh();
     this.#beginReads(now, effects);
@@ -375,6 +380,11 @@ export class Peer {
   /** The replicated member list. Every change creates a new object. */
   get members(): MemberList {
     return this.#applies.members;
+  }
+
+  /** Log index of the last applied configuration change. */
+  get confStateIndex(): number {
+    return this.#applies.confStateIndex;
   }
 
   /** Returns a member's record from the replicated member list. */
@@ -453,12 +463,15 @@ export class Peer {
         return;
       case "cancel": {
         const { request, reason } = event;
+        if (request instanceof MemberChangeRequest) {
+          return this.#changes.cancel(request, reason, effects);
+        }
         return request instanceof ProposalRequest
           ? this.#proposals.cancel(request, reason, effects)
           : this.#reads.cancel(request, reason, effects);
       }
       case "change-members":
-        return this.#changes.add(event.request, effects);
+        return this.#changes.add(event.request);
       case "tick":
         return this.#tick(now, effects);
       case "wake":
@@ -474,6 +487,7 @@ export class Peer {
             this.#input.receive(message, effects);
           }
           this.#quiescence?.received(message);
+          if (this.state === "leader") this.#changes.received(message);
         }
         return;
       case "appended":
@@ -486,6 +500,7 @@ export class Peer {
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
+        this.#changes.unreachable(event.peerId);
         return this.#core.reportUnreachable(event.peerId);
       case "snapshot-sent":
         return this.#core.reportSnapshot(event.peerId, event.ok ? "finish" : "failure");
@@ -515,7 +530,15 @@ export class Peer {
     if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
     if (this.lacksState) return this.#stateRequest.tick(this.#core);
+    if (this.#succeedsRemovedLeader()) this.#core.campaign();
     this.#core.tick();
+  }
+
+  /** Whether this follower replaced the only voter, which had no one to hand over to. */
+  #succeedsRemovedLeader(): boolean {
+    if (this.state !== "follower" || !this.hasLeft(this.leader)) return false;
+    const { voters } = this.#core.status().confState;
+    return voters.length === 1 && voters[0] === this.id;
   }
 
   #watchDisk(): void {

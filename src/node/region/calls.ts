@@ -5,13 +5,9 @@
  * @module
  */
 
-import { ConfigError, type PeerId } from "../../raft/mod.ts";
-import {
-  CancelledError,
-  SessionError,
-  StoppedError,
-  UnknownRegionError,
-} from "../contract/errors.ts";
+import { checkInteger, ConfigError, type MemberRecord, type PeerId } from "../../raft/mod.ts";
+import { cancellable } from "../common/cancellation.ts";
+import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
   type MemberChange,
   type MemberChangeResult,
@@ -22,6 +18,7 @@ import {
   type WaitingCaller,
 } from "../contract/events.ts";
 import type { ReadOptions, RequestOptions } from "../contract/options.ts";
+import type { MemberForwarding } from "../membership/forwarding.ts";
 import { requestMemberRole } from "../membership/request_codec.ts";
 import type { Region } from "./region.ts";
 import {
@@ -54,13 +51,7 @@ export interface CallDeps extends NodeContext {
   readonly requestTimeoutMs: number;
   /** Maximum wait for the members' features before a region's first session, in milliseconds. */
   readonly handshakeWaitMs: number;
-  /** Submits a membership change to the region's leader. */
-  readonly change: (
-    region: Region,
-    change: MemberChange,
-    deadline: number,
-    retryTransient?: boolean,
-  ) => Promise<MemberChangeResult>;
+  readonly forwarding: MemberForwarding;
 }
 
 /** Starts a request on its region. */
@@ -121,7 +112,7 @@ export class Calls {
       const bytes = isCommand ? region.encode(command) : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
       const submit = () =>
-        submitCancellable<ProposalResult<Result>>("proposal", options.signal, region, (caller) => {
+        region.inbox.request<ProposalResult<Result>>("proposal", options.signal, (caller) => {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
           region.inbox.propose(proposal);
@@ -140,7 +131,7 @@ export class Calls {
       "read",
       options,
       (region, deadline) =>
-        submitCancellable<ReadResult>("read", options.signal, region, (caller) => {
+        region.inbox.request<ReadResult>("read", options.signal, (caller) => {
           const read = new ReadRequest(deadline, caller, options.waitForApply);
           region.inbox.read(read);
           return read;
@@ -151,10 +142,9 @@ export class Calls {
   /** Resolves once this node sees `to` as the leader. */
   transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
     return this.#run("leadership transfer", options, (region, deadline) => {
-      if (region.peer.leader === to) return Promise.resolve();
-      region.inbox.push({ type: "transfer-leader", to });
+      checkInteger("to", to, 1);
       this.#deps.prioritize(region);
-      return this.#deps.transfers.wait(region.regionId, to, deadline);
+      return this.#deps.forwarding.transfer(region, to, deadline, options.signal);
     });
   }
 
@@ -164,15 +154,19 @@ export class Calls {
     if (this.#deps.bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
 
-  /** Submits a membership change. See `MemberForwarding.change` for `retryTransient`. */
-  changeMembers(
-    change: MemberChange,
-    options: RequestOptions,
-    retryTransient = false,
-  ): Promise<MemberChangeResult> {
+  /** Submits a membership change. */
+  changeMembers(change: MemberChange, options: RequestOptions): Promise<MemberChangeResult> {
     return this.#run("membership change", options, (region, deadline) => {
       this.#deps.prioritize(region);
-      return this.#deps.change(region, change, deadline, retryTransient);
+      return this.#deps.forwarding.change(region, change, deadline, options.signal);
+    });
+  }
+
+  /** Adds a learner and resolves once it has replaced the voter `member.replaces`. */
+  replace(member: MemberRecord, options: RequestOptions): Promise<MemberChangeResult> {
+    return this.#run("replacement", options, (region, deadline) => {
+      this.#deps.prioritize(region);
+      return this.#deps.forwarding.replace(region, member, deadline, options.signal);
     });
   }
 
@@ -253,8 +247,9 @@ export class Calls {
       if (transport.featuresOf(nodeId)?.includes(REGION_SESSIONS_FEATURE)) {
         const { regionId, peerId } = region;
         const timeoutMs = Math.max(1, Math.ceil(end - this.now()));
-        const response = await requestMemberRole(transport, nodeId, regionId, peerId, timeoutMs)
+        const query = requestMemberRole(transport, nodeId, regionId, peerId, timeoutMs)
           .catch(() => undefined);
+        const response = await cancellable("proposal", query, options.signal, () => false);
         if (response !== undefined) {
           answers.set(nodeId, response.servesSessions === true);
           continue;
@@ -268,25 +263,4 @@ export class Calls {
       await new Promise<void>((resolve) => clock.after(HANDSHAKE_POLL_MS, resolve));
     }
   }
-}
-
-/** Submits a request to a region and returns its promise. Aborting `signal` cancels it. */
-function submitCancellable<Value>(
-  name: string,
-  signal: AbortSignal | undefined,
-  region: Region,
-  submit: (caller: WaitingCaller<Value>) => ProposalRequest | ReadRequest,
-): Promise<Value> {
-  if (signal?.aborted) {
-    return Promise.reject(new CancelledError(name, false, { cause: signal.reason }));
-  }
-  return new Promise((resolve, reject) => {
-    const caller: WaitingCaller<Value> = { resolve, reject };
-    const request = submit(caller);
-    if (signal === undefined) return;
-    const cancel = (): void =>
-      region.inbox.push({ type: "cancel", request, reason: signal.reason });
-    signal.addEventListener("abort", cancel, { once: true });
-    caller.unwatch = () => signal.removeEventListener("abort", cancel);
-  });
 }

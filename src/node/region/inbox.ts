@@ -5,7 +5,14 @@
  */
 
 import type { Message } from "../../raft/mod.ts";
-import type { PeerEvent, ProposalRequest, ReadRequest } from "../contract/events.ts";
+import { throwIfCancelled } from "../common/cancellation.ts";
+import type {
+  MemberChangeRequest,
+  PeerEvent,
+  ProposalRequest,
+  ReadRequest,
+  WaitingCaller,
+} from "../contract/events.ts";
 
 /** Maximum messages buffered per region. Further messages are dropped. */
 export const INBOX_MESSAGES_MAX = 16_384;
@@ -49,6 +56,27 @@ export class Inbox {
   read(read: ReadRequest): void {
     if (this.isEmpty) this.#wake();
     this.#reads.push(read);
+  }
+
+  /**
+   * Returns the promise of the request that `submit` adds. Aborting `signal` cancels it.
+   *
+   * @throws CancelledError if `signal` is already aborted.
+   */
+  request<Value>(
+    operation: string,
+    signal: AbortSignal | undefined,
+    submit: (caller: WaitingCaller<Value>) => ProposalRequest | ReadRequest | MemberChangeRequest,
+  ): Promise<Value> {
+    throwIfCancelled(operation, signal);
+    return new Promise((resolve, reject) => {
+      const caller: WaitingCaller<Value> = { resolve, reject };
+      const request = submit(caller);
+      if (signal === undefined) return;
+      const cancel = (): void => this.push({ type: "cancel", request, reason: signal.reason });
+      signal.addEventListener("abort", cancel, { once: true });
+      caller.unwatch = () => signal.removeEventListener("abort", cancel);
+    });
   }
 
   /**

@@ -5,6 +5,7 @@
  */
 
 import { NO_PEER, type PeerId, type RaftError } from "../../raft/mod.ts";
+import { cancellable } from "../common/cancellation.ts";
 import { StoppedError, TimedOutError } from "../contract/errors.ts";
 
 interface Waiter {
@@ -22,9 +23,20 @@ export class LeaderTransfers {
   #waiting: Waiter[] = [];
 
   /** Resolves once `to` is the region's leader. Rejects at `deadline` (monotonic time). */
-  wait(regionId: number, to: PeerId, deadline: number, isHandover = false): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ regionId, to, deadline, isHandover, resolve, reject });
+  wait(
+    regionId: number,
+    to: PeerId,
+    deadline: number,
+    isHandover = false,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    let waiter: Waiter;
+    const settled = new Promise<void>((resolve, reject) => {
+      this.#waiting.push(waiter = { regionId, to, deadline, isHandover, resolve, reject });
+    });
+    return cancellable("leadership transfer", settled, signal, () => {
+      this.#waiting = this.#waiting.filter((other) => other !== waiter);
+      return true;
     });
   }
 

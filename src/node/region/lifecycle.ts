@@ -7,6 +7,7 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
+import { cancellable, throwIfCancelled } from "../common/cancellation.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
   RecoveryError,
@@ -118,10 +119,13 @@ export class RegionLifecycle {
       await bootstrap.wait("region creation", deadline, options.signal);
     }
     const addressed = placement.members.map((member) => members.withAddress(member));
-    await this.#change(
-      placement.regionId,
-      () => this.#create({ ...placement, members: addressed }),
-    );
+    let hasBegun = false;
+    const created = this.#change(placement.regionId, () => {
+      throwIfCancelled("region creation", options.signal);
+      hasBegun = true;
+      return this.#create({ ...placement, members: addressed });
+    });
+    await cancellable("region creation", created, options.signal, () => hasBegun);
   }
 
   /** Implements `Node.destroyRegion`. If `peerId` is set, destroys only that replica. */

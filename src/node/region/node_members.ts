@@ -192,7 +192,12 @@ export class NodeMembers {
     const { id: peerId } = peer;
     const configured = this.#configured.get(peer.regionId)?.get(peerId);
     const recorded = peer.recordOf(peerId);
-    if (configured === undefined || recorded === undefined) return undefined;
+    if (configured === undefined) return undefined;
+    if (recorded === undefined) {
+      // Initial members know each other's peer address from their options, but nothing else.
+      const isNeeded = configured.clientAddress !== undefined && !peer.isRemoved(peerId);
+      return isNeeded ? { kind: "update", member: configured } : undefined;
+    }
     const { address = recorded.address, clientAddress = recorded.clientAddress } = configured;
     if (address === recorded.address && clientAddress === recorded.clientAddress) return undefined;
     return { kind: "update", member: { peerId, nodeId: recorded.nodeId, address, clientAddress } };
@@ -206,11 +211,18 @@ export class NodeMembers {
       : change.kind === "swap"
       ? change.promoted
       : 0;
+    const added = change.kind === "add-learner" ? change.member : undefined;
+    const replaced = change.kind === "swap" ? change.removed : added?.replaces;
     const members = this.records(peer).map((record): MemberRecord => {
       const { peerId } = record;
       const waits = learners.includes(peerId) && peerId !== promoted;
       const { becomesVoter, replaces } = this.#recordOf(peer, peerId) ?? {};
-      return waits ? { ...record, becomesVoter, replaces } : record;
+      if (peerId === added?.peerId) {
+        return { ...record, becomesVoter: true, replaces: added.replaces };
+      }
+      // Only the latest replacement of a voter counts: a second one would add a voter.
+      const isSuperseded = replaces !== undefined && replaces === replaced;
+      return waits && !isSuperseded ? { ...record, becomesVoter, replaces } : record;
     });
     if (change.kind !== "add-learner" && change.kind !== "update") return members;
     const { peerId, address, clientAddress, name } = change.member;

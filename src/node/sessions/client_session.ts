@@ -6,15 +6,14 @@
  */
 
 import {
-  CancelledError,
   OverloadedError,
   RequestError,
   SessionError,
-  StoppedError,
   TimedOutError,
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { ProposalResult } from "../contract/events.ts";
+import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type {
   RequestOptions,
@@ -122,6 +121,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
    * @throws The errors of `Node.propose`. The session then expires after its timeout.
    */
   async close(options: Omit<RequestOptions, "regionId"> = {}): Promise<void> {
+    throwIfCancelled("proposal", options.signal);
     this.#deps.closed();
     if (this.#ended !== undefined) return;
     this.#ended = new SessionError("SESSION_EXPIRED", "the session was closed", true);
@@ -162,7 +162,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
         if (!(error instanceof RequestError)) throw error;
         const isRetryable = error instanceof TimedOutError;
         if (!isRetryable || node.now() >= deadline) {
-          throw isInDoubt ? inDoubt(error) : withoutEffect(error);
+          throw isInDoubt ? inDoubt("proposal", error) : withoutEffect(error);
         }
         isInDoubt ||= error.mayHaveTakenEffect;
       }
@@ -188,17 +188,6 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
 function withoutEffect(error: RequestError): RequestError {
   if (error.code !== "SESSION_EXPIRED") return error;
   return new SessionError("SESSION_EXPIRED", error.message, false, { cause: error.cause });
-}
-
-/** Sets `mayHaveTakenEffect` on an error, because an earlier attempt may have been applied. */
-function inDoubt(error: RequestError): RequestError {
-  if (error.mayHaveTakenEffect) return error;
-  const options = { cause: error.cause };
-  if (error instanceof TimedOutError) return new TimedOutError("proposal", true);
-  if (error instanceof CancelledError) return new CancelledError("proposal", true, options);
-  if (error instanceof StoppedError) return new StoppedError(true, options);
-  const text = `${error.message}; an earlier attempt may have taken effect`;
-  return new RequestError(error.code, text, true, { cause: error });
 }
 
 /** Opens sessions and keeps them alive. Invalid arguments reject the returned promise. */

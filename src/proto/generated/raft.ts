@@ -31,7 +31,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Introduction": {"fields":{"address":{"id":1,"type":"string"}}},
   "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
   "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"servesSessions":{"id":3,"type":"bool","options":{"protoName":"serves_sessions"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
-  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap"]}}},
+  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer"]}}},
+  "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
   "flaredb.raft.v1.MemberSwap": {"fields":{"removed":{"id":1,"type":"uint64"},"promoted":{"id":2,"type":"uint64"}}},
@@ -365,11 +366,21 @@ export interface MemberChangeRequest {
   readonly remove?: MemberRemoval;
   /** `flaredb.raft.v1.MemberChangeRequest.swap`. */
   readonly swap?: MemberSwap;
+  /** `flaredb.raft.v1.MemberChangeRequest.transfer`. */
+  readonly transfer?: LeadershipTransfer;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap";
+  readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap" | "transfer";
 }
 /** @ignore */
 export const MemberChangeRequest: Codec<MemberChangeRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeRequest");
+
+/** Makes a voter the leader, once it has responded and caught up. */
+export interface LeadershipTransfer {
+  /** `flaredb.raft.v1.LeadershipTransfer.peer_id`. */
+  readonly peerId: number;
+}
+/** @ignore */
+export const LeadershipTransfer: Codec<LeadershipTransfer> = /* @__PURE__ */ codec(".flaredb.raft.v1.LeadershipTransfer");
 
 /** `flaredb.raft.v1.MemberPromotion`. */
 export interface MemberPromotion {

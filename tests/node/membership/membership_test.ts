@@ -219,6 +219,8 @@ test("a voter being replaced stays a member until joint consensus ends, across r
     await cluster.crash(dead);
 
     cluster.node(leader).replace(4, joined[1]).catch(() => {});
+    await settle();
+    cluster.clock.advance(100);
     for (let turn = 0; cluster.node(leader).status().votersOutgoing.length === 0; turn++) {
       assert.ok(turn < 2_000, "the change does not begin");
       await settle(1);

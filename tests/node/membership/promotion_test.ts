@@ -85,14 +85,30 @@ class Leader {
   }
 }
 
-test("a learner can be promoted 1,024 entries behind, but not 1,025", () => {
+test("a learner is promoted immediately if it is 1,024 entries behind, but not 1,025", () => {
   const leader = new Leader();
   const known = leader.lastIndex;
   leader.acknowledge(known);
   leader.propose(PROMOTION_LAG_MAX + 1);
+  leader.promote();
+  const rejected = Array.from({ length: 10 }, () => leader.handle({ type: "tick" }).rejected);
+  assert.match(rejected.flat()[0].error.message, /is 1025 committed entries behind/);
   assert.equal(leader.lastIndex, known + 1_025);
-  assert.match(leader.promote()!, /at most 1024 entries behind to be promoted: it is 1025 behind$/);
   leader.acknowledge(known + 1);
   assert.equal(leader.promote(), undefined);
   assert.equal(leader.lastIndex, known + 1_026);
+});
+
+test("a learner that keeps pace is promoted, however many entries are in flight", () => {
+  const leader = new Leader();
+  leader.acknowledge(leader.lastIndex);
+  leader.propose(2 * PROMOTION_LAG_MAX);
+  const committed = leader.lastIndex;
+  assert.equal(leader.promote(), undefined);
+  leader.propose(2 * PROMOTION_LAG_MAX);
+  const before = leader.lastIndex;
+  leader.acknowledge(committed - 1);
+  assert.equal(leader.lastIndex, before);
+  leader.acknowledge(committed);
+  assert.equal(leader.lastIndex, before + 1);
 });

@@ -332,11 +332,11 @@ test("requests with invalid arguments are rejected", async () => {
   });
 });
 
-test("a transfer to an unknown peer times out and the leader keeps serving", async () => {
+test("a transfer to an unknown peer fails and the leader keeps serving", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const transfer = cluster.node(leader).transferLeader(9, { deadlineMs: 500 });
-    assert.ok(await failure(cluster, transfer) instanceof TimedOutError);
+    assert.equal((await failure(cluster, transfer)).code, "UNKNOWN_PEER");
     await cluster.complete(cluster.node(leader).propose(command("a")));
   });
 });

@@ -68,6 +68,20 @@ async function createOnThree(cluster: TestCluster): Promise<void> {
   await cluster.complete(cluster.node(1).propose(command("a"), { regionId }));
 }
 
+test("an aborted createRegion() creates nothing, also while it waits for another change", () =>
+  withNodes(1, async (cluster) => {
+    const node = cluster.node(1);
+    const cancelled = { code: "CANCELLED", mayHaveTakenEffect: false };
+    await assert.rejects(node.createRegion({ ...ALONE, signal: AbortSignal.abort() }), cancelled);
+    const controller = new AbortController();
+    const destroyed = node.destroyRegion(regionId);
+    const queued = node.createRegion({ ...ALONE, signal: controller.signal });
+    controller.abort();
+    await Promise.all([assert.rejects(queued, cancelled), destroyed]);
+    await cluster.ticks(1);
+    assert.deepEqual(node.regionIds(), []);
+  }));
+
 test("a created region is reopened after a restart, and creating it again changes nothing", () =>
   withNodes(3, async (cluster, app) => {
     await createOnThree(cluster);

@@ -60,6 +60,13 @@ test("a session cannot be opened while a member has no result codec", () => {
   });
 });
 
+test("an aborted close() leaves the session open", () =>
+  withCluster({}, async (cluster) => {
+    const session = await cluster.complete(cluster.node(await cluster.leader()).openSession());
+    await assert.rejects(session.close({ signal: AbortSignal.abort() }), { code: "CANCELLED" });
+    await cluster.complete(session.propose(command("a")));
+  }));
+
 /** Stops node 3 and restarts the others, which forget its features. */
 async function restartWithoutNode3(cluster: TestCluster): Promise<void> {
   for (const nodeId of [...cluster.nodes.keys()]) await cluster.crash(nodeId);
