@@ -29,8 +29,6 @@ async function move(regionId: number, from: number, to: TenantNode, via: TenantN
   const leaving = members.find(({ nodeId }) => nodeId === from)!;
   const peerId = via.nextPeerId(regionId);
   await to.createRegion({ regionId, peerId, members, join: true });
-  // Removing the leader would pause writes for an election.
-  if (leaving.leader) await via.transferLeader(via.status(regionId).peerId, options);
   await via.replace(leaving.peerId, { peerId, nodeId: to.nodeId }, options);
 }
 

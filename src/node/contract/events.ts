@@ -142,12 +142,12 @@ export class MemberChangeRequest {
   /** Creates a request that times out at `deadline`. */
   constructor(
     change: MemberChange,
-    members: readonly MemberRecord[] | (() => readonly MemberRecord[]),
+    members: () => readonly MemberRecord[],
     deadline: number,
     caller: WaitingCaller<MemberChangeResult> = NO_CALLER,
   ) {
     this.change = change;
-    this.members = typeof members === "function" ? members : () => members;
+    this.members = members;
     this.deadline = deadline;
     this.caller = caller;
   }

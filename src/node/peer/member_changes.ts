@@ -83,7 +83,6 @@ interface Queued {
     readonly index: number;
     ticks: number;
     hasResponded: boolean;
-    isUnreachable: boolean;
   };
   /** The voter that takes over if the request removes the leader. 0 if there is none. */
   successor?: PeerId;
@@ -112,8 +111,8 @@ export class MemberChanges {
   readonly #peers: KnownPeers;
   readonly #electionTick: number;
   readonly #queued = new Set<Queued>();
-  /** Followers that have ever responded to this replica. */
-  readonly #responders = new Set<PeerId>();
+  /** Whether a follower has responded since messages to it were lost. Absent if it never has. */
+  readonly #isReachable = new Map<PeerId, boolean>();
   #pending: Pending | undefined;
   #sequence = 0;
 
@@ -144,7 +143,7 @@ export class MemberChanges {
   /** Notes a message that this replica received as the leader. */
   received({ type, from }: Message): void {
     if (type !== "append-response" && type !== "heartbeat-response") return;
-    this.#responders.add(from);
+    this.#isReachable.set(from, true);
     if (this.#queued.size === 0) return;
     for (const { catchUp } of this.#queued) {
       if (catchUp?.peerId === from) catchUp.hasResponded = true;
@@ -153,9 +152,7 @@ export class MemberChanges {
 
   /** Notes that messages to a peer were lost. */
   unreachable(peerId: PeerId): void {
-    for (const { catchUp } of this.#queued) {
-      if (catchUp?.peerId === peerId) catchUp.isUnreachable = true;
-    }
+    if (this.#isReachable.has(peerId)) this.#isReachable.set(peerId, false);
   }
 
   /** Starts, completes or rejects the queued requests that need not wait any longer. */
@@ -238,7 +235,7 @@ export class MemberChanges {
       const commit = Math.min(matchIndex, commitIndex);
       effects.messages.push(createMessage({ type: "heartbeat", from, to, term, commit }));
     }
-    const { index, ticks, hasResponded, isUnreachable } = catchUpOf(queued, to, status);
+    const { index, ticks, hasResponded } = catchUpOf(queued, to, status);
     if (hasResponded && state === "replicate" && matchIndex >= index) {
       if (leadTransferee !== NO_PEER && leadTransferee !== to) return "wait";
       this.#core().transferLeader(to);
@@ -246,7 +243,8 @@ export class MemberChanges {
       return "wait";
     }
     // A follower that was silent gets a short wait, because it may just have restarted.
-    const isSilent = !hasResponded && (isUnreachable || !this.#peers.isAlive(to));
+    const isSilent = !hasResponded &&
+      (this.#isReachable.get(to) === false || !this.#peers.isAlive(to));
     if (ticks < (isSilent ? SILENT_TICKS : this.#electionTick)) return "wait";
     return cannotLead(
       to,
@@ -423,7 +421,7 @@ export class MemberChanges {
     const { state, matchIndex } = progress!.get(peerId)!;
     const lag = hardState.commitIndex - matchIndex;
     let problem = `is ${lag} committed entries behind: retry when it has caught up`;
-    if (!this.#responders.has(peerId)) {
+    if (!this.#isReachable.has(peerId)) {
       problem = "has not responded: start it, and check its address";
     } else if (!this.#peers.isAlive(peerId)) {
       problem = "has stopped responding: check that it is running and reachable";
@@ -464,7 +462,7 @@ export class MemberChanges {
 function catchUpOf(queued: Queued, peerId: PeerId, { hardState }: Status) {
   if (queued.catchUp?.peerId === peerId) return queued.catchUp;
   const index = hardState.commitIndex;
-  return queued.catchUp = { peerId, index, ticks: 0, hasResponded: false, isUnreachable: false };
+  return queued.catchUp = { peerId, index, ticks: 0, hasResponded: false };
 }
 
 function cannotLead(peerId: PeerId, problem: string): MembershipError {

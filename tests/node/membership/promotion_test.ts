@@ -79,7 +79,11 @@ class Leader {
 
   /** Requests the promotion and returns the rejection message, if any. */
   promote(): string | undefined {
-    const request = new MemberChangeRequest({ kind: "promote", peerId: LEARNER }, [], DEADLINE);
+    const request = new MemberChangeRequest(
+      { kind: "promote", peerId: LEARNER },
+      () => [],
+      DEADLINE,
+    );
     const { rejected } = this.handle({ type: "change-members", request });
     return rejected[0]?.error.message;
   }

@@ -65,7 +65,7 @@ class Leader {
 
   /** Proposes a change and has the followers acknowledge it. */
   change(change: MemberChange): PeerEffects[] {
-    const request = new MemberChangeRequest(change, [], DEADLINE);
+    const request = new MemberChangeRequest(change, () => [], DEADLINE);
     return [...this.#handle({ type: "change-members", request }), ...this.acknowledge()];
   }
 

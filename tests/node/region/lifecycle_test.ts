@@ -199,7 +199,7 @@ test("destroying a region rejects its pending requests and ends its leader tasks
       rejects(node.propose(command("b"), { regionId }), true),
       rejects(node.read({ regionId }), false),
       rejects(node.addLearner({ peerId: 9 }, { regionId }), true),
-      rejects(node.transferLeader(9, { regionId }), true),
+      rejects(node.transferLeader(cluster.others(leader)[0], { regionId }), false),
     ];
     await settle();
     await Promise.all([node.destroyRegion(regionId), ...pending]);

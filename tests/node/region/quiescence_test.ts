@@ -109,10 +109,13 @@ test("an isolated quiesced leader serves no read, and its leader task ends", asy
   });
 });
 
-test("a leadership transfer that cannot complete times out while all regions are idle", async () => {
+test("a leadership transfer that cannot complete times out in an idle region", async () => {
   await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
-    const transfer = cluster.node(await cluster.leader()).transferLeader(9, { deadlineMs: 3_000 });
+    const leader = await cluster.leader();
+    cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "timeout-now" ? [] : [0]);
+    const [to] = cluster.others(leader);
+    const transfer = cluster.node(leader).transferLeader(to, { deadlineMs: 500 });
     await assert.rejects(cluster.complete(transfer), { code: "TIMED_OUT" });
   });
 });

@@ -144,7 +144,7 @@ export class MixedCluster {
     const nodes = [...this.#nodes.values()];
     await until(`node ${id} leads`, async () => {
       await nodes[0].transferLeader(id, { deadlineMs: 500 }).catch((error) => {
-        if (error.code !== "TIMED_OUT") throw error;
+        if (error.code !== "TIMED_OUT" && error.code !== "CANNOT_LEAD") throw error;
       });
       return (this.#rust === undefined || (await this.rust()).leader === id) &&
         nodes.every((node) => node.status().leaderNodeId === id);
