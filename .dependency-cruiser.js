@@ -149,6 +149,7 @@ const ENTRY_POINTS = [
   "transport/contract.ts",
   "transport/grpc/mod.ts",
   "node/contract/clock.ts",
+  "node/contract/errors.ts",
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
   "node/backup",
