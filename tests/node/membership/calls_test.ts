@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import type { Node, RequestOptions } from "../../../src/node/mod.ts";
+import { NoResponseError } from "../../../src/transport/contract.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { join } from "../support/join.ts";
 import { command, ListMachine } from "../support/machines.ts";
@@ -145,6 +146,16 @@ test("a transfer to a member that cannot lead fails quickly and does not pause w
       assert.ok(cluster.clock.now() - start <= 300);
     }
     assert.equal(leader.status().term, term);
+  }));
+
+test("a transfer succeeds through a leader that serves no RPC, such as raft-rs", () =>
+  withVoters(async (cluster, _leader, { nodeId }, target) => {
+    await cluster.crash(nodeId);
+    const transport = cluster.network.transport(nodeId);
+    transport.request = () => Promise.reject(new NoResponseError(1, "unimplemented", true));
+    const follower = await cluster.start(nodeId, { transport });
+    await cluster.complete(follower.transferLeader(target.nodeId));
+    assert.equal(target.status().role, "leader");
   }));
 
 test("writes that are forwarded during a failed transfer are applied once", () =>
