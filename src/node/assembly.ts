@@ -250,6 +250,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     ...peer,
     ...sessions,
     counters: { ...peer.counters, ...sessions.counters },
+    problem: peer.problem ?? region.snapshotProblem,
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),
     installingSnapshot: region.installingIndex,

@@ -37,6 +37,7 @@ export async function* streamBackup(
   const region = active();
   const { regionId, stateMachine, retention, sessions } = region;
   const index = stateMachine.lastApplied();
+  active().snapshotFailures.skipBackoff();
   let snapshot: ReturnType<Region["openSnapshot"]>;
   while ((snapshot = active().openSnapshot(index)) === undefined) {
     if (retention?.saving !== undefined) {

@@ -185,6 +185,8 @@ export type PeerEvent =
      */
     readonly blockedMs?: number;
   }
+  /** The snapshot of the `appended` event directly before could not be restored. */
+  | { readonly type: "state-lost" }
   /** The outstanding configuration is durable. */
   | { readonly type: "configuration-saved" }
   /** Messages to a peer were lost, or its node cannot be reached. */

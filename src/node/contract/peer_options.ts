@@ -74,6 +74,11 @@ export interface PeerOptions {
    */
   readonly isWatched?: () => boolean;
   /**
+   * Returns whether the replica is backing off after it failed to take a snapshot.
+   * @default () => false
+   */
+  readonly isSnapshotFailing?: () => boolean;
+  /**
    * Returns the time that this peer, as leader, records in entries, in Unix milliseconds.
    * @default () => 0
    */

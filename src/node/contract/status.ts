@@ -118,7 +118,7 @@ export interface PeerStatus {
   readonly isDiskStalled: boolean;
   /** Whether the replica is idle and has stopped its Raft timers. See `NodeOptions.quiesce`. */
   readonly isQuiesced: boolean;
-  /** If the replica can never catch up with its leader, the reason and the fix. */
+  /** Describes a fault that needs attention: lost log entries, lost state or failing snapshots. */
   readonly problem: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;

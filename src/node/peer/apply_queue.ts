@@ -53,7 +53,7 @@ export type ApplyConfChange = (change: ConfChange | ConfChangeV2) => ConfState;
 export interface AppliedState {
   /** Last applied index, or the index before the first log entry if the state was lost. */
   readonly lastApplied: number;
-  /** Whether the state machine lost its state. Nothing is applied until a snapshot arrives. */
+  /** Whether the state machine lost its state. No command is applied until a snapshot arrives. */
   readonly lacksState: boolean;
   /** The log index at which the stored configuration was applied. */
   readonly confStateIndex: number;
@@ -152,14 +152,31 @@ export class ApplyQueue {
     return this.#takeResponses();
   }
 
+  /** Records that the state machine could not be restored from the last snapshot. */
+  loseState(): void {
+    this.#lacksState = true;
+  }
+
+  /**
+   * While the state is lost, drops the entries before the next configuration change; the snapshot
+   * will cover them. The replica thus keeps its configuration current, as elections require.
+   */
+  skip(): Pick<AppliedEntries, "entries" | "responses"> | undefined {
+    if (!this.#lacksState || this.#savingConfiguration) return undefined;
+    const end = this.#entries.findIndex((entry) => this.#changesConfiguration(entry));
+    const entries = this.#entries.splice(0, end === -1 ? Infinity : end);
+    if (entries.length === 0) return undefined;
+    this.#lastApplied = entries[entries.length - 1].index;
+    return { entries, responses: this.#takeResponses() };
+  }
+
   /** Returns the next batch or configuration change, unless work is already in flight. */
   next(applyConfChange: ApplyConfChange): ApplyWork | undefined {
-    const isBusy = this.#inFlight !== undefined || this.#savingConfiguration || this.#lacksState;
+    const isBusy = this.#inFlight !== undefined || this.#savingConfiguration;
     if (isBusy || this.#entries.length === 0) return undefined;
     const first = this.#entries[0];
-    return this.#changesConfiguration(first)
-      ? this.#configuration(first, applyConfChange)
-      : this.#nextBatch();
+    if (this.#changesConfiguration(first)) return this.#configuration(first, applyConfChange);
+    return this.#lacksState ? undefined : this.#nextBatch();
   }
 
   #changesConfiguration(entry: RaftLogEntry): boolean {

@@ -51,7 +51,7 @@ import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
-import { SnapshotRequester } from "./snapshot_request.ts";
+import { LOST_STATE_PROBLEM, SnapshotRequests } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
@@ -92,7 +92,7 @@ export class Peer {
   readonly #input: CoreInput;
   readonly #lostLog: LogLossDetector;
   readonly #activity: FollowerActivity;
-  readonly #stateRequest: SnapshotRequester;
+  readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
   readonly #quiescence: Quiescence | undefined;
   /**
@@ -129,7 +129,6 @@ export class Peer {
     this.#electionTick = electionTick;
     this.#disk = new DiskWatchdog(electionTick, this.#logger, this.#name);
     this.#activity = new FollowerActivity(electionTick);
-    this.#stateRequest = new SnapshotRequester(electionTick);
     this.#nodeOf = options.nodeOf ?? (() => 0);
     const limits = checkLimits(options.limits);
     const counters = this.#counters;
@@ -162,6 +161,15 @@ export class Peer {
     };
     this.#applies = new ApplyQueue(applied, counters);
     this.#core = createCore({ ...options, lastApplied }, storage, limits);
+    this.#snapshotRequests = new SnapshotRequests({
+      id: options.id,
+      core: this.#core,
+      electionTick,
+      lacksState: () => this.lacksState,
+      isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
+      isAlive: (peerId) => this.isAlive(peerId),
+    });
+    if (this.lacksState) this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
     this.#lostLog = new LogLossDetector(
       this.#logger,
       this.#name,
@@ -237,7 +245,7 @@ export class Peer {
 
   /**
    * Whether the state machine lost the state that precedes the log. The peer still votes and stores
-   * entries, but cannot lead or apply until it receives a snapshot.
+   * entries, but applies no command until it receives a snapshot. See `snapshot_request.ts`.
    */
   get lacksState(): boolean {
     return this.#applies.lacksState;
@@ -308,6 +316,11 @@ export class Peer {
   #advance(now: number, effects: PeerEffects): void {
     this.#input.releaseProposals(effects);
     this.#refresh();
+    const skipped = this.#applies.skip();
+    if (skipped !== undefined) {
+      this.#changes.settleApplied(skipped.entries, effects);
+      this.#output.deliver(skipped.responses, effects);
+    }
     // Delay proposals until the replica has state. Otherwise its first snapshot could cover them,
     // and their results would be lost.
     if (this.lastApplied > 0) this.#submitProposals();
@@ -366,7 +379,10 @@ export class Peer {
    * applied, or a snapshot is being installed.
    */
   snapshotMetadata(index: number): SnapshotMetadata | undefined {
-    if (index === 0 || this.#output.installsSnapshot || index < this.#applies.confStateIndex) {
+    if (
+      index === 0 || this.lacksState || this.#output.installsSnapshot ||
+      index < this.#applies.confStateIndex
+    ) {
       return undefined;
     }
     return describeSnapshot(this.#storage, index, this.#core.status().confState, this.members);
@@ -434,7 +450,7 @@ export class Peer {
       pendingAppends: this.#appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
-      problem: this.#lostLog.problem,
+      problem: this.#lostLog.problem ?? (this.lacksState ? LOST_STATE_PROBLEM : undefined),
       counters: { ...this.#counters },
     };
   }
@@ -483,9 +499,7 @@ export class Peer {
         for (const message of event.messages) {
           if (this.#quiescence?.admits(message) === false) continue;
           if (isFromLeader(message) && message.term >= this.term) this.#leaderlessTicks = 0;
-          if (!this.lacksState || this.#stateRequest.admits(message)) {
-            this.#input.receive(message, effects);
-          }
+          if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
           this.#quiescence?.received(message);
           if (this.state === "leader") this.#changes.received(message);
         }
@@ -497,6 +511,9 @@ export class Peer {
       case "applied":
         this.#applies.adaptBatchSize(event.blockedMs ?? 0);
         return this.#applied(event.results, effects);
+      case "state-lost":
+        this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
+        return this.#applies.loseState();
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
@@ -529,9 +546,8 @@ export class Peer {
     this.#activity.tick(this.progress);
     if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
-    if (this.lacksState) return this.#stateRequest.tick(this.#core);
     if (this.#succeedsRemovedLeader()) this.#core.campaign();
-    this.#core.tick();
+    this.#snapshotRequests.tick();
   }
 
   /** Whether this follower replaced the only voter, which had no one to hand over to. */

@@ -1,35 +1,155 @@
 /**
  * Recovers a replica that lost its state but kept its log and vote. It requests a snapshot from the
- * leader, as in tikv/raft-rs, and never campaigns because it cannot apply entries. It still votes
- * and stores entries, since the others may need it for a quorum.
+ * leader, as in tikv/raft-rs. It still votes and stores entries, since the others may need it for a
+ * quorum.
+ *
+ * If its log is the longest, no other member may be electable. It therefore campaigns as a last
+ * resort, replicates its log, and transfers leadership to a voter that has state. This is an
+ * ordinary election: Raft's safety depends on logs, votes and configurations, which the replica
+ * keeps up to date, and not on the state machine.
  *
  * @module
  */
 
-import { type Message, type RawNode, SnapshotRequestDroppedError } from "../../raft/mod.ts";
+import {
+  createMessage,
+  type Message,
+  NO_PEER,
+  type PeerId,
+  type RawNode,
+  SnapshotRequestDroppedError,
+} from "../../raft/mod.ts";
+import { mostAdvancedVoter } from "./disk_watchdog.ts";
 
-/** Requests a snapshot for a replica that lost its state. */
-export class SnapshotRequester {
-  readonly #electionTick: number;
-  /** Ticks since the leader's last message. The core is not ticked, or it would campaign. */
+/** Log and status message of a replica that lost its state. */
+export const LOST_STATE_PROBLEM: string =
+  "the state is lost: the replica votes and stores entries, but serves no requests until it " +
+  "receives a snapshot. If no member has intact state, restore the cluster from a backup";
+
+/** Election timeouts that members with state are given to elect a leader among themselves. */
+const CAMPAIGN_DELAY_TIMEOUTS = 4;
+
+/** Election timeouts after which a leader without state resigns if it cannot catch a member up. */
+const RESIGN_TIMEOUTS = 5;
+
+/** Dependencies of a `SnapshotRequests`. */
+export interface SnapshotRequestsDeps {
+  readonly id: PeerId;
+  readonly core: RawNode;
+  readonly electionTick: number;
+  readonly lacksState: () => boolean;
+  /** Whether this replica is backing off after a failed snapshot. */
+  readonly isSnapshotFailing: () => boolean;
+  readonly isAlive: (peerId: PeerId) => boolean;
+}
+
+/** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
+export class SnapshotRequests {
+  readonly #deps: SnapshotRequestsDeps;
+  /** Ticks since the leader's last message. */
   #silentTicks = 0;
-  /** Ticks during which the log had uncommitted entries. */
-  #uncommittedTicks = 0;
+  /** Ticks during which the request may have blocked a commit. */
+  #blockingTicks = 0;
+  /** The last index of the leader's latest append, and the ticks since it arrived. */
+  #offered = { index: 0, ticks: 0 };
+  /** The term of each request that was declined since the last tick, by sender. */
+  readonly #declined = new Map<PeerId, number>();
+  /** Followers that requested a snapshot from this leader, and so cannot succeed it. */
+  readonly #stateless = new Set<PeerId>();
+  /** Followers to which this leader has tried to transfer leadership. */
+  readonly #tried = new Set<PeerId>();
+  /** Ticks for which this leader without state has had a live member behind its log. */
+  #stuckTicks = 0;
 
-  constructor(electionTick: number) {
-    this.#electionTick = electionTick;
+  constructor(deps: SnapshotRequestsDeps) {
+    this.#deps = deps;
   }
 
-  /** Records leader activity. Returns false for `timeout-now`, because this replica cannot lead. */
-  admits({ type }: Message): boolean {
-    if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
-    return type !== "timeout-now";
+  /** Returns whether the core may process a message. */
+  admits(message: Message): boolean {
+    const { type, from } = message;
+    const { core, lacksState, isSnapshotFailing } = this.#deps;
+    if (lacksState()) {
+      if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
+      if (type === "append") {
+        this.#offered = { index: message.index + message.entries.length, ticks: 0 };
+      }
+      if (type === "timeout-now") return false;
+      // Without responses, the leader steps down at its next quorum check.
+      const isResponse = type === "append-response" || type === "heartbeat-response";
+      if (isResponse && this.#isResigning) return false;
+    }
+    if (message.requestSnapshot === 0 || !(lacksState() || isSnapshotFailing())) return true;
+    const { softState, hardState } = core.basicStatus();
+    if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
+    // The core would send this follower no entries until it has had its snapshot.
+    this.#declined.set(from, message.term);
+    if (lacksState()) this.#stateless.add(from);
+    return false;
+  }
+
+  /** Ticks the core, unless that would let a replica without state campaign too early. */
+  tick(): void {
+    const { id, core, lacksState, isSnapshotFailing } = this.#deps;
+    for (const [from, term] of this.#declined) {
+      core.step(createMessage({ type: "heartbeat-response", from, to: id, term }));
+    }
+    this.#declined.clear();
+    if (!lacksState()) {
+      if (isSnapshotFailing()) this.#resumeAppends();
+      core.tick();
+    } else if (core.basicStatus().softState.role === "leader") this.#lead();
+    else this.#follow();
+  }
+
+  get #isResigning(): boolean {
+    return this.#stuckTicks > RESIGN_TIMEOUTS * this.#deps.electionTick;
+  }
+
+  /** Ends the wait of followers that requested a snapshot, since the quorum may need them. */
+  #resumeAppends(): void {
+    const { core } = this.#deps;
+    const { progress, firstIndex } = core.status();
+    for (const [peerId, { state, matchIndex }] of progress ?? []) {
+      if (state === "snapshot" && matchIndex >= firstIndex - 1 && matchIndex > 0) {
+        core.reportSnapshot(peerId, "failure");
+      }
+    }
+  }
+
+  /** Transfers leadership to each voter that may have state in turn. */
+  #lead(): void {
+    const { id, core, electionTick, isAlive } = this.#deps;
+    // After this term, another replica without state campaigns first: its log may begin earlier.
+    this.#silentTicks = -CAMPAIGN_DELAY_TIMEOUTS * electionTick;
+    core.tick();
+    const { progress, firstIndex } = core.status();
+    if (progress === undefined || core.basicStatus().leadTransferee !== NO_PEER) return;
+    const to = mostAdvancedVoter(
+      id,
+      progress,
+      (peerId) => isAlive(peerId) && !this.#stateless.has(peerId) && !this.#tried.has(peerId),
+    );
+    if (to !== NO_PEER) {
+      this.#tried.add(to);
+      return core.transferLeader(to);
+    }
+    this.#tried.clear();
+    const isStuck = [...progress]
+      .some(([peerId, { nextIndex }]) => isAlive(peerId) && nextIndex < firstIndex);
+    if (isStuck || this.#isResigning) this.#stuckTicks++;
   }
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
-  tick(core: RawNode): void {
-    if (++this.#silentTicks > this.#electionTick) core.forgetLeader();
-    if (this.#mayBlockCommit(core)) return core.withdrawSnapshotRequest();
+  #follow(): void {
+    const { core, electionTick } = this.#deps;
+    this.#stuckTicks = 0;
+    this.#stateless.clear();
+    this.#tried.clear();
+    this.#offered.ticks++;
+    if (++this.#silentTicks > electionTick) core.forgetLeader();
+    if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
+    if (this.#mayBlockCommit()) return core.withdrawSnapshotRequest();
     try {
       core.requestSnapshot();
     } catch (error) {
@@ -39,11 +159,14 @@ export class SnapshotRequester {
 
   /**
    * Returns whether to pause the request and acknowledge entries instead. The snapshot must cover
-   * this replica's whole log, and the leader may need its acknowledgement to commit that far.
+   * this replica's whole log, and the leader may need its acknowledgement to commit that far. A
+   * leader that keeps sending entries has declined the request.
    */
-  #mayBlockCommit(core: RawNode): boolean {
+  #mayBlockCommit(): boolean {
+    const { core, electionTick } = this.#deps;
     const { hardState, lastIndex } = core.status();
-    if (hardState.commitIndex >= lastIndex) return false;
-    return Math.floor(this.#uncommittedTicks++ / this.#electionTick) % 2 === 1;
+    const isDeclined = this.#offered.index > lastIndex && this.#offered.ticks < electionTick;
+    if (hardState.commitIndex >= lastIndex && !isDeclined) return false;
+    return Math.floor(this.#blockingTicks++ / electionTick) % 2 === 1;
   }
 }

@@ -22,6 +22,7 @@ import {
 } from "./recovery.ts";
 import { Region } from "./region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
+import { SnapshotFailures } from "../snapshots/failures.ts";
 import { SnapshotRetention } from "../snapshots/retention.ts";
 import type { SnapshotStore } from "../snapshots/store.ts";
 import { placeholderLog } from "./initial_log.ts";
@@ -56,7 +57,12 @@ export async function hostRegion(
   const logger: Logger = checked.logger;
   const memory = stateMachine instanceof MemoryMachine
     ? await recoverMemory(storage, stateMachine, snapshots, logger)
-    : await finishInstallation(storage, stateMachine, snapshots, logger);
+    : undefined;
+  const lastApplied = memory?.lastApplied ??
+    (await finishInstallation(storage, stateMachine, snapshots, logger)
+      ? recoverLastApplied(storage, stateMachine)
+      : 0);
+  const failures = new SnapshotFailures(checked.clock, "take a snapshot");
   const { resultCodec } = stateMachine;
   const sessions = resultCodec && new SessionMachine(stateMachine, {
     resultCodec,
@@ -69,13 +75,14 @@ export async function hostRegion(
     nodeId: checked.nodeId,
     regionId,
     storage,
-    lastApplied: memory?.lastApplied ?? recoverLastApplied(storage, stateMachine),
+    lastApplied,
     epoch: checked.entropy() % EPOCH_BOUND,
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
     isWatched: () => stateMachine.isWatched?.() ?? false,
+    isSnapshotFailing: () => failures.isBackingOff,
     wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
     nodeOf: (peer) => directory.routeTo(regionId, peer),
@@ -90,6 +97,7 @@ export async function hostRegion(
       store: snapshots,
       machine: stateMachine,
       describe,
+      failures,
       logger,
       ...memory,
     });
@@ -99,6 +107,8 @@ export async function hostRegion(
     stateMachine,
     sessions,
     retention,
+    snapshots,
+    snapshotFailures: failures,
     commands,
     compaction,
     logger,

@@ -11,6 +11,7 @@
 import { createConfState, type Logger, type MemberList, type PeerId } from "../../raft/mod.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contract/errors.ts";
+import { observeChunks } from "../snapshots/chunks.ts";
 import type { Member } from "../contract/options.ts";
 import { REPLACE_ADVICE, type SnapshotStore, type StoredSnapshot } from "../snapshots/store.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
@@ -108,38 +109,77 @@ async function enterInitialTerm(storage: RaftStorage): Promise<RaftStorage> {
  * Completes a snapshot install that a crash interrupted after the log was reset but before the
  * state machine was restored.
  *
+ * @returns False if the snapshot is unusable, so that another member must send one.
  * @throws StateMachineError if the state machine cannot be restored.
  * @throws SnapshotStoreError if the snapshots cannot be read.
  */
 export async function finishInstallation(
-  storage: Pick<RaftStorage, "regionId" | "firstIndex" | "term" | "initialState">,
+  storage: Pick<RaftStorage, "regionId" | "peerId" | "firstIndex" | "term" | "initialState">,
   stateMachine: Pick<DurableStateMachine, "lastApplied" | "restore">,
   snapshots: SnapshotStore,
   logger: Logger,
-): Promise<undefined> {
+): Promise<boolean> {
   const index = storage.firstIndex() - 1;
   // Until a restored replica has had a leader, state at the backup's index may be another cluster's.
   const isRestored = index > INITIAL_INDEX && !hasHadLeader(storage);
-  if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return;
+  if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return true;
   const { valid, corrupt } = await snapshots.list(storage.regionId);
   const stored = valid.find(({ metadata }) => metadata.index === index);
   if (stored === undefined) {
     const location = corrupt.find((file) => file.index === index)?.location;
-    if (location === undefined) return;
+    if (location === undefined) return true;
+    if (!hasOnlyCopy(storage)) {
+      logger.error(`region ${storage.regionId}: ${location} is corrupt: invalid footer`);
+      return false;
+    }
     throw new SnapshotStoreError(
       `Cannot read ${location} as its footer is corrupt: ${REPLACE_ADVICE}`,
     );
   }
-  if (stored.metadata.term !== storage.term(index)) return;
+  if (stored.metadata.term !== storage.term(index)) return true;
   logger.info(
     `region ${storage.regionId}: resuming the installation of the snapshot at index ${index}`,
   );
-  try {
-    await stateMachine.restore(stored.read(), index);
-  } catch (cause) {
-    throw restorationError(stored, cause);
+  const failure = await restoreReceived(stateMachine, stored, snapshots);
+  if (failure === undefined) {
+    await stored.remove();
+    return true;
   }
-  await stored.remove();
+  if (hasOnlyCopy(storage)) throw restorationError(stored, failure);
+  logger.error(`region ${storage.regionId}: cannot restore from ${stored.location}: ${failure}`);
+  return false;
+}
+
+/**
+ * Restores a state machine from a snapshot that has already replaced the log.
+ *
+ * @param check Called before each chunk. Throws to cancel.
+ * @returns The error, if the snapshot is corrupt or the disk has no room to restore it.
+ * @throws StateMachineError if the state machine fails for another reason.
+ */
+export async function restoreReceived(
+  stateMachine: Pick<DurableStateMachine, "restore">,
+  stored: StoredSnapshot,
+  snapshots: Pick<SnapshotStore, "guardSpace">,
+  check?: () => void,
+): Promise<unknown> {
+  const checkSpace = snapshots.guardSpace?.();
+  let failure: unknown;
+  const chunks = observeChunks(stored.read(), {
+    check() {
+      check?.();
+      checkSpace?.();
+    },
+    failed: (error) => failure = error,
+  });
+  try {
+    await stateMachine.restore(chunks, stored.metadata.index);
+    return undefined;
+  } catch (cause) {
+    failure ??= await corruptionOf(stored);
+    if (failure === undefined) throw restorationError(stored, cause);
+    return failure;
+  }
 }
 
 /** The result of recovering an in-memory state machine. */
@@ -179,13 +219,16 @@ export async function recoverMemory(
     let isTouched = false;
     try {
       // Verify first: the fallback, a full log replay, needs an untouched state machine.
-      if (base <= INITIAL_INDEX) await verifyChecksum(newest);
+      if (base <= INITIAL_INDEX) {
+        const corruption = await corruptionOf(newest);
+        if (corruption !== undefined) throw corruption;
+      }
       isTouched = true;
       await machine.restore(newest.read(), index);
     } catch (error) {
       const isFatal = base <= INITIAL_INDEX
         ? isTouched
-        : !(error instanceof SnapshotStoreError) && hasOnlyCopy(storage);
+        : hasOnlyCopy(storage) && await corruptionOf(newest) === undefined;
       if (isFatal) {
         throw new StateMachineError(
           `${name} cannot restore from ${newest.location}: ${errorMessage(error)}; run an ` +
@@ -201,15 +244,11 @@ export async function recoverMemory(
     return { lastApplied: index, newest };
   }
   if (base <= INITIAL_INDEX) return { lastApplied: base, newest: undefined };
-  logger.error(
-    `${name} the state up to index ${base} is lost: this member can vote but cannot lead until ` +
-      `it receives a snapshot; if no member can send one, ${REPLACE_ADVICE}`,
-  );
   return { lastApplied: 0, newest: undefined };
 }
 
 /** Returns whether a replica is the sole voter, or was just restored and has never had a leader. */
-function hasOnlyCopy(storage: RaftStorage): boolean {
+function hasOnlyCopy(storage: Pick<RaftStorage, "peerId" | "initialState">): boolean {
   const { voters, votersOutgoing } = storage.initialState().confState;
   return !hasHadLeader(storage) ||
     [...voters, ...votersOutgoing].every((id) => id === storage.peerId);
@@ -220,17 +259,21 @@ function hasHadLeader(storage: Pick<RaftStorage, "initialState">): boolean {
 }
 
 /**
- * Reads a whole snapshot to verify its checksum.
- *
- * @throws SnapshotStoreError if it is corrupt.
+ * Reads a whole snapshot and returns the error, if any. The checksum is verified last, so a state
+ * machine may fail on corrupt data before the stream does.
  */
-async function verifyChecksum(stored: StoredSnapshot): Promise<void> {
-  const chunks = stored.read();
-  for await (const chunk of chunks) chunks.recycle?.(chunk);
+async function corruptionOf(stored: StoredSnapshot): Promise<unknown> {
+  try {
+    const chunks = stored.read();
+    for await (const chunk of chunks) chunks.recycle?.(chunk);
+    return undefined;
+  } catch (error) {
+    return error;
+  }
 }
 
 /** Creates the error for a failed restore from a snapshot that has already replaced the log. */
-export function restorationError(
+function restorationError(
   { regionId, metadata: { index }, location }: StoredSnapshot,
   cause: unknown,
 ): StateMachineError {

@@ -26,12 +26,14 @@ import {
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
-import { restorationError } from "./recovery.ts";
+import { restoreReceived } from "./recovery.ts";
 import type { ReceivingRegion } from "../snapshots/receiver.ts";
 import type { SendingRegion } from "../snapshots/sender.ts";
 import type { SessionMachine } from "../sessions/machine.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
-import type { StoredSnapshot } from "../snapshots/store.ts";
+import { observeChunks } from "../snapshots/chunks.ts";
+import { SnapshotFailures } from "../snapshots/failures.ts";
+import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
 import type {
   ApplyBatch,
   Codec,
@@ -50,6 +52,9 @@ export interface RegionDeps {
   readonly sessions: SessionMachine | undefined;
   /** Stores the snapshots of an in-memory state machine. */
   readonly retention: SnapshotRetention | undefined;
+  readonly snapshots: SnapshotStore;
+  /** Failures to take a snapshot. */
+  readonly snapshotFailures: SnapshotFailures;
   /** Command codec, or undefined if commands are raw bytes. */
   readonly commands: Codec | undefined;
   readonly compaction: CheckedCompaction;
@@ -77,6 +82,10 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly retention: SnapshotRetention | undefined;
   /** Number of snapshot installations that have been started. */
   installs = 0;
+  readonly snapshotFailures: SnapshotFailures;
+  readonly receiveFailures: SnapshotFailures;
+  readonly #snapshots: SnapshotStore;
+  readonly #logger: Logger;
   readonly #storage: RaftStorage;
   readonly #commands: Codec | undefined;
   readonly #compactor: Compactor;
@@ -87,6 +96,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   #received: StoredSnapshot | undefined;
   /** The snapshot being installed, and the ID of the log write that records it. */
   #install: { readonly appendId: number; readonly stored: StoredSnapshot } | undefined;
+  /** A snapshot that could not be restored. It tells the next start why the state is missing. */
+  #unrestored: StoredSnapshot | undefined;
   #installing: Promise<void> = Promise.resolve();
   /** A snapshot install, or the last write queued behind it. Later writes complete after this. */
   #writeBarrier: Promise<void> | undefined;
@@ -102,6 +113,10 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.stateMachine = deps.stateMachine;
     this.sessions = deps.sessions;
     this.retention = deps.retention;
+    this.snapshotFailures = deps.snapshotFailures;
+    this.receiveFailures = new SnapshotFailures(deps.clock, "install a snapshot");
+    this.#snapshots = deps.snapshots;
+    this.#logger = deps.logger;
     this.#commands = deps.commands;
     this.#storage = deps.storage;
     this.#compactor = new Compactor(
@@ -136,7 +151,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Whether the region needs no tick before its next input or `nextTickAt`. */
   get isIdle(): boolean {
     const { peer } = this;
-    return peer.isQuiesced && peer.isSettled && !this.installing && !this.#compactor.needsTicks;
+    return peer.isQuiesced && peer.isSettled && !this.installing && !this.#compactor.needsTicks &&
+      !this.retention?.needsTicks;
   }
 
   /** Monotonic time at which an idle region needs a tick for its session clock, or `Infinity`. */
@@ -147,6 +163,15 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   get commitIndex(): number {
     return this.peer.lacksState ? 0 : this.peer.commitIndex;
+  }
+
+  get copiesSnapshots(): boolean {
+    return this.retention === undefined;
+  }
+
+  /** Describes a recent failure to take or install a snapshot. */
+  get snapshotProblem(): string | undefined {
+    return this.receiveFailures.problem ?? this.snapshotFailures.problem;
   }
 
   get installing(): boolean {
@@ -197,7 +222,26 @@ export class Region implements ReceivingRegion, SendingRegion {
     if (this.installing || this.#stopped) return undefined;
     if (this.retention !== undefined) return this.retention.open(index);
     const metadata = this.peer.snapshotMetadata(this.stateMachine.lastApplied());
-    return metadata && { metadata, chunks: this.stateMachine.snapshot() };
+    return metadata && { metadata, chunks: this.#streamState() };
+  }
+
+  /** Streams a durable state machine. Its files may grow for as long as the stream is open. */
+  #streamState(): SnapshotChunks {
+    const failures = this.snapshotFailures;
+    const { installs } = this;
+    try {
+      return observeChunks(this.stateMachine.snapshot(), {
+        check: this.#snapshots.guardSpace?.(),
+        failed: (error) => {
+          // An installation ends the streams of the state that it replaces.
+          if (this.installs === installs) failures.failed(error);
+        },
+        ended: () => failures.succeeded(),
+      });
+    } catch (error) {
+      failures.failed(error);
+      throw error;
+    }
   }
 
   /**
@@ -268,7 +312,12 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Deletes the stored snapshots of a stopped region that is `idle`. */
   async removeSnapshots(): Promise<void> {
-    const snapshots = [this.#received, this.#install?.stored, this.retention?.newest];
+    const snapshots = [
+      this.#received,
+      this.#install?.stored,
+      this.#unrestored,
+      this.retention?.newest,
+    ];
     await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
 
@@ -285,6 +334,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     if (session !== undefined) this.inbox.push({ type: "session-clock", term, session });
     if (this.installing || this.#stopped) return;
     try {
+      this.retention?.tick();
       const index = this.#compactor.tick(outgoingIndex);
       if (index !== undefined) void this.#compact(index);
     } catch (error) {
@@ -314,7 +364,8 @@ export class Region implements ReceivingRegion, SendingRegion {
         this.#install = undefined;
         this.sessions?.reload();
         this.inbox.push(done);
-        if (this.retention === undefined) void stored.remove();
+        if (this.#unrestored === stored) this.inbox.push({ type: "state-lost" });
+        else if (this.retention === undefined) void stored.remove();
         else this.retention.replace(stored);
       }, () => {});
       return;
@@ -347,26 +398,24 @@ export class Region implements ReceivingRegion, SendingRegion {
       throw error;
     }
     await this.#applying;
-    try {
-      await this.stateMachine.restore(this.#untilStopped(stored), stored.metadata.index);
-    } catch (error) {
-      if (!this.#stopped) this.#fail(restorationError(stored, error));
-      throw error;
-    }
-  }
-
-  #untilStopped(stored: StoredSnapshot): SnapshotChunks {
-    const chunks = stored.read();
-    const isStopped = (): boolean => this.#stopped;
-    return {
-      async *[Symbol.asyncIterator]() {
-        for await (const chunk of chunks) {
-          if (isStopped()) throw new SnapshotStoreError("the node is stopping");
-          yield chunk;
-        }
-      },
-      recycle: (chunk) => chunks.recycle?.(chunk),
+    const checkRunning = (): void => {
+      if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
     };
+    // Restoring into memory uses no disk space.
+    const disk = this.copiesSnapshots ? this.#snapshots : {};
+    const failure = await restoreReceived(this.stateMachine, stored, disk, checkRunning)
+      .catch((error) => {
+        if (!this.#stopped) this.#fail(error);
+        throw error;
+      });
+    if (failure !== undefined) checkRunning();
+    void this.#unrestored?.remove();
+    this.#unrestored = failure === undefined ? undefined : stored;
+    if (failure === undefined) return this.receiveFailures.succeeded();
+    this.receiveFailures.failed(failure);
+    this.#logger.error(
+      `region ${this.regionId}: cannot restore from ${stored.location}: ${failure}`,
+    );
   }
 
   /** Applies a batch or saves a configuration; the completion comes back as an event. */

@@ -12,7 +12,14 @@ import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { createPrivateFile, makePrivateDirectory, syncDirectory } from "../../base/files.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
-import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
+import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
+import type {
+  SnapshotStore,
+  SnapshotWriter,
+  SpaceGuard,
+  StoredSnapshot,
+  StoredSnapshots,
+} from "./store.ts";
 import {
   ARRIVING,
   encodeFooter,
@@ -59,14 +66,20 @@ class DirectoryChanges {
 export class FileSnapshotStore implements SnapshotStore {
   readonly isDurable = true;
   readonly #directory: string;
+  readonly #space: DiskSpace;
   readonly #changes = new DirectoryChanges();
   #serial = 0;
   #listing: Promise<string[]> | undefined;
   /** Whether the directory's creation has been synced. */
   #directoryIsDurable = false;
 
-  constructor(directory: string) {
+  constructor(directory: string, space: DiskSpace = diskSpaceOf(dirname(directory))) {
     this.#directory = directory;
+    this.#space = space;
+  }
+
+  guardSpace(): SpaceGuard {
+    return createSpaceGuard(this.#space);
   }
 
   async create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
@@ -77,7 +90,7 @@ export class FileSnapshotStore implements SnapshotStore {
     try {
       this.#makeDirectory();
       const handle = await this.#changes.track(createPrivateFile(path + ARRIVING));
-      return new FileWriter(handle, path, { regionId, metadata }, this.#changes);
+      return new FileWriter(handle, path, { regionId, metadata }, this.#changes, this.guardSpace());
     } catch (cause) {
       throw fileError(operation, cause);
     }
@@ -153,6 +166,7 @@ class FileWriter implements SnapshotWriter {
   readonly #path: string;
   readonly #identity: Pick<Footer, "regionId" | "metadata">;
   readonly #changes: DirectoryChanges;
+  readonly #checkSpace: SpaceGuard;
   #bytes = 0;
   #unsyncedBytes = 0;
   #checksum = 0;
@@ -165,7 +179,9 @@ class FileWriter implements SnapshotWriter {
     path: string,
     identity: Pick<Footer, "regionId" | "metadata">,
     changes: DirectoryChanges,
+    checkSpace: SpaceGuard,
   ) {
+    this.#checkSpace = checkSpace;
     this.#handle = handle;
     this.#path = path;
     this.#identity = identity;
@@ -174,6 +190,7 @@ class FileWriter implements SnapshotWriter {
 
   async write(bytes: Uint8Array): Promise<void> {
     await this.#guard(async () => {
+      this.#checkSpace(bytes.length);
       await this.#handle.writeFile(bytes);
       this.#checksum = crc32(bytes, this.#checksum);
       this.#bytes += bytes.length;

@@ -9,6 +9,7 @@ import type { Logger, Message } from "../../raft/mod.ts";
 import type { IncomingSnapshot, SnapshotSink } from "../../transport/contract.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { IncomingSnapshotStatus } from "../contract/status.ts";
+import type { SnapshotFailures } from "./failures.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot } from "./store.ts";
 
 /** The subset of `Region` that the snapshot receiver needs. */
@@ -17,6 +18,9 @@ export interface ReceivingRegion {
   readonly commitIndex: number;
   /** Whether a snapshot is being installed. */
   readonly installing: boolean;
+  /** Whether the state machine writes its own copy of a snapshot to disk. */
+  readonly copiesSnapshots: boolean;
+  readonly receiveFailures: SnapshotFailures;
   /** Responds to the Raft message of an obsolete snapshot. */
   respond(message: Message): void;
   /** Processes the Raft message of a fully received snapshot. */
@@ -50,6 +54,7 @@ export class SnapshotReceiver {
       return `the log is already committed up to ${region.commitIndex}`;
     }
     if (region.installing) return "another snapshot is being installed";
+    if (region.receiveFailures.isBackingOff) return region.receiveFailures.problem!;
     const before = this.#incoming.get(region.regionId);
     if (before !== undefined && !supersedes(message, before.message)) {
       return `another snapshot is being received from node ${before.fromNodeId}`;
@@ -98,6 +103,7 @@ class ReceivedSnapshot implements SnapshotSink {
   outcome: string | undefined;
   readonly #region: ReceivingRegion;
   readonly #ended: (received: ReceivedSnapshot) => void;
+  readonly #store: SnapshotStore;
   readonly #writer: Promise<SnapshotWriter>;
   #superseded: string | undefined;
   #bytes = 0;
@@ -114,6 +120,7 @@ class ReceivedSnapshot implements SnapshotSink {
     this.message = message;
     this.#region = region;
     this.#ended = ended;
+    this.#store = store;
     this.#writer = store.create(region.regionId, message.snapshot!.metadata);
     // `write` and `finish` report the error.
     this.#writer.catch(() => {});
@@ -138,7 +145,7 @@ class ReceivedSnapshot implements SnapshotSink {
 
   async write(bytes: Uint8Array): Promise<void> {
     this.#throwIfSuperseded();
-    await (await this.#writer).write(bytes);
+    await this.#use((writer) => writer.write(bytes));
     this.#bytes += bytes.length;
     if (this.#bytes < this.#nextCheckBytes) return;
     this.#nextCheckBytes = this.#bytes + CHECK_INTERVAL_BYTES;
@@ -147,7 +154,10 @@ class ReceivedSnapshot implements SnapshotSink {
 
   async finish(): Promise<void> {
     this.#throwIfSuperseded();
-    const stored = await (await this.#writer).seal();
+    const stored = await this.#use((writer) => {
+      if (this.#region.copiesSnapshots) this.#store.guardSpace?.()(this.#bytes);
+      return writer.seal();
+    });
     if (this.#superseded !== undefined) {
       await stored.remove();
       this.#throwIfSuperseded();
@@ -161,6 +171,16 @@ class ReceivedSnapshot implements SnapshotSink {
     this.outcome ??= `aborted after ${this.#bytes} bytes: ${this.#superseded ?? reason}`;
     this.#ended(this);
     this.#writer.then((writer) => writer.discard(), () => {});
+  }
+
+  /** Runs an operation of the writer, and records its failure. */
+  async #use<Result>(operation: (writer: SnapshotWriter) => Promise<Result>): Promise<Result> {
+    try {
+      return await operation(await this.#writer);
+    } catch (error) {
+      if (this.outcome === undefined) this.#region.receiveFailures.failed(error);
+      throw error;
+    }
   }
 
   #throwIfSuperseded(): void {

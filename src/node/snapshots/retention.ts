@@ -1,7 +1,7 @@
 /**
  * Takes and retains the newest snapshot of an in-memory state machine. A snapshot is taken when the
  * log outgrows the previous one or a follower needs one. It is restored at startup and lets the log
- * be compacted up to its index.
+ * be compacted up to its index. If it turns out to be corrupt, a new one is taken.
  *
  * @module
  */
@@ -9,6 +9,9 @@
 import type { Logger, SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
+import { SnapshotStoreError } from "../contract/errors.ts";
+import { observeChunks } from "./chunks.ts";
+import type { SnapshotFailures } from "./failures.ts";
 import type { SnapshotStore, StoredSnapshot } from "./store.ts";
 
 /** Log size that triggers a snapshot even of a larger state, to bound replay time at startup. */
@@ -21,6 +24,7 @@ export interface SnapshotRetentionDeps {
   readonly machine: Pick<DurableStateMachine, "lastApplied" | "snapshot">;
   /** Returns the metadata of a snapshot at `index`, or undefined if temporarily unavailable. */
   readonly describe: (index: number) => SnapshotMetadata | undefined;
+  readonly failures: SnapshotFailures;
   readonly logger: Logger;
   /** The snapshot restored at startup, if any. */
   readonly newest: StoredSnapshot | undefined;
@@ -31,6 +35,8 @@ export class SnapshotRetention {
   readonly #deps: SnapshotRetentionDeps;
   #newest: StoredSnapshot | undefined;
   #making: Promise<{ cause: unknown } | undefined> | undefined;
+  /** Whether `#newest` could not be read. It is kept until replaced, as the error may pass. */
+  #isCorrupt = false;
   #stopped = false;
 
   constructor(deps: SnapshotRetentionDeps) {
@@ -47,9 +53,19 @@ export class SnapshotRetention {
     return this.#making;
   }
 
+  /** Whether a corrupt snapshot has yet to be replaced. */
+  get needsTicks(): boolean {
+    return this.#isCorrupt;
+  }
+
   /** The index up to which the state would survive a crash. */
   durableIndex(): number {
-    return this.#deps.store.isDurable ? this.#newest?.metadata.index ?? 0 : 0;
+    return this.#deps.store.isDurable && !this.#isCorrupt ? this.#newest?.metadata.index ?? 0 : 0;
+  }
+
+  /** Replaces a corrupt snapshot from the running state machine. */
+  tick(): void {
+    if (this.#isCorrupt) this.#make();
   }
 
   /** Starts a snapshot if the store is durable and the log has outgrown the previous snapshot. */
@@ -59,12 +75,19 @@ export class SnapshotRetention {
     if (store.isDurable && logBytes >= enough) this.#make();
   }
 
-  /** Opens the newest snapshot if it covers `index`. Otherwise starts one and returns undefined. */
+  /**
+   * Opens the newest snapshot if it covers `index`. Otherwise starts one and returns undefined.
+   *
+   * @throws SnapshotStoreError during the backoff after a failed snapshot.
+   */
   open(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     const newest = this.#newest;
-    if (newest !== undefined && newest.metadata.index >= index) {
-      return { metadata: newest.metadata, chunks: newest.read() };
+    if (newest !== undefined && !this.#isCorrupt && newest.metadata.index >= index) {
+      const failed = (error: unknown) => this.#readFailed(newest, error);
+      return { metadata: newest.metadata, chunks: observeChunks(newest.read(), { failed }) };
     }
+    const { isBackingOff, problem } = this.#deps.failures;
+    if (isBackingOff) throw new SnapshotStoreError(problem!);
     this.#make();
     return undefined;
   }
@@ -73,6 +96,7 @@ export class SnapshotRetention {
   replace(stored: StoredSnapshot): void {
     void this.#newest?.remove();
     this.#newest = stored;
+    this.#isCorrupt = false;
   }
 
   /** Cancels any snapshot being written and waits for it to end. */
@@ -81,16 +105,29 @@ export class SnapshotRetention {
     await this.#making;
   }
 
+  #readFailed(stored: StoredSnapshot, error: unknown): void {
+    if (stored !== this.#newest || this.#isCorrupt || this.#stopped) return;
+    const { regionId, logger } = this.#deps;
+    logger.error(`region ${regionId}: replacing a corrupt snapshot: ${error}`);
+    this.#isCorrupt = true;
+    // An idle region is not ticked.
+    this.#make();
+  }
+
   #make(): void {
-    if (this.#making !== undefined || this.#stopped) return;
-    const { regionId, machine, describe, logger } = this.#deps;
+    const { regionId, machine, describe, failures, logger } = this.#deps;
+    if (this.#making !== undefined || this.#stopped || failures.isBackingOff) return;
     const metadata = describe(machine.lastApplied());
     if (metadata === undefined) return;
     const name = `region ${regionId}: the snapshot of index ${metadata.index}`;
     this.#making = this.#write(metadata, machine.snapshot()).then(
-      () => void logger.debug(`${name} was saved`),
-      // Not fatal: the log retains the entries, and the snapshot is retried soon.
+      () => {
+        failures.succeeded();
+        return void logger.debug(`${name} was saved`);
+      },
+      // Not fatal: the log retains the entries.
       (error) => {
+        failures.failed(error);
         logger.warn(`${name} could not be saved: ${error}`);
         return { cause: error };
       },

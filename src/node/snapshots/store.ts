@@ -9,10 +9,7 @@
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 
-/**
- * Advice for a member whose state cannot be restored. Its log has already moved past the snapshot,
- * so the leader will not resend it.
- */
+/** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
 
 /** A complete snapshot in the store. */
@@ -55,12 +52,22 @@ export interface SnapshotWriter {
   discard(): Promise<void>;
 }
 
+/**
+ * Checks that a snapshot operation leaves enough disk space for the log.
+ *
+ * @param bytes Size of the write that follows. Defaults to 0.
+ * @throws SnapshotStoreError if it does not.
+ */
+export type SpaceGuard = (bytes?: number) => void;
+
 /** The snapshot store of a node. */
 export interface SnapshotStore {
   /** Whether sealed snapshots survive a restart. */
   readonly isDurable: boolean;
   /** Starts writing a snapshot. */
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter>;
+  /** Starts guarding a state machine operation that uses the store's disk, if it has one. */
+  guardSpace?(): SpaceGuard;
   /**
    * Lists the sealed snapshots of a region.
    *

@@ -280,8 +280,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/region/recovery.ts", [
     [
       "does not finish the installation of a snapshot",
-      "if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return;",
-      "if (index >= 0) return;",
+      "if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return true;",
+      "if (index >= 0) return true;",
     ],
     [
       "applies the last entry again after a restart",

@@ -8,6 +8,8 @@ import {
   SYSTEM_CLOCK,
 } from "../../../src/node/mod.ts";
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
+import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
+import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
 import { Region } from "../../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
@@ -47,6 +49,8 @@ test("writes complete in order when one waits for a snapshot install", async () 
     },
     sessions: undefined,
     retention: undefined,
+    snapshots: new MemorySnapshotStore(),
+    snapshotFailures: new SnapshotFailures(SYSTEM_CLOCK, "take a snapshot"),
     commands: undefined,
     compaction: checkCompaction({}),
     logger: SILENT_LOGGER,
