@@ -24,7 +24,8 @@ import { mostAdvancedVoter } from "./disk_watchdog.ts";
 /** Log and status message of a replica that lost its state. */
 export const LOST_STATE_PROBLEM: string =
   "the state is lost: the replica votes and stores entries, but serves no requests until it " +
-  "receives a snapshot. If no member has intact state, restore the cluster from a backup";
+  "receives a snapshot. If no voter has intact state, promote a learner that has, or restore " +
+  "the cluster from a backup";
 
 /** Election timeouts that members with state are given to elect a leader among themselves. */
 const CAMPAIGN_DELAY_TIMEOUTS = 4;
@@ -109,11 +110,8 @@ export class SnapshotRequests {
   /** Ends the wait of followers that requested a snapshot, since the quorum may need them. */
   #resumeAppends(): void {
     const { core } = this.#deps;
-    const { progress, firstIndex } = core.status();
-    for (const [peerId, { state, matchIndex }] of progress ?? []) {
-      if (state === "snapshot" && matchIndex >= firstIndex - 1 && matchIndex > 0) {
-        core.reportSnapshot(peerId, "failure");
-      }
+    for (const [peerId, { pendingRequestSnapshot }] of core.status().progress ?? []) {
+      if (pendingRequestSnapshot !== 0) core.reportSnapshot(peerId, "failure");
     }
   }
 

@@ -87,7 +87,7 @@ test("a replica without state alternates snapshot requests and acknowledgements 
   }
 });
 
-test("a replica without state votes once its leader is gone, but never campaigns", () => {
+test("a replica without state votes once its leader is gone, but lets others campaign first", () => {
   const replica = new Replica();
   replica.receive({ type: "heartbeat", commit: 52 });
   const requestVote = (): Message | undefined =>

@@ -174,7 +174,7 @@ test("all members restart from snapshots after log compaction", () =>
     await untilEqual(cluster, sums, value);
   }));
 
-test("a member with a corrupt snapshot cannot lead until it receives a new one", () =>
+test("a member with a corrupt snapshot votes, and receives a new one", () =>
   withSums(async (cluster, sums, directory) => {
     const leader = await cluster.leader();
     const [corrupted, other] = cluster.others(leader);
