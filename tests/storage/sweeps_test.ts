@@ -86,11 +86,11 @@ fullTest(
         0,
       );
     const targets = times(
-      /corruption detected by verify and start, (STATE_MACHINE|SNAPSHOT_STORE)$/,
+      /corruption detected by verify and start, and replaced$/,
     );
     assert.ok(targets > 10);
     assert.equal(times(/ignored and resent$/), targets);
-    assert.ok(times(/block: the running node stops, STATE_MACHINE$/) > 5);
+    assert.ok(times(/block: replaced by the running node$/) > 5);
     assert.equal(times(/the running node/), targets);
   },
 );

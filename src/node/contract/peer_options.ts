@@ -74,7 +74,7 @@ export interface PeerOptions {
    */
   readonly isWatched?: () => boolean;
   /**
-   * Returns whether the replica is backing off after it failed to take a snapshot.
+   * Returns whether the replica is backing off after it failed to take or install a snapshot.
    * @default () => false
    */
   readonly isSnapshotFailing?: () => boolean;

@@ -140,14 +140,14 @@ export class SnapshotRequests {
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
   #follow(): void {
-    const { core, electionTick } = this.#deps;
+    const { core, electionTick, isSnapshotFailing } = this.#deps;
     this.#stuckTicks = 0;
     this.#stateless.clear();
     this.#tried.clear();
     this.#offered.ticks++;
     if (++this.#silentTicks > electionTick) core.forgetLeader();
     if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
-    if (this.#mayBlockCommit()) return core.withdrawSnapshotRequest();
+    if (isSnapshotFailing() || this.#mayBlockCommit()) return core.withdrawSnapshotRequest();
     try {
       core.requestSnapshot();
     } catch (error) {

@@ -63,6 +63,7 @@ export async function hostRegion(
       ? recoverLastApplied(storage, stateMachine)
       : 0);
   const failures = new SnapshotFailures(checked.clock, "take a snapshot");
+  const receiveFailures = new SnapshotFailures(checked.clock, "install a snapshot");
   const { resultCodec } = stateMachine;
   const sessions = resultCodec && new SessionMachine(stateMachine, {
     resultCodec,
@@ -82,7 +83,7 @@ export async function hostRegion(
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
     isWatched: () => stateMachine.isWatched?.() ?? false,
-    isSnapshotFailing: () => failures.isBackingOff,
+    isSnapshotFailing: () => failures.isBackingOff || receiveFailures.isBackingOff,
     wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
     nodeOf: (peer) => directory.routeTo(regionId, peer),
@@ -109,6 +110,7 @@ export async function hostRegion(
     retention,
     snapshots,
     snapshotFailures: failures,
+    receiveFailures,
     commands,
     compaction,
     logger,

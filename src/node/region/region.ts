@@ -32,7 +32,7 @@ import type { SendingRegion } from "../snapshots/sender.ts";
 import type { SessionMachine } from "../sessions/machine.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
 import { observeChunks } from "../snapshots/chunks.ts";
-import { SnapshotFailures } from "../snapshots/failures.ts";
+import type { SnapshotFailures } from "../snapshots/failures.ts";
 import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
 import type {
   ApplyBatch,
@@ -55,6 +55,8 @@ export interface RegionDeps {
   readonly snapshots: SnapshotStore;
   /** Failures to take a snapshot. */
   readonly snapshotFailures: SnapshotFailures;
+  /** Failures to store or restore a received snapshot. */
+  readonly receiveFailures: SnapshotFailures;
   /** Command codec, or undefined if commands are raw bytes. */
   readonly commands: Codec | undefined;
   readonly compaction: CheckedCompaction;
@@ -114,7 +116,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.sessions = deps.sessions;
     this.retention = deps.retention;
     this.snapshotFailures = deps.snapshotFailures;
-    this.receiveFailures = new SnapshotFailures(deps.clock, "install a snapshot");
+    this.receiveFailures = deps.receiveFailures;
     this.#snapshots = deps.snapshots;
     this.#logger = deps.logger;
     this.#commands = deps.commands;

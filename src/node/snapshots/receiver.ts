@@ -54,7 +54,6 @@ export class SnapshotReceiver {
       return `the log is already committed up to ${region.commitIndex}`;
     }
     if (region.installing) return "another snapshot is being installed";
-    if (region.receiveFailures.isBackingOff) return region.receiveFailures.problem!;
     const before = this.#incoming.get(region.regionId);
     if (before !== undefined && !supersedes(message, before.message)) {
       return `another snapshot is being received from node ${before.fromNodeId}`;

@@ -190,6 +190,22 @@ export class Follower {
     await this.settle(LAST_INDEX, term);
   }
 
+  /** Whether the follower reports that it has lost its state. */
+  get lacksState(): boolean {
+    return this.#node.status().problem?.startsWith("the state is lost") ?? false;
+  }
+
+  /** Ticks until a follower without state requests a snapshot, then waits until it is restored. */
+  async resend({ index, term }: Extract<Step, { kind: "snapshot" }>): Promise<void> {
+    await this.#until(() => {
+      this.#send({ type: "heartbeat", term, commit: index });
+      this.#tick();
+      return this.#link.isSnapshotRequested;
+    });
+    await this.#install(index, term);
+    await this.#until(() => !this.lacksState);
+  }
+
   /** Stops the follower and returns its fatal error, if any. */
   async stop(): Promise<RaftError | undefined> {
     await this.#node.stop();
@@ -269,6 +285,7 @@ const BOOTSTRAP = encodeBootstrapRecord({
 /** A transport that records the follower's acknowledgements and delivers nothing. */
 class ScriptedTransport implements Transport {
   handler: TransportHandler | undefined;
+  isSnapshotRequested = false;
   readonly #acknowledged = new Set<string>();
   readonly #counters = new MemoryNetwork().transport(1).counters();
 
@@ -283,6 +300,7 @@ class ScriptedTransport implements Transport {
 
   send(_nodeId: number, batch: Parameters<Transport["send"]>[1]): void {
     for (const { message } of batch) {
+      if (message.requestSnapshot !== 0) this.isSnapshotRequested = true;
       if (message.type !== "append-response" || message.reject) continue;
       this.#acknowledged.add(`${message.index}/${message.term}`);
     }

@@ -3,10 +3,10 @@
  * field. The required outcome depends on the follower's progress:
  *
  * - Crashed after the log recorded the snapshot but before the restore: `verify` names the corrupt
- *   file, and startup fails without changing anything. With the intact file, the node recovers.
+ *   file, and the node starts without state and requests another snapshot.
  * - Crashed before the log recorded the snapshot: the node ignores the file and the leader resends
  *   it.
- * - Running and about to restore: the node stops, unless it never reads the corrupt bytes.
+ * - Running and about to restore: the node requests another, unless it never reads the corrupt bytes.
  *
  * The store must always match its applied index.
  *
@@ -24,7 +24,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { RaftError } from "../../../src/raft/mod.ts";
 import { corruptedCopy, type Target } from "./corrupt.ts";
 import { Follower, writeSnapshots } from "./follower.ts";
 import { examine, problemsOf } from "./follower_checks.ts";
@@ -179,16 +178,18 @@ async function examineInterrupted(
   copyNode(installing, copy);
   writeFileSync(path, content);
   expectFound(copy, path);
-  const rejection = await Follower.open(options).then(() => undefined, (error) => error);
-  if (!(rejection instanceof RaftError)) throw new Error(`expected a RaftError, got ${rejection}`);
-  if (!rejection.message.includes(path)) {
-    throw new Error(`error omits the path: ${rejection.message}`);
-  }
+  await (await Follower.open(options)).stop();
   expectFound(copy, path);
-  copyFileSync(join(installing, "snapshots", file), path);
+  const follower = await Follower.open(options);
+  try {
+    if (!follower.lacksState) throw new Error("the start missed the corruption");
+    await follower.resend(INSTALL);
+  } finally {
+    await follower.stop();
+  }
   const { step } = await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
   if (step !== STEPS_BEFORE + 1) throw new Error(`the log matches step ${step}`);
-  return `corruption detected by verify and start, ${rejection.code}`;
+  return "corruption detected by verify and start, and replaced";
 }
 
 function expectFound(directory: string, path: string): void {
@@ -216,7 +217,7 @@ async function examineUnknown(
 
 /** Checks corruption that occurs just before a running node reads the snapshot. */
 async function examineRunning(
-  { before, installing, file }: Images,
+  { before, file }: Images,
   copy: string,
   content: Uint8Array,
   snapshots: string,
@@ -224,16 +225,14 @@ async function examineRunning(
   const path = join(copy, "snapshots", file);
   copyNode(before, copy);
   const follower = await Follower.open({ directory: copy, snapshots, writer: "direct" });
-  beforeRestoring(follower, () => writeFileSync(path, content));
-  const error = await follower.acknowledge(INSTALL).then(() => undefined, (error) => error);
-  await follower.stop();
-  if (error === undefined) {
-    await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
-    return "not read by the running node";
+  let restores = 0;
+  beforeRestoring(follower, () => restores++ === 0 && writeFileSync(path, content));
+  try {
+    await follower.acknowledge(INSTALL);
+    if (follower.lacksState) await follower.resend(INSTALL);
+  } finally {
+    await follower.stop();
   }
-  if (!(error instanceof RaftError)) throw error;
-  if (!error.message.includes(path)) throw new Error(`error omits the path: ${error.message}`);
-  copyFileSync(join(installing, "snapshots", file), path);
   await examine({ directory: copy, snapshots, acknowledged: STEPS_BEFORE + 1 });
-  return `the running node stops, ${error.code}`;
+  return restores === 1 ? "not read by the running node" : "replaced by the running node";
 }

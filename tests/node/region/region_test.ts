@@ -51,6 +51,7 @@ test("writes complete in order when one waits for a snapshot install", async () 
     retention: undefined,
     snapshots: new MemorySnapshotStore(),
     snapshotFailures: new SnapshotFailures(SYSTEM_CLOCK, "take a snapshot"),
+    receiveFailures: new SnapshotFailures(SYSTEM_CLOCK, "install a snapshot"),
     commands: undefined,
     compaction: checkCompaction({}),
     logger: SILENT_LOGGER,

@@ -214,9 +214,12 @@ fullTest(
       cluster.node(1).propose(1 as never).catch(() => {});
       await cluster.ticks(1);
       await scenario.restartCorrupt(1);
+      // Node 1 campaigns first, and must resign.
+      await cluster.ticks(60);
       scenario.corrupt(2);
       await cluster.start(2);
       await cluster.start(3);
+      assert.equal(await cluster.leader(), 1);
       assert.equal(await scenario.add(3, 1), 82);
       await scenario.untilHealthy(82);
     }),

@@ -71,7 +71,6 @@ test("a received snapshot is rejected if a durable state machine has no room for
     await assert.rejects(sink.finish(), NO_SPACE);
     sink.abort("failed");
     assert.match(receiveFailures.problem!, NO_SPACE);
-    assert.equal(receiver.receive(region, 2, offer), receiveFailures.problem);
     await store.close();
   }));
 
