@@ -9,6 +9,7 @@
 
 import { openSync, writeSync } from "node:fs";
 import process from "node:process";
+import { StateMachineError } from "../../../../src/node/mod.ts";
 import { RaftError } from "../../../../src/raft/mod.ts";
 import { Follower, type FollowerOptions } from "../follower.ts";
 import { SCRIPT } from "../follower_script.ts";
@@ -16,13 +17,14 @@ import { SCRIPT } from "../follower_script.ts";
 const [directory, writer, snapshots] = process.argv.slice(2);
 const acks = openSync(`${directory}.acks`, "w");
 
-/** Log messages that report a node failure or an aborted snapshot. */
+/** Log messages that report a node failure, lost state or an aborted snapshot. */
 const failures: string[] = [];
 const options: FollowerOptions = {
   directory,
   writer: writer as FollowerOptions["writer"],
   snapshots,
-  log: (text) => /is stopping: |aborted after/.test(text) && failures.push(text),
+  log: (text) =>
+    /is stopping: |the state is lost: |aborted after/.test(text) && failures.push(text),
 };
 
 function emit(line: string): void {
@@ -47,6 +49,11 @@ async function run(): Promise<void> {
       commit = step.kind === "append" ? step.commit : step.index;
     }
     emit(String(number + 1));
+    if (follower.lacksState) {
+      // The fault may persist, so the snapshot is not resent. The next start restores it.
+      await follower.stop();
+      throw new StateMachineError("the snapshot could not be read");
+    }
     if (step.kind !== "restart") await follower.settle(commit, term);
   }
   await follower.stop();
@@ -63,7 +70,7 @@ try {
   emit("done");
 } catch (error) {
   if (!(error instanceof RaftError)) throw error;
-  const stops = failures.filter((text) => text.includes("is stopping: ")).length;
+  const stops = failures.filter((text) => !text.includes("aborted after")).length;
   const logged = error.code === "SNAPSHOT_STORE" && stops === 0 ? failures.length : stops;
   emit(`failed ${codesOf(error)} ${phase} ${logged}`);
 }
